@@ -5,12 +5,12 @@
 //! matter of `http/login.rs`; nothing in here knows a header or a status.
 
 pub(crate) mod access;
-pub(crate) mod file;
+pub(crate) mod admin;
 pub(crate) mod host;
 pub(crate) mod jwt;
+pub(crate) mod origin;
 pub(crate) mod passwords;
 pub(crate) mod subscribers;
-pub(crate) mod user;
 pub(crate) mod users;
 
 use std::collections::BTreeMap;
@@ -22,9 +22,9 @@ use crate::logging::Secret;
 use crate::store::{Store, StoreError};
 use crate::watched::{LOOK, Watched};
 
+use crate::config::user::{Password, User};
 use passwords::{Busy, NoHash, Passwords};
 use subscribers::Subscribers;
-use user::{Password, User};
 use users::Users;
 
 /// Why a login was refused, for the metrics: each stands there from the start.
@@ -127,7 +127,7 @@ impl Auth {
     fn look(&self, users: &Users) {
         let changed = self.file.lock().unwrap_or_else(PoisonError::into_inner).changed();
         let Some(path) = changed else { return };
-        let read = file::read_users(&path);
+        let read = crate::config::users_file::read_users(&path);
         match &read {
             Ok(read) if users.is_file(read) => {}
             Ok(read) => {

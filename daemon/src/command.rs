@@ -81,7 +81,7 @@ fn start(config: Config, serve: impl FnOnce(Config, Log) -> anyhow::Result<()>) 
     for warning in &config.warnings {
         tracing::warn!(service = "run", "{warning}");
     }
-    let to_file = matches!(config.logging.target, config::Target::File(_));
+    let to_file = matches!(config.logging.target, logging::Target::File(_));
     let served = serve(config, log.clone()).map_err(|e| connect::causes(&*e));
     if let Err(error) = &served {
         tracing::error!(service = "run", error, "the member stopped");

@@ -20,6 +20,8 @@ pub mod settings;
 mod typed;
 mod udf;
 mod unbuilt;
+pub(crate) mod user;
+pub(crate) mod users_file;
 mod values;
 
 #[cfg(test)]
@@ -35,8 +37,8 @@ pub use problem::{Origin, Problem, Problems};
 pub use sample::{SAMPLE_DATA_DIR, render, sample};
 pub use settings::{Element, Settings, Value};
 pub use typed::{
-    Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, InfluxDb, Load, Logging,
-    Mode, Protocol, Replay, Rpc, Stats, Storage, Target, Tls, TlsVersion, Udp,
+    Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, InfluxDb, Load, Mode,
+    Protocol, Replay, Rpc, Stats, Storage, Tls, TlsVersion, Udp,
 };
 
 use build::{Ground, build};

@@ -18,7 +18,7 @@ use model::Str;
 use tokio::sync::Semaphore;
 
 use crate::config::InfluxDb;
-use crate::deliver::http::read_pem;
+use crate::tls::read_pem;
 
 /// Clients of all enabled `[[influxdb]]`.
 #[derive(Clone, Debug, Default)]

@@ -1,5 +1,7 @@
 //! From a write to the tasks that want its points.
 
+pub(crate) mod loopback_quota;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -8,10 +10,10 @@ use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
 use model::{Point, Str, Time};
 use tokio::time::Instant;
 
+use self::loopback_quota::LoopbackQuota;
 use crate::clock;
-use crate::tasks::feed::{Feed, WRITE_TIMEOUT};
-use crate::tasks::loopback_quota::LoopbackQuota;
-use crate::tasks::worker::{Job, POINT_BYTES, Worker, Written};
+use crate::workers::feed::{Feed, WRITE_TIMEOUT};
+use crate::workers::{Job, POINT_BYTES, Worker, Written};
 
 /// Interners kept for later writes: one for each write that may run at once without a wait.
 const INTERNERS: usize = 8;

@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gossip::{Key, KeyRing};
-use member::Input;
+use member::{Input, NewCluster};
+use model::ClusterId;
 
+use crate::auth::admin::AdminAccess;
 use crate::config::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
 use crate::config::{Cluster, Config};
-use crate::http::permission::Permission;
 use crate::member_handle::MemberHandle;
 use crate::net::credentials::Credentials;
 use crate::watched::{LOOK, Watched};
@@ -20,7 +21,7 @@ use crate::watched::{LOOK, Watched};
 pub(crate) struct Keys {
     member: MemberHandle,
     credentials: Arc<Credentials>,
-    permission: Arc<Permission>,
+    permission: Arc<AdminAccess>,
     files: Mutex<Files>,
     changes: AtomicU64,
     failures: AtomicU64,
@@ -48,7 +49,7 @@ impl Keys {
         config: &Config,
         member: MemberHandle,
         credentials: Arc<Credentials>,
-        permission: Arc<Permission>,
+        permission: Arc<AdminAccess>,
     ) -> Self {
         Self {
             member,
@@ -173,6 +174,18 @@ fn admin_keys(path: &Path, cluster: &Cluster) -> Result<Vec<AdminKey>, String> {
     let mut keys = cluster.admin_keys[..cluster.own_admin_keys].to_vec();
     keys.extend(read_admin_keys(path)?);
     Ok(keys)
+}
+
+/// A cluster id and a key that nobody has.
+pub(crate) fn new_cluster() -> NewCluster {
+    NewCluster { id: ClusterId::from_uuid(uuid::Uuid::new_v4()), key: new_key() }
+}
+
+/// A key that nobody has.
+pub(crate) fn new_key() -> Key {
+    let mut key = [0; 32];
+    getrandom::fill(&mut key).expect("the system gives random bytes while it runs");
+    Key::new(key)
 }
 
 /// The keys of a configuration; without any the cluster's own is used.

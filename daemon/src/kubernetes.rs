@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::config::kubernetes::{Account, Kubernetes};
-use crate::deliver::http::read_pem;
+use crate::tls::read_pem;
 
 /// Longest time of a request.
 const TIMEOUT: Duration = Duration::from_secs(10);

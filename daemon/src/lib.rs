@@ -5,6 +5,7 @@
 //! configuration is read once into [`config::Config`], disk is behind [`store::Store`], the machine
 //! that decides everything about the cluster is driven in `member`.
 
+mod app;
 mod auth;
 mod certificate;
 mod clock;
@@ -19,15 +20,19 @@ mod influxdb;
 mod ingest;
 mod keys;
 mod kubernetes;
+mod link;
+mod listener;
 mod load;
 pub mod logging;
 mod member_handle;
 mod member_notices;
 mod net;
+mod outputs;
 mod overrides;
 mod problems;
 mod recordings;
 mod replays;
+mod rpc_port;
 mod serve;
 mod sideload;
 pub mod start;
@@ -41,6 +46,7 @@ mod tls;
 mod udf;
 mod udp;
 mod watched;
+mod workers;
 
 pub use serve::serve;
 

@@ -15,39 +15,17 @@ use std::time::Duration;
 
 use alert::HandlerSpec;
 use member::{Command, Done, SeenFile, SpecFile};
-use rpc::SpecKey;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use crate::http::App;
-use crate::store::{Store, StoreError, Table};
+use crate::auth::host::HostRight;
+use crate::member_handle::MemberHandle;
+use crate::tasks::loaded::{LOADED, Loaded};
 use crate::tasks::{Refused, Tasks};
 
 pub(crate) use files::fingerprint;
 
-/// What the last load made; one row.
-const LOADED: Table<Loaded> = Table::new("loaded");
-
 /// Mistakes that are shown at most.
 const SHOWN: usize = 100;
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Loaded {
-    templates: BTreeSet<String>,
-    tasks: BTreeSet<String>,
-    /// By topic and handler.
-    handlers: BTreeMap<String, BTreeMap<String, SeenFile>>,
-}
-
-impl Loaded {
-    /// The file of a handler; `None` where no load has seen one.
-    fn handler(&self, topic: &str, id: &str) -> Option<SeenFile> {
-        self.handlers.get(topic)?.get(id).copied()
-    }
-
-    fn set_handler(&mut self, topic: &str, id: &str, file: SeenFile) {
-        self.handlers.entry(topic.to_owned()).or_default().insert(id.to_owned(), file);
-    }
-}
 
 /// A file that was not taken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -58,15 +36,34 @@ pub(crate) struct Mistake {
     pub(crate) error: String,
 }
 
-/// What came of the last load.
-#[derive(Default)]
-pub(crate) struct Loads {
+/// Loads the directory, and keeps the mistakes that the last load found.
+pub(crate) struct Loader {
+    config: crate::config::Load,
+    tasks: Arc<Tasks>,
+    member: MemberHandle,
+    host: HostRight,
     mistakes: Mutex<Vec<Mistake>>,
     /// Held by the one load that runs: SIGHUP and a change may come together.
     turn: tokio::sync::Mutex<()>,
 }
 
-impl Loads {
+impl Loader {
+    pub(crate) fn new(
+        config: &crate::config::Config,
+        tasks: Arc<Tasks>,
+        member: MemberHandle,
+    ) -> Self {
+        let (mistakes, turn) = Default::default();
+        Self {
+            config: config.load.clone(),
+            tasks,
+            member,
+            host: HostRight::new(config),
+            mistakes,
+            turn,
+        }
+    }
+
     /// How many files were not taken.
     pub(crate) fn count(&self) -> usize {
         self.mistakes.lock().unwrap_or_else(PoisonError::into_inner).len()
@@ -84,53 +81,46 @@ const LOOK: Duration = Duration::from_secs(2);
 
 /// Watches the directory for ever, if that is configured. `seen` is its fingerprint from before the
 /// first load.
-pub(crate) async fn watch(app: Arc<App>, mut seen: u64) {
-    if !app.config.load.watch || app.config.load.dir.is_none() {
+pub(crate) async fn watch(loader: Arc<Loader>, mut seen: u64) {
+    if !loader.config.watch || loader.config.dir.is_none() {
         return;
     }
     let mut looks = tokio::time::interval(LOOK);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         looks.tick().await;
-        let now = tokio::task::block_in_place(|| fingerprint(&app.config.load));
+        let now = tokio::task::block_in_place(|| fingerprint(&loader.config));
         if now != seen {
             seen = now;
             tracing::info!(service = "load", "the load directory has changed");
-            reload(&app).await;
+            reload(&loader).await;
         }
     }
 }
 
 /// Reads the directory again. Tasks and templates that have a file no more may be shared ones.
-pub(crate) async fn reload(app: &App) {
-    load(app).await;
-    app.tasks.compare_with_shared(None).await;
+pub(crate) async fn reload(loader: &Loader) {
+    load(loader).await;
+    loader.tasks.compare_with_shared(None).await;
 }
 
 /// Reads the directory, if one is configured. What is wrong is logged, shown, and stops nothing.
-pub(crate) async fn load(app: &App) {
-    let Some(dir) = &app.config.load.dir else { return };
-    let _turn = app.loads.turn.lock().await;
-    let mut load = Load { app, dir, mistakes: Vec::new() };
+pub(crate) async fn load(loader: &Loader) {
+    let Some(dir) = &loader.config.dir else { return };
+    let _turn = loader.turn.lock().await;
+    let mut load = Load { loader, dir, mistakes: Vec::new() };
     if let Err(error) = load.run().await {
         load.wrong(dir, &format!("{error:#}"));
     }
     for Mistake { file, error } in load.mistakes.iter().take(SHOWN) {
         tracing::error!(service = "load", file, error, "failed to load; what was known stays");
     }
-    *app.loads.mistakes.lock().unwrap_or_else(PoisonError::into_inner) = load.mistakes;
-}
-
-/// The tasks and templates that the last load made.
-pub(crate) fn made(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
-    let Loaded { templates, tasks, .. } = store.get(LOADED, "")?.unwrap_or_default();
-    let templates = templates.iter().map(|id| SpecKey::template(id));
-    Ok(templates.chain(tasks.iter().map(|id| SpecKey::task(id))).collect())
+    *loader.mistakes.lock().unwrap_or_else(PoisonError::into_inner) = load.mistakes;
 }
 
 /// One load.
 struct Load<'a> {
-    app: &'a App,
+    loader: &'a Loader,
     dir: &'a Path,
     mistakes: Vec<Mistake>,
 }
@@ -144,7 +134,7 @@ struct Folder<K, V> {
 
 impl Load<'_> {
     async fn run(&mut self) -> anyhow::Result<()> {
-        let store = self.app.tasks.store();
+        let store = self.loader.tasks.store();
         let before = store.get(LOADED, "")?.unwrap_or_default();
         match std::fs::read_dir(self.dir) {
             // The original's packages name a directory in kapacitor.conf, and do not make it.
@@ -203,9 +193,9 @@ impl Load<'_> {
     }
 
     async fn templates(&mut self, before: &Loaded) -> BTreeSet<String> {
-        let (app, folder) = (self.app, self.read("templates", files::template));
+        let (loader, folder) = (self.loader, self.read("templates", files::template));
         for (id, (file, script)) in &folder.files {
-            if let Err(refused) = app.tasks.put_template(id, script).await {
+            if let Err(refused) = loader.tasks.put_template(id, script).await {
                 self.wrong(file, refused.text());
             }
         }
@@ -214,9 +204,9 @@ impl Load<'_> {
     }
 
     async fn tasks(&mut self, before: &Loaded) -> BTreeSet<String> {
-        let (app, folder) = (self.app, self.read("tasks", files::task));
+        let (loader, folder) = (self.loader, self.read("tasks", files::task));
         for (file, request) in folder.files.values() {
-            if let Err(refused) = app.tasks.put(request.clone(), &app.host.full()).await {
+            if let Err(refused) = loader.tasks.put(request.clone(), &loader.host.full()).await {
                 self.wrong(file, refused.text());
             }
         }
@@ -238,7 +228,7 @@ impl Load<'_> {
             }
             if !folder.complete {
                 left.insert(id.clone());
-            } else if let Err(refused) = delete(&self.app.tasks, id).await {
+            } else if let Err(refused) = delete(&self.loader.tasks, id).await {
                 self.wrong(self.dir, &format!("failed to delete {id}: {}", refused.text()));
                 left.insert(id.clone());
             }
@@ -248,16 +238,16 @@ impl Load<'_> {
 
     /// Tasks that were made over the API from a template of the directory go with it.
     async fn followers(&mut self, loaded: &Loaded) {
-        let app = self.app;
-        for (task, _) in app.tasks.tasks() {
+        let loader = self.loader;
+        for (task, _) in loader.tasks.tasks() {
             let by_hand =
                 loaded.templates.contains(&task.template_id) && !loaded.tasks.contains(&task.id);
-            let template = app.tasks.template(&task.template_id).filter(|_| by_hand);
+            let template = loader.tasks.template(&task.template_id).filter(|_| by_hand);
             let Some(template) = template.filter(|template| template.script != task.script) else {
                 continue;
             };
-            let right = app.host.full();
-            if let Err(refused) = app.tasks.follow(&task, &template, &right).await {
+            let right = loader.host.full();
+            if let Err(refused) = loader.tasks.follow(&task, &template, &right).await {
                 let file = self.dir.join("templates").join(template.id + ".tick");
                 let text = format!("task {} stays as it was: {}", task.id, refused.text());
                 self.wrong(&file, &text);
@@ -285,7 +275,7 @@ impl Load<'_> {
                 let mut seen = *file;
                 if folder.complete && seen != SeenFile::Gone {
                     let (topic, id) = (topic.as_str().into(), id.as_str().into());
-                    match self.app.member.command(Command::DeleteHandler { topic, id }).await {
+                    match self.loader.member.command(Command::DeleteHandler { topic, id }).await {
                         Ok(_) => seen = SeenFile::Gone,
                         Err(error) => self.wrong(self.dir, &error.to_string()),
                     }
@@ -306,7 +296,7 @@ impl Load<'_> {
         let spec = Arc::new(spec);
         alert::Handler::compile(spec.clone())?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };
-        if self.app.member.command(put).await? == Done::FileReplaced {
+        if self.loader.member.command(put).await? == Done::FileReplaced {
             let (topic, handler) = (&spec.topic, &spec.id);
             tracing::info!(service = "load", topic, handler, file = %file.display(), "a later edit holds");
         }

@@ -31,10 +31,25 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 pub use follow::Filter;
 pub use secret::Secret;
 
-use crate::config::{Logging, Target};
 use follow::Followers;
 use line::Line;
 use pipe::Pipe;
+
+/// `[logging]`.
+#[derive(Clone, Debug)]
+pub struct Logging {
+    pub target: Target,
+    pub level: Level,
+    pub format: Format,
+}
+
+/// Where log lines go.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    Stderr,
+    Stdout,
+    File(std::path::PathBuf),
+}
 
 /// How long the end of the process waits for whoever reads the log.
 const LAST_WORDS: Duration = Duration::from_secs(1);

@@ -6,7 +6,6 @@
 //! is held inside the machine, which hears of commits like of everything else.
 
 mod disk;
-mod executor;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -21,7 +20,6 @@ use rpc::{Answer, Header, Request};
 use tokio::sync::oneshot;
 
 pub(crate) use disk::{Disk, RECORD_KIND};
-pub(crate) use executor::{Notice, OutputExecutor};
 
 use crate::clock;
 use crate::fault;
@@ -41,6 +39,18 @@ const PACKETS: usize = 4_096;
 /// Bytes of writes under way with which frames of peers are still read. The member's own events stop
 /// long before; what peers say is worth more, but not all memory.
 const WRITES_FOR_PEERS: usize = 64 << 20;
+
+/// Carries out the outputs of the member, on its thread. None of the methods may block.
+pub(crate) trait Executor: Send + 'static {
+    fn member(&self) -> &MemberHandle;
+    /// False while so many writes are pending that new events have to wait.
+    fn disk_has_room(&self) -> bool;
+    fn carry_out(&mut self, output: Output);
+    /// Ends a round of outputs.
+    fn flush(&mut self);
+    /// Resumes tasks that were paused because too many of their events waited.
+    fn wake_tasks(&self);
+}
 
 /// Something for the member.
 enum Message {
@@ -214,7 +224,7 @@ impl MemberHandle {
 pub(crate) struct Mailbox(Receiver<Message>);
 
 /// Starts the thread. It ends when it is told to ([`MemberHandle::end`]).
-pub(crate) fn start(member: Member, mailbox: Mailbox, executor: OutputExecutor) {
+pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
     let driver = Driver {
         member,
         executor,
@@ -238,9 +248,9 @@ enum Waiting {
     Told(oneshot::Sender<()>),
 }
 
-struct Driver {
+struct Driver<E> {
     member: Member,
-    executor: OutputExecutor,
+    executor: E,
     tickets: BTreeMap<Ticket, oneshot::Sender<Result<Done, CommandError>>>,
     rewrites: BTreeMap<Ticket, oneshot::Sender<bool>>,
     requests: BTreeMap<InboundId, oneshot::Sender<Answer>>,
@@ -252,7 +262,7 @@ struct Driver {
     ended: bool,
 }
 
-impl Driver {
+impl<E: Executor> Driver<E> {
     fn run(mut self, inbox: &Receiver<Message>) {
         loop {
             self.carry_out();
@@ -291,7 +301,7 @@ impl Driver {
         match message {
             Message::Input(input) => self.member.handle(now(), input),
             Message::Packet(from, bytes) => {
-                self.executor.member.load.packets.fetch_sub(1, Ordering::Relaxed);
+                self.executor.member().load.packets.fetch_sub(1, Ordering::Relaxed);
                 self.member.handle(now(), Input::Datagram { from, bytes });
             }
             Message::Raise(events, backlog) => {
@@ -336,7 +346,7 @@ impl Driver {
     }
 
     fn may_raise(&self) -> bool {
-        !self.waiting.is_empty() && self.executor.disk.has_room()
+        !self.waiting.is_empty() && self.executor.disk_has_room()
     }
 
     /// Takes waiting events, as far as the disk keeps up.

@@ -11,8 +11,9 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::config::Config;
-use crate::member_handle::{MemberHandle, Notice};
-use crate::start::new_cluster;
+use crate::keys::new_cluster;
+use crate::member_handle::MemberHandle;
+use crate::outputs::Notice;
 use crate::store::Store;
 use crate::store::files::write_whole;
 use crate::subscribe::{Subscriptions, warn_of_mode};

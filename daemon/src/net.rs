@@ -7,9 +7,7 @@ pub(crate) mod credentials;
 pub(crate) mod datagram;
 pub(crate) mod forward;
 pub(crate) mod probe;
-pub(crate) mod refused;
 pub(crate) mod seeds;
-pub(crate) mod serve;
 pub(crate) mod stream;
 
 use std::io;

@@ -14,10 +14,10 @@ use tokio::sync::Notify;
 
 use crate::config::Config;
 use crate::config::overrides::{self as rules, Override, Update};
-use crate::deliver::http::UNUSABLE;
 use crate::member_handle::MemberHandle;
 use crate::store::{Change, Store, StoreError, Table};
 use crate::subscribe::SubscriptionSyncs;
+use crate::tls::UNUSABLE;
 
 const OVERRIDES: Table<Override> = Table::new("overrides");
 

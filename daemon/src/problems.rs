@@ -17,7 +17,7 @@ use std::time::Duration;
 use model::{MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::http::App;
+use crate::app::App;
 use kinds::{Finding, KINDS};
 use observed::Observer;
 pub(crate) use share::PROBLEMS;
@@ -88,12 +88,12 @@ struct Known {
 }
 
 /// Looks for problems once. What it gives goes on with that, and tells the others, until the member ends.
-pub(crate) async fn watch(app: Arc<App>) -> impl Future<Output = ()> {
-    let mut observer = Observer::new(app.clone());
+pub(crate) async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
+    let mut observer = Observer::new(app.clone(), problems.clone());
     // It fails only when the member ends already.
     let _ = observer.look().await;
     async {
-        tokio::join!(observer.run(), share::share(app));
+        tokio::join!(observer.run(), share::share(app, problems));
     }
 }
 

@@ -31,9 +31,9 @@ use runs::{Progress, Run, Runs, Status};
 use crate::ingest::{Ingest, Target};
 use crate::store::{Store, StoreError, Table};
 use crate::tasks::definition::{Definition, check_id};
-use crate::tasks::feed::Feed;
-use crate::tasks::worker::{Job, Worker};
 use crate::tasks::{Refused, Tasks};
+use crate::workers::feed::Feed;
+use crate::workers::{Job, Worker};
 
 const RECORDINGS: Table<Run<Recorded>> = Table::new("recordings");
 

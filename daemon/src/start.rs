@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use alert::ServerInfo;
 use anyhow::Context as _;
-use gossip::{Addresses, Key, KeyRing};
+use gossip::{Addresses, KeyRing};
 use member::{Identity, Input, Member, NewCluster, Readiness, Stored};
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use rpc::{ClusterState, Header};
@@ -19,8 +19,11 @@ use tokio::runtime::Handle as Runtime;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
+use crate::app::App;
 use crate::auth::Auth;
+use crate::auth::admin::AdminAccess;
 use crate::auth::host::HostRight;
+use crate::auth::origin::Origins;
 use crate::clock;
 use crate::config::{Config, Environment};
 use crate::deliver::Deliverer;
@@ -32,34 +35,37 @@ use crate::deliver::mqtt::Publisher;
 use crate::deliver::services::Services;
 use crate::health::DiskHealth;
 use crate::history::Recorder;
-use crate::http::origin::Origins;
-use crate::http::permission::Permission;
-use crate::http::server::{Limits, serve};
-use crate::http::{App, Bodies, router};
+use crate::http::router;
 use crate::influxdb::turn::Outlet;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::ingest::Ingest;
-use crate::keys::{self, Keys};
+use crate::keys::{self, Keys, new_cluster};
+use crate::listener::bodies::Bodies;
+use crate::listener::refused::Refused;
+use crate::listener::{Limits, serve};
+use crate::load::Loader;
 use crate::logging::Log;
-use crate::member_handle::{self, Disk, MemberHandle, OutputExecutor};
+use crate::member_handle::{self, Disk, MemberHandle};
 use crate::member_notices::MemberNotices;
 use crate::net;
 use crate::net::credentials::Credentials;
 use crate::net::forward::Forwarder;
-use crate::net::refused::Refused;
+use crate::outputs::OutputExecutor;
 use crate::overrides::Overrides;
+use crate::problems::Problems;
 use crate::recordings::Recordings;
 use crate::replays::Replays;
+use crate::rpc_port;
 use crate::sideload::Sideloads;
 use crate::store::Store;
 use crate::subscribe::{Here, Names, SubscriptionSyncs, Subscriptions, Tokens, warn_of_mode};
 use crate::task_host::TaskHost;
-use crate::tasks::worker::Worker;
 use crate::tasks::{Cluster, Common, Runner, Tasks, shared};
 use crate::tls;
 use crate::udf::Functions;
 use crate::udp::{Listener, Packets};
+use crate::workers::Worker;
 use sockets::Sockets;
 
 /// Threads that run tasks, unless the machine has fewer cores.
@@ -251,7 +257,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     })?;
     let linked = subscription_syncs.follow(change).await;
 
-    let permission = Arc::new(Permission {
+    let permission = Arc::new(AdminAccess {
         token: store.identity().admin_token()?,
         token_file: config.data_dir.join("admin.token"),
         admin_keys: RwLock::new(config.cluster.admin_keys.clone()),
@@ -284,18 +290,17 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         refused: refused.clone(),
         refused_http: refused_http.clone(),
         dialer,
-        checks: crate::http::Checks::default(),
         bodies: bodies.clone(),
         forwarder,
         ended: limits.ended.clone(),
-        answers: crate::http::Answers::default(),
+        responses: crate::listener::ResponseCounts::default(),
         origins: Origins::new(&config),
         log,
         disk: disk_health,
-        loads: crate::load::Loads::default(),
-        problems: crate::problems::Problems::default(),
+        loader: Arc::new(Loader::new(&config, tasks.clone(), handle.clone())),
         member_id: identity.member,
     });
+    let problems = Arc::<Problems>::default();
     let (stopped_sender, stopped) = oneshot::channel();
     let member_notices = MemberNotices {
         config: config.clone(),
@@ -309,13 +314,14 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let (http_stop, http_stops) = watch::channel(false);
     let (rpc_stop, rpc_stops) = watch::channel(false);
     let rpc_tls = Some(credentials.acceptor());
-    let rpc_router = net::serve::router(net::serve::Port {
+    let rpc_router = rpc_port::router(rpc_port::Port {
         member: handle.clone(),
         credentials,
         refused: refused.clone(),
         bodies,
         ingest: ingest.clone(),
         app: app.clone(),
+        problems: problems.clone(),
     });
     let mut background = vec![
         tokio::spawn(member_notices.run(notice_inbox, stopped_sender)),
@@ -344,8 +350,8 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     tasks.start_enabled().await;
     background.push(tokio::spawn(tasks.clone().start_when_functions_answer()));
     let loaded = crate::load::fingerprint(&config.load);
-    crate::load::load(&app).await;
-    background.push(tokio::spawn(crate::load::watch(app.clone(), loaded)));
+    crate::load::load(&app.loader).await;
+    background.push(tokio::spawn(crate::load::watch(app.loader.clone(), loaded)));
     tasks.compare_with_shared(Some(written)).await;
     background.push(tokio::spawn(crate::statistics::feed(app.clone())));
     background.push(tokio::spawn(app.tasks.runner.common.sideloads.clone().watch()));
@@ -355,12 +361,12 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     });
     let inputs = inputs.collect::<anyhow::Result<_>>()?;
     linked.done(FIRST_PASS).await;
-    background.push(tokio::spawn(crate::problems::watch(app.clone()).await));
+    background.push(tokio::spawn(crate::problems::watch(app.clone(), problems.clone()).await));
     let http_tls = tls::http_server(&config)?.map(|acceptor| watch::channel(acceptor).1);
     let http_grace = config.http.shutdown_timeout / 2;
     let http = tokio::spawn(serve(
         sockets.http,
-        router(app.clone()),
+        router(app.clone(), problems),
         limits,
         http_tls,
         refused_http,
@@ -420,7 +426,7 @@ impl Handle {
                 tracing::error!(service = "run", %problems, "the configuration stays as it is");
             }
         }
-        crate::load::reload(&self.app).await;
+        crate::load::reload(&self.app.loader).await;
         // What fails stands in the log.
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.common.sideloads.reload());
     }
@@ -540,18 +546,6 @@ fn nonces() -> Box<dyn gossip::NonceSource> {
         getrandom::fill(&mut random).expect("the system gives random bytes while it runs");
         random
     })
-}
-
-/// A cluster id and a key that nobody has.
-pub(crate) fn new_cluster() -> NewCluster {
-    NewCluster { id: ClusterId::from_uuid(uuid::Uuid::new_v4()), key: new_key() }
-}
-
-/// A key that nobody has.
-pub(crate) fn new_key() -> Key {
-    let mut key = [0; 32];
-    getrandom::fill(&mut key).expect("the system gives random bytes while it runs");
-    Key::new(key)
 }
 
 /// Where others reach the HTTP API.

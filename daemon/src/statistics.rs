@@ -1,12 +1,14 @@
 //! `[stats]`: the statistics of `/debug/vars` as points for the tasks that want them.
 
+pub(crate) mod sets;
+
 use std::sync::Arc;
 
 use model::{Fields, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 
+use crate::app::App;
 use crate::clock;
-use crate::http::{App, vars};
 
 /// Gives all statistics to the tasks of their database, once in each interval.
 pub(crate) async fn feed(app: Arc<App>) {
@@ -22,7 +24,7 @@ pub(crate) async fn feed(app: Arc<App>) {
         if !app.ingest.is_wanted(&database, &policy) {
             continue;
         }
-        let Ok(sets) = vars::sets(&app).await else { return };
+        let Ok(sets) = sets::sets(&app).await else { return };
         let now = clock::now();
         let points = sets.all.values().filter_map(|set| point(set, &database, &policy, now));
         app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;

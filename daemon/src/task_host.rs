@@ -20,12 +20,12 @@ use crate::influxdb::InfluxDbs;
 use crate::influxdb::query::query;
 use crate::influxdb::turn::{Outlet, is_turn};
 use crate::ingest::Ingest;
+use crate::ingest::loopback_quota::LoopbackQuota;
 use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
 use crate::store::{Change, Store};
-use crate::tasks::alive;
-use crate::tasks::loopback_quota::LoopbackQuota;
-use crate::tasks::worker::{Asker, Host, Job, Running, Written};
+use crate::workers::alive;
+use crate::workers::{Asker, Host, Job, Running, Written};
 
 /// Pause between two looks whether an InfluxDB has taken enough.
 const ROOM_LOOK: Duration = Duration::from_millis(20);

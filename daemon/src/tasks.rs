@@ -2,19 +2,16 @@
 //!
 //! A change is checked whole, stored, and only then acted on; one at a time. Tasks run on worker threads.
 
-pub(crate) mod alive;
 pub(crate) mod definition;
-pub(crate) mod feed;
 pub(crate) mod findings;
-pub(crate) mod loopback_quota;
+pub(crate) mod loaded;
 mod put;
 mod runner;
-mod script;
+pub(crate) mod script;
 pub(crate) mod shared;
 mod templates;
 pub(crate) mod vars;
 pub(crate) mod view;
-pub(crate) mod worker;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -25,6 +22,7 @@ use rpc::SpecKey;
 use crate::auth::host::HostRight;
 use crate::clock;
 use crate::store::{Change, Store, StoreError, Table};
+use crate::workers::alive;
 use definition::{Dbrp, Definition, Status, TaskRequest, Template};
 pub(crate) use runner::{Cluster, Common, Runner, TaskSnapshot};
 use script::Checked;

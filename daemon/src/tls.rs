@@ -3,7 +3,10 @@
 
 mod keyed;
 
+use std::fs::File;
 use std::io;
+use std::io::Read as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -20,7 +23,26 @@ use tokio_rustls::server::TlsStream;
 use crate::certificate::Certificate;
 use crate::config::{Config, TlsVersion};
 
+use crate::text_file::without_mark;
 pub(crate) use keyed::keyed;
+
+/// Most bytes of a PEM file.
+const PEM_LIMIT: u64 = 4 << 20;
+
+/// Said of all TLS files that do not work, also in the log: the API can name any file of this host, and must not tell
+/// which ones there are.
+pub(crate) const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must name PEM files that the daemon can read, with \
+                                   certificates and the key of ssl-cert";
+
+/// The content of a PEM file, which may be any file that somebody has named.
+pub(crate) fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if !path.metadata()?.is_file() {
+        return Err(io::Error::other("it is no regular file"));
+    }
+    File::open(path)?.take(PEM_LIMIT).read_to_end(&mut bytes)?;
+    Ok(without_mark(&bytes).to_vec())
+}
 
 /// The callee's end of TLS.
 #[derive(Clone)]

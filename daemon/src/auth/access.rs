@@ -5,7 +5,7 @@ use std::sync::Arc;
 use influx::subscription::SUBSCRIBER;
 
 use super::subscribers::Grant;
-use super::user::{Kind, Permission, User};
+use crate::config::user::{Kind, Permission, User};
 
 /// Parts of the API that permissions tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,7 +143,7 @@ fn opens(permission: Permission, resource: Resource) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::auth::user::Password;
+    use crate::config::user::Password;
     use crate::logging::Secret;
 
     fn user(kind: Kind, permissions: &[Permission]) -> Caller {

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use ring::digest;
 use tokio::sync::Semaphore;
 
-use super::user::{Password, User};
-use crate::http::server::network;
+use crate::config::user::{Password, User};
+use crate::listener::network;
 use crate::logging::Secret;
 
 /// Passwords that are looked at at once.
@@ -218,7 +218,7 @@ fn salted(salt: &[u8], password: &Secret) -> digest::Digest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::auth::user::Kind;
+    use crate::config::user::Kind;
 
     const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 

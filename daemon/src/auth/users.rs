@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
 use serde::{Deserialize, Serialize};
 
-use super::user::{Kind, Password, Permissions, User};
+use crate::config::user::{Kind, Password, Permissions, User};
 use crate::logging::Secret;
 use crate::store::{Store, StoreError, Table};
 
@@ -170,7 +170,7 @@ fn by_name(users: &[User]) -> Set {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::auth::user::Permission;
+    use crate::config::user::Permission;
 
     fn user(name: &str, hash: &str) -> User {
         let permissions = vec![Permission::Api].into();

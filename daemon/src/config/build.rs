@@ -19,13 +19,13 @@ use super::schema::{Shape, section};
 use super::services;
 use super::settings::Settings;
 use super::typed::{
-    Alert, Auth, Cluster, Config, Deadman, Http, Https, Load, Logging, Replay, Rpc, Stats, Storage,
-    Target, Tls, TlsVersion, Udp,
+    Alert, Auth, Cluster, Config, Deadman, Http, Https, Load, Replay, Rpc, Stats, Storage, Tls,
+    TlsVersion, Udp,
 };
 use super::udf::build_functions;
 use super::values::Values;
-use crate::auth::file::read_users;
-use crate::logging::{Format, Level};
+use crate::config::users_file::read_users;
+use crate::logging::{Format, Level, Logging, Target};
 
 const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_hours(24);
@@ -240,6 +240,7 @@ fn build_alert(ground: &Ground<'_>) -> Alert {
         deduplicate_inline: v.bool("deduplicate-inline"),
         history_time: v.duration("history-time", None, SECOND * 3600..=DAY * 3650),
         history_size: (v.int("history-size", 0..=1 << 20) as u64) << 20,
+        history_influxdb: v.bool("history-influxdb"),
         allow_exec: v.bool("allow-exec"),
     }
 }

@@ -13,8 +13,8 @@ use super::address::{Advertise, Listen};
 use super::keys::{AdminKey, ClusterKey};
 use super::kubernetes::Kubernetes;
 use super::settings::Settings;
-use crate::auth::user::User;
-use crate::logging::{Level, Secret};
+use crate::config::user::User;
+use crate::logging::{Logging, Secret};
 
 /// Everything a member is told by flags, environment and file.
 #[derive(Clone, Debug)]
@@ -144,6 +144,8 @@ pub struct Alert {
     pub history_time: Duration,
     /// Most bytes of it.
     pub history_size: u64,
+    /// Alerts are also written to InfluxDB, for Chronograf.
+    pub history_influxdb: bool,
     /// Whoever may define handlers may define those that run programs, too.
     pub allow_exec: bool,
 }
@@ -224,22 +226,6 @@ pub struct Udp {
     pub database: String,
     /// Empty = `default-retention-policy`.
     pub retention_policy: String,
-}
-
-/// `[logging]`.
-#[derive(Clone, Debug)]
-pub struct Logging {
-    pub target: Target,
-    pub level: Level,
-    pub format: crate::logging::Format,
-}
-
-/// Where log lines go.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
-    Stderr,
-    Stdout,
-    File(PathBuf),
 }
 
 /// `[load]`: `Some` directory when enabled.
@@ -325,7 +311,7 @@ pub enum TlsVersion {
 #[derive(Clone, Debug)]
 pub struct Auth {
     pub enabled: bool,
-    /// Watched; read it again with [`crate::auth::file::read_users`].
+    /// Watched; read it again with [`crate::config::users_file::read_users`].
     pub users_file: Option<PathBuf>,
     /// Those of the file at start.
     pub users: Vec<User>,

@@ -3,8 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs::File;
-use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +14,10 @@ use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
 use super::{ATTEMPT_LIMIT, lasting, passing, within};
-use crate::text_file::without_mark;
+use crate::tls::{UNUSABLE, read_pem};
 
 /// Bytes of an answer that are kept, for the log or for the point of an `httpPost` node.
 pub(crate) const CAPTURE_LIMIT: usize = 4096;
-
-/// Most bytes of a PEM file.
-const PEM_LIMIT: u64 = 4 << 20;
-
-/// Said of all TLS files that do not work, also in the log: the API can name any file of this host, and must not tell
-/// which ones there are.
-pub(crate) const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must name PEM files that the daemon can read, with \
-                                   certificates and the key of ssl-cert";
 
 const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 
@@ -60,16 +50,6 @@ impl Clients {
 
 fn open(tls: &Tls, guard: &Guard) -> Result<reqwest::Client, TlsError> {
     Ok(http_client_builder(tls, USER_AGENT, guard)?.build()?)
-}
-
-/// The content of a PEM file, which may be any file that somebody has named.
-pub(crate) fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    if !path.metadata()?.is_file() {
-        return Err(io::Error::other("it is no regular file"));
-    }
-    File::open(path)?.take(PEM_LIMIT).read_to_end(&mut bytes)?;
-    Ok(without_mark(&bytes).to_vec())
 }
 
 /// The TLS options of a section. Files are read each time.

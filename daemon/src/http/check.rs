@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::extract::State;
+use axum::extract::{Extension, State};
 use gossip::Service;
 use member::MemberView;
 use serde_json::{Value as Json, json};
 
-use super::App;
 use super::answer::{Refusal, Reply, ok};
+use crate::app::App;
 use crate::clock;
 use crate::net::{probe::Dialer, resolve};
 
@@ -26,8 +26,11 @@ const FRESH: Duration = Duration::from_secs(2);
 pub(crate) struct Checks(tokio::sync::Mutex<Option<(Instant, Json)>>);
 
 /// `GET /cluster/check`
-pub(crate) async fn get(State(app): State<Arc<App>>) -> Reply {
-    let mut last = app.checks.0.lock().await;
+pub(crate) async fn get(
+    State(app): State<Arc<App>>,
+    Extension(checks): Extension<Arc<Checks>>,
+) -> Reply {
+    let mut last = checks.0.lock().await;
     let body = match last.take().filter(|(at, _)| at.elapsed() < FRESH) {
         Some(known) => known,
         None => (Instant::now(), look_around(&app).await?),

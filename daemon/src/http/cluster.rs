@@ -15,15 +15,15 @@ use rpc::{Call, Request};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::App;
 use super::answer::{Refusal, Reply, no_content, ok};
+use crate::app::App;
 use crate::auth::access::Caller;
 use crate::clock;
 use crate::config::keys::ClusterKey;
+use crate::keys::new_key;
 use crate::member_handle::Gone;
 use crate::net::call::Caller as RpcCaller;
 use crate::net::credentials::Credentials;
-use crate::start::new_key;
 
 impl From<Gone> for Refusal {
     fn from(_: Gone) -> Self {
@@ -68,7 +68,7 @@ pub(crate) async fn get(State(app): State<Arc<App>>) -> Reply {
         "member-id": view.member.to_string(),
         "version": &*view.release,
         "ready": view.ready,
-        "load-errors": app.loads.mistakes(),
+        "load-errors": app.loader.mistakes(),
         "members": members,
         "conflicts": conflicts,
         "replication": {
@@ -220,7 +220,9 @@ pub(super) async fn check(app: &App, caller: &Caller, headers: &HeaderMap) -> Re
         return Ok(());
     }
     let cluster = app.member.look(member::Member::cluster).await?;
-    app.permission.check(headers, cluster, clock::now())
+    app.permission
+        .check(headers, cluster, clock::now())
+        .map_err(|why| Refusal::new(StatusCode::UNAUTHORIZED, why))
 }
 
 /// The status of a command's failure.

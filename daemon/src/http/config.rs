@@ -9,11 +9,12 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, compact, no_content};
+use super::answer::{Refusal, Reply, compact, no_content};
+use crate::app::App;
 use crate::config::overrides::Update;
 use crate::config::schema::{SECTIONS, Section, Shape};
 use crate::config::{Element, Value};
+use crate::link::Link;
 use crate::overrides::Refused;
 
 impl From<Refused> for Refusal {

@@ -1,8 +1,7 @@
 //! What every answer has in common: headers, CORS, and the rewriting of the preview path.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::extract::{Request, State};
@@ -12,8 +11,10 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 
 use super::answer::{AsIs, Refusal, plain};
-use super::{App, BODY_LIMIT, page};
+use super::page;
+use crate::app::App;
 use crate::clock;
+use crate::listener::BODY_LIMIT;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 /// The type of axum's own texts.
@@ -28,22 +29,6 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
     "Accept, Accept-Encoding, Authorization, Content-Length, Content-Type, X-CSRF-Token, \
      X-HTTP-Method-Override",
 );
-
-/// Answers by status.
-#[derive(Debug, Default)]
-pub(crate) struct Answers(Mutex<BTreeMap<u16, u64>>);
-
-impl Answers {
-    fn note(&self, status: StatusCode) {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *counts.entry(status.as_u16()).or_default() += 1;
-    }
-
-    /// How many, by status.
-    pub(super) fn counts(&self) -> BTreeMap<u16, u64> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-}
 
 /// Adds the headers of every answer, counts it, and answers `OPTIONS`.
 pub(crate) async fn frame(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
@@ -78,7 +63,7 @@ pub(crate) async fn frame(State(app): State<Arc<App>>, request: Request, next: N
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
         headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
     }
-    app.answers.note(response.status());
+    app.responses.note(response.status());
     if app.config.http.log_enabled {
         log(&method, &uri, response.status(), clock::elapsed().saturating_sub(started));
     }

@@ -11,9 +11,9 @@ use member::Member;
 use model::{Str, Time};
 use rpc::Question;
 
-use super::App;
 use super::answer::{Refusal, Reply, ok};
 use super::lists::query_of;
+use crate::app::App;
 use crate::clock;
 use crate::net::ask::{HISTORY, ask_others};
 

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::App;
+use crate::app::App;
 
 /// How often, by word.
 pub(super) fn reached(app: &App, counters: &member::Counters) -> [(&'static str, u64); 17] {
@@ -11,7 +11,7 @@ pub(super) fn reached(app: &App, counters: &member::Counters) -> [(&'static str,
     [
         ("bodies", app.bodies.refused()),
         ("broadcasts", gossip.dropped_broadcast),
-        ("connections", app.ended.crowded.load(Ordering::Relaxed)),
+        ("connections", app.ended.evicted.load(Ordering::Relaxed)),
         ("event-states", counters.unremembered),
         ("headers", app.ended.headers.load(Ordering::Relaxed)),
         ("history", app.services.history.lost()),
@@ -23,7 +23,7 @@ pub(super) fn reached(app: &App, counters: &member::Counters) -> [(&'static str,
         ("packets-sent", load.packets_unsent.load(Ordering::Relaxed)),
         ("records", app.tasks.store().journal().refused()),
         ("roster-entries", gossip.dropped_entries),
-        ("silent-clients", app.ended.silent.load(Ordering::Relaxed)),
+        ("silent-clients", app.ended.timed_out.load(Ordering::Relaxed)),
         ("summary-rows", counters.events.omitted),
         ("waiting-events", counters.dedup.overflowed),
     ]

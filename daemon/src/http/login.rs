@@ -12,10 +12,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use influx::subscription::SUBSCRIBER;
 
-use super::App;
 use super::answer::Refusal;
 use super::lists::query_of;
 use super::page;
+use crate::app::App;
 use crate::auth::access::{Caller, Privilege, Resource};
 use crate::auth::jwt::Jwt;
 use crate::clock;

@@ -11,9 +11,9 @@ use axum::http::{HeaderMap, Uri, header};
 use hyper::body::{Body, Frame};
 use tokio::sync::mpsc;
 
-use super::App;
 use super::answer::{Refusal, Reply, stream};
 use super::lists::query_of;
+use crate::app::App;
 use crate::logging::{Filter, Format};
 
 /// `GET /logs?FIELD=VALUE…`

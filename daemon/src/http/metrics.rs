@@ -5,19 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use alert::HandlerName;
-use axum::extract::State;
+use axum::extract::{Extension, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use engine::NodeStats;
 use model::Str;
 
-use super::App;
 use super::answer::text;
 use super::families::Families;
 use super::limits;
 use super::vars::memory;
+use crate::app::App;
 use crate::clock;
 use crate::influxdb::write::Status;
+use crate::problems::Problems;
 use crate::subscribe::Health;
 use crate::tasks::TaskSnapshot;
 use crate::udp::Counts;
@@ -52,9 +53,12 @@ const UDP: [OfSocket; 3] = [
 ];
 
 /// All families.
-pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Response {
+pub(crate) async fn metrics(
+    State(app): State<Arc<App>>,
+    Extension(problems): Extension<Arc<Problems>>,
+) -> Response {
     let mut families = Families::default();
-    process(&mut families, &app);
+    process(&mut families, &app, &problems);
     ingest(&mut families, &app);
     packets(&mut families, &app);
     tasks(&mut families, &app).await;
@@ -72,7 +76,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Response {
     text("text/plain; version=0.0.4; charset=utf-8", families.encode())
 }
 
-fn process(families: &mut Families, app: &App) {
+fn process(families: &mut Families, app: &App, problems: &Problems) {
     families.gauges(
         "kapacitor_build_info",
         "Version of this member; always 1.",
@@ -93,13 +97,13 @@ fn process(families: &mut Families, app: &App) {
     families.gauge(
         "kapacitor_load_errors",
         "Files of the load directory that were not taken.",
-        app.loads.count(),
+        app.loader.count(),
     );
     families.gauges(
         "kapacitor_problems",
         "Problems of this member, by kind.",
         ["kind"],
-        app.problems.counts().into_iter().map(|(kind, n)| ([kind], n)),
+        problems.counts().into_iter().map(|(kind, n)| ([kind], n)),
     );
     families.counter(
         "kapacitor_log_lines_lost_total",
@@ -247,7 +251,7 @@ fn answers(families: &mut Families, app: &App) {
         "kapacitor_http_responses_total",
         "Answers of the HTTP API, by status.",
         ["code"],
-        app.answers.counts().into_iter().map(|(code, n)| ([code.to_string()], n)),
+        app.responses.counts().into_iter().map(|(code, n)| ([code.to_string()], n)),
     );
 }
 

@@ -19,13 +19,15 @@ use model::{Str, Time};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use super::App;
 use super::answer::{Refusal, Reply, text};
 use super::lists::query_of;
+use crate::app::App;
 use crate::clock;
 use crate::problems::ClusterProblem;
+use crate::problems::Problems;
 use crate::tasks::definition::{Dbrp, Status};
 use crate::tasks::view::Look;
+use axum::Extension;
 
 /// Alerts and tasks that a page shows; it says how many more there are.
 const SHOWN: usize = 200;
@@ -98,7 +100,11 @@ pub(super) fn is_at(path: &str) -> bool {
 }
 
 /// `GET /`
-pub(super) async fn overview(State(app): State<Arc<App>>, uri: Uri) -> Reply {
+pub(super) async fn overview(
+    State(app): State<Arc<App>>,
+    Extension(problems): Extension<Arc<Problems>>,
+    uri: Uri,
+) -> Reply {
     let query = query_of(&uri).into_iter().find(|(name, _)| name == "q");
     let query = query.map_or_else(String::new, |(_, text)| text.trim().to_owned());
     let wanted = query.clone();
@@ -110,7 +116,7 @@ pub(super) async fn overview(State(app): State<Arc<App>>, uri: Uri) -> Reply {
         silenced: seen.firing.silenced,
         found: seen.firing.found,
         alerts: seen.alerts(),
-        problems: app.problems.all(),
+        problems: problems.all(),
         silences: seen.silences,
         cluster: seen.cluster,
         tasks: tasks(&app, &found.ids, &[]).await?,
@@ -181,7 +187,7 @@ fn shows(entry: FiringEntry<'_>, word: &str) -> bool {
 async fn tasks(app: &App, ids: &[String], more: &[&str]) -> Result<Vec<Task>, Refusal> {
     let fields = ["id", "type", "dbrps", "status", "executing", "error"];
     let shown = app.tasks.list(ids, Look::default(), &[&fields, more].concat()).await;
-    let stats = |running: &crate::tasks::worker::Running| running.task.stats(clock::now());
+    let stats = |running: &crate::workers::Running| running.task.stats(clock::now());
     let mut stats = app.tasks.runner.look_at(ids, stats).await;
     let read = |task| {
         let task: Task = serde_json::from_value(serde_json::Value::Object(task))

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::Extension;
 use serde_json::{Value as Json, json};
 
-use super::App;
 use super::answer::{Reply, ok};
+use crate::problems::Problems;
 use crate::problems::{ClusterProblem, Problem};
 
 /// `GET /problems`
-pub(crate) async fn list(State(app): State<Arc<App>>) -> Reply {
-    let all: Vec<Json> = app.problems.all().iter().map(show).collect();
+pub(crate) async fn list(Extension(problems): Extension<Arc<Problems>>) -> Reply {
+    let all: Vec<Json> = problems.all().iter().map(show).collect();
     Ok(ok(&json!({"problems": all})))
 }
 

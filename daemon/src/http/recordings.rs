@@ -10,11 +10,12 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, no_content, ok, with_status};
+use super::answer::{Refusal, Reply, no_content, ok, with_status};
 use super::frame::not_found;
 use super::lists::{ListParameters, query_of};
+use crate::app::App;
 use crate::clock;
+use crate::link::Link;
 use crate::recordings::runs::{Run, Status};
 use crate::recordings::{Kind, Recorded};
 use crate::tasks::definition::id_or_new;

@@ -8,11 +8,12 @@ use axum::http::{StatusCode, Uri};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, no_content, ok, with_status};
+use super::answer::{Refusal, Reply, no_content, ok, with_status};
 use super::frame::not_found;
 use super::lists::{ListParameters, query_of};
 use super::recordings::{decode, query, range, status_of};
+use crate::app::App;
+use crate::link::Link;
 use crate::recordings::runs::Run;
 use crate::replays::{Clock, Data, Replayed};
 use crate::tasks::definition::id_or_new;

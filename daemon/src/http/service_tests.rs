@@ -9,11 +9,12 @@ use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
 use serde_json::{Map, Value, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, compact};
+use super::answer::{Refusal, Reply, compact};
 use super::lists::query_of;
+use crate::app::App;
 use crate::clock;
 use crate::influxdb::Clients;
+use crate::link::Link;
 
 /// What can be tested.
 #[derive(Clone, Copy)]

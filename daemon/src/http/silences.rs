@@ -10,10 +10,10 @@ use model::Time;
 use rpc::SpecKey;
 use serde_json::json;
 
-use super::App;
 use super::answer::{Refusal, Reply, no_content, ok};
 use super::cluster::refused;
 use super::tasks::read;
+use crate::app::App;
 use crate::auth::access::Caller;
 use crate::clock;
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -11,9 +10,11 @@ use member::Readiness;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::App;
 use super::answer::{Refusal, Reply, no_content, with_status};
+use crate::app::App;
 use crate::auth::access::Caller;
+use crate::problems::Problems;
+use axum::Extension;
 
 /// `GET` and `HEAD /ping`, and `/live`, which is the same for those who have no login.
 pub(crate) async fn ping() -> Response {
@@ -53,6 +54,7 @@ pub(crate) async fn sideload(State(app): State<Arc<App>>) -> Reply {
 /// `GET /ready`: 200 when the member takes its full part, else 503; the problems of all members in
 /// `warnings`, which are not for strangers.
 pub(crate) async fn ready(
+    Extension(problems): Extension<Arc<Problems>>,
     State(app): State<Arc<App>>,
     Extension(caller): Extension<Caller>,
 ) -> Reply {
@@ -60,7 +62,7 @@ pub(crate) async fn ready(
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let mut body = json!({"ready": ready, "state": state});
     if !matches!(caller, Caller::Stranger | Caller::Subscriber(_)) {
-        let problems = app.problems.all().into_iter();
+        let problems = problems.all().into_iter();
         body["warnings"] = problems.map(|problem| problem.to_string()).collect();
     }
     Ok(with_status(status, &body))

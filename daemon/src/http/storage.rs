@@ -14,10 +14,12 @@ use hyper::body::{Body, Frame, SizeHint};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::answer::{Link, Refusal, Reply, no_content, ok, stream};
+use super::answer::{Refusal, Reply, no_content, ok, stream};
+use super::cluster;
 use super::recordings::decode;
-use super::{App, cluster};
+use crate::app::App;
 use crate::auth::access::Caller;
+use crate::link::Link;
 
 /// Bytes that are read at once.
 const CHUNK: usize = 64 << 10;

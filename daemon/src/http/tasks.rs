@@ -9,9 +9,9 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use serde_json::{Map, Value, json};
 
-use super::App;
 use super::answer::{Refusal, Reply, no_content, ok, with_notes};
 use super::lists::{ListParameters, is_dry_run, query_of};
+use crate::app::App;
 use crate::auth::host::HostRight;
 use crate::tasks::Refused;
 use crate::tasks::definition::{TaskRequest, unknown_key};
@@ -34,7 +34,7 @@ pub(crate) async fn list(State(app): State<Arc<App>>, uri: Uri) -> Reply {
     let query = query_of(&uri);
     let parameters = ListParameters::parse(&query)?;
     let look = look(&query)?;
-    let ids = app.tasks.select(&parameters);
+    let ids = parameters.select(app.tasks.ids(), |id| id);
     if ids.is_empty() {
         return Ok(ok(&json!({"tasks": []})));
     }

@@ -8,10 +8,10 @@ use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
 use serde_json::json;
 
-use super::App;
 use super::answer::{Refusal, Reply, no_content, ok};
 use super::lists::{ListParameters, is_dry_run, query_of};
 use super::tasks::{check_keys, look, read};
+use crate::app::App;
 use crate::auth::host::HostRight;
 use crate::tasks::definition::TemplateRequest;
 use crate::tasks::view::{Look, TEMPLATE_FIELDS, template};

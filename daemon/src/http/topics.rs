@@ -13,12 +13,13 @@ use model::{Duration, Time};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, no_content, ok, with_notes};
+use super::answer::{Refusal, Reply, no_content, ok, with_notes};
 use super::cluster::refused;
 use super::lists::{is_dry_run, query_of};
 use super::tasks::check_keys;
+use crate::app::App;
 use crate::auth::host::HostRight;
+use crate::link::Link;
 use crate::tasks::findings::missing_section;
 use crate::text_file::without_mark;
 

@@ -9,13 +9,14 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::App;
-use super::answer::{Link, Refusal, Reply, no_content, ok};
+use super::answer::{Refusal, Reply, no_content, ok};
 use super::lists::{ListParameters, query_of};
 use super::tasks::read;
+use crate::app::App;
 use crate::auth::passwords::NoHash;
-use crate::auth::user::{Kind, Password, Permissions, User, check_name};
 use crate::auth::users::{Change, Refused, Users};
+use crate::config::user::{Kind, Password, Permissions, User, check_name};
+use crate::link::Link;
 use crate::logging::Secret;
 
 const FIELDS: [&str; 4] = ["link", "name", "type", "permissions"];

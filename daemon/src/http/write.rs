@@ -14,13 +14,14 @@ use rpc::Write;
 use serde_json::json;
 
 use super::answer::{Refusal, compact, no_content};
-use super::bodies::{Bodies, LINES, TOO_MUCH};
 use super::frame::refused;
 use super::lists::query_of;
-use super::{App, BODY_LIMIT};
+use crate::app::App;
 use crate::auth::access::Caller;
 use crate::clock;
 use crate::ingest::Ingest;
+use crate::listener::BODY_LIMIT;
+use crate::listener::bodies::{Bodies, LINES, TOO_MUCH};
 
 /// What lies below this path concerns all members.
 const CLUSTER: &str = "/cluster/";

@@ -55,20 +55,20 @@ impl Disk {
     }
 
     /// Adds a write to the round's.
-    pub(super) fn write(&mut self, number: WriteNumber, write: Write) {
+    pub(crate) fn write(&mut self, number: WriteNumber, write: Write) {
         self.member.load.writes.fetch_add(weight(&write), Ordering::Relaxed);
         self.waiting.push((number, write));
     }
 
     /// Gives the round's writes to the thread.
-    pub(super) fn flush(&mut self) {
+    pub(crate) fn flush(&mut self) {
         if !self.waiting.is_empty() {
             let _ = self.batches.send(std::mem::take(&mut self.waiting));
         }
     }
 
     /// Whether the disk keeps up.
-    pub(super) fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.member.load.writes.load(Ordering::Relaxed) < UNDER_WAY
     }
 }

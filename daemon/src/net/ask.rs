@@ -1,35 +1,18 @@
 //! Questions that daemons ask each other, as JSON, over the RPC port: what a member knows that the others have not.
-//! A new one is an arm in [`answer`].
+//! `rpc_port.rs` answers them.
 
 use std::time::Duration;
 
 use member::Member;
 use model::{MemberId, Str};
-use rpc::{Answer, Question, Refusal, Reply, Request};
+use rpc::{Question, Reply, Request};
 use tokio::task::JoinSet;
 
 use super::call::Caller;
-use crate::http::App;
 use crate::member_handle::MemberHandle;
-use crate::problems::PROBLEMS;
 
 /// What became of alerts: [`alert::HistoryQuery`], answered by [`alert::History`].
 pub(crate) const HISTORY: &str = "history";
-
-/// The answer of this member.
-pub(super) async fn answer(app: &App, from: MemberId, question: Question) -> Answer {
-    let Question { about, json } = question;
-    let malformed = |why: String| Refusal::Malformed(why.into());
-    match &*about {
-        PROBLEMS => app.problems.take(from, &json),
-        HISTORY => {
-            let query = serde_json::from_str(&json).map_err(|e| malformed(e.to_string()))?;
-            let history = app.services.history.read(query, &app.member_id.to_string()).await;
-            Ok(Reply::Text(serde_json::to_string(&history).expect("plain data").into()))
-        }
-        _ => Err(malformed(format!("no daemon answers questions about {about}"))),
-    }
-}
 
 /// Asks all other members that are up, and gives their answers: JSON, or why there is none.
 pub(crate) async fn ask_others(

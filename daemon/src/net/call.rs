@@ -7,7 +7,7 @@ use member::CallError;
 use rpc::{Answer, Header, Refusal, Request};
 
 use super::credentials::Credentials;
-use super::refused::Refused;
+use crate::listener::refused::Refused;
 
 /// Content type of calls and answers; its absence tells an HTTP API from an RPC port.
 pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";

@@ -92,8 +92,8 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::listener::refused::Refused;
     use crate::net::credentials::Credentials;
-    use crate::net::refused::Refused;
 
     #[tokio::test]
     async fn whoever_is_away_or_never_answers_misses_the_points_and_holds_up_nobody_for_long() {

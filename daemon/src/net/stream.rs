@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::resolve;
-use crate::http::server::{Ended, Places};
+use crate::listener::{ClosedConnections, ConnectionLimiter};
 use crate::member_handle::MemberHandle;
 
 /// Bytes of one message; memberlist's limit of a push state.
@@ -28,8 +28,12 @@ const EXCHANGE_LIMIT: Duration = Duration::from_secs(10);
 const EXCHANGES: usize = 128;
 
 /// Serves push/pulls for ever.
-pub(crate) async fn serve(listener: TcpListener, member: MemberHandle, ended: Arc<Ended>) {
-    let places = Places::new(EXCHANGES, ended);
+pub(crate) async fn serve(
+    listener: TcpListener,
+    member: MemberHandle,
+    ended: Arc<ClosedConnections>,
+) {
+    let places = ConnectionLimiter::new(EXCHANGES, ended);
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,

@@ -15,15 +15,15 @@ use tokio::time::Instant;
 use super::kinds::KINDS;
 use super::losses::Losses;
 use super::traffic::Traffic;
-use super::{Known, REMEMBERED};
+use super::{Known, Problems, REMEMBERED};
+use crate::app::App;
 use crate::clock;
 use crate::config::check_protocols;
-use crate::http::App;
 use crate::load::Mistake;
 use crate::member_handle::Gone;
 use crate::tasks::Disagreement;
 use crate::tasks::findings::{Finding, missing_section};
-use crate::tasks::worker::Running;
+use crate::workers::Running;
 
 /// Between two looks, and between two thorough ones.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -137,6 +137,7 @@ fn subject(name: &alert::HandlerName) -> String {
 /// Looks at the member again and again.
 pub(super) struct Observer {
     app: Arc<App>,
+    problems: Arc<Problems>,
     losses: Losses,
     traffic: Traffic,
     thorough: Arc<Thorough>,
@@ -147,11 +148,11 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    pub(super) fn new(app: Arc<App>) -> Self {
+    pub(super) fn new(app: Arc<App>, problems: Arc<Problems>) -> Self {
         let (losses, traffic, thorough) = Default::default();
         // The first look must not delay the start.
         let next = [Instant::now() + PAUSE; 2];
-        Self { app, losses, traffic, thorough, next, changed: (0, None) }
+        Self { app, problems, losses, traffic, thorough, next, changed: (0, None) }
     }
 
     /// Looks until the member ends.
@@ -165,7 +166,7 @@ impl Observer {
     pub(super) async fn look(&mut self) -> Result<Duration, Gone> {
         let app = self.app.clone();
         let mut began = Instant::now();
-        let asked = app.problems.lock().fail_elsewhere();
+        let asked = self.problems.lock().fail_elsewhere();
         let thorough = self.thorough.clone();
         let look = move |member: &Member| MemberSeen::of(member, &asked, &thorough);
         let mut seen = app.member.look(look).await?;
@@ -188,7 +189,7 @@ impl Observer {
         let failed =
             seen.failed.iter().map(|(name, last, error, lost)| (name, at(*last), error, *lost));
         let failing_handlers = {
-            let mut known = app.problems.lock();
+            let mut known = self.problems.lock();
             known.follow(app.member_id, up, &all);
             known.delivered =
                 seen.delivered.iter().map(|(name, last)| (name.clone(), at(*last))).collect();
@@ -203,8 +204,8 @@ impl Observer {
         let found = KINDS.iter().enumerate();
         let found =
             found.flat_map(|(n, kind)| (kind.find)(&observed).into_iter().map(move |it| (n, it)));
-        app.problems.lock().find(now, found);
-        app.tasks.set_problems(app.problems.of_tasks());
+        self.problems.lock().find(now, found);
+        app.tasks.set_problems(self.problems.of_tasks());
         Ok(began.elapsed())
     }
 
@@ -239,7 +240,7 @@ impl Observer {
             failing_tasks,
             disk: app.disk_trouble(),
             users: app.auth.trouble(),
-            files: app.loads.mistakes(),
+            files: app.loader.mistakes(),
             old_database: app.old_database(),
             influxdbs: self.influxdbs(),
             waiting_points: self.waiting_points(),

@@ -9,7 +9,7 @@ use model::{BootGeneration, MemberId, Str};
 use rpc::{Answer, Call, Question, Refusal, Reply};
 
 use super::{Problems, Report};
-use crate::http::App;
+use crate::app::App;
 use crate::net::ask::ask_others;
 
 /// What [`Question::about`] says.
@@ -30,11 +30,11 @@ impl Problems {
 
 /// Sends the list to the other members when it has changed, or when one of them has started or come back, until this one
 /// ends. At rest nothing is sent.
-pub(super) async fn share(app: Arc<App>) {
+pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
     // The starts of members that have the list, and the list.
     let mut told = (Vec::new(), Str::default());
     while let Ok(up) = app.member.look(others).await {
-        let report = app.problems.lock().report();
+        let report = problems.lock().report();
         let json: Str = serde_json::to_string(&report).expect("texts and numbers").into();
         let (count, news) = (up.len(), (up, json.clone()));
         if count > 0 && news != told {

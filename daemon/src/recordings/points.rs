@@ -13,7 +13,7 @@ use model::line::{self, Interner, Precision};
 use model::{Point, Str, Time};
 
 use super::disk::Disk;
-use crate::http::BODY_LIMIT;
+use crate::listener::BODY_LIMIT;
 
 /// Points that are read at once.
 const CHUNK: usize = 512;

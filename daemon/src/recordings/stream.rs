@@ -10,8 +10,8 @@ use model::{Duration, Point, Time};
 
 use super::points::PointWriter;
 use crate::clock;
-use crate::tasks::feed::Feed;
-use crate::tasks::worker::Job;
+use crate::workers::Job;
+use crate::workers::feed::Feed;
 
 /// How long after its end a recording waits for a point that ends it. Points of its time may still be on their way.
 pub(super) const LATE: Duration = Duration::from_secs(10);
@@ -87,7 +87,7 @@ mod tests {
 
     use super::super::points::PointReader;
     use super::*;
-    use crate::tasks::feed::QUEUE_BYTES;
+    use crate::workers::feed::QUEUE_BYTES;
 
     fn points(lines: &str) -> Job {
         let name = "x".into();

@@ -13,8 +13,8 @@ use replay::Host;
 
 use crate::member_handle::Backlog;
 use crate::task_host::TaskHost;
-use crate::tasks::worker::{Written, log_line};
 use crate::udf::Agent;
+use crate::workers::{Written, log_line};
 
 /// The member, as a replayed task sees it.
 pub(super) struct ReplayHost {

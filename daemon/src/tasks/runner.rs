@@ -13,9 +13,7 @@ use model::{Group, Str, Time};
 use tokio::sync::oneshot;
 
 use super::definition::{Dbrp, Definition};
-use super::feed::Feed;
-use super::worker::{Job, Running, Then, Worker};
-use super::{Refused, alive, script};
+use super::{Refused, script};
 use crate::clock;
 use crate::config::Deadman;
 use crate::deliver::services::Services;
@@ -26,6 +24,9 @@ use crate::member_handle::MemberHandle;
 use crate::sideload::Sideloads;
 use crate::store::Store;
 use crate::udf::{self, Wake};
+use crate::workers::alive;
+use crate::workers::feed::Feed;
+use crate::workers::{Job, Running, Then, Worker};
 
 /// How long a stopped task may take to run its points and end its requests in flight.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
@@ -252,7 +253,9 @@ impl Runner {
         store: &Store,
     ) -> Result<(), String> {
         let Place { key, worker, feed, .. } = place.clone();
-        let alive = tokio::task::block_in_place(|| alive::read(store, definition));
+        let alive = tokio::task::block_in_place(|| {
+            alive::read(store, &definition.id, definition.version())
+        });
         let (task, plan) = self.build(definition, key.0, alive.clone())?;
         let (id, dbrps) = (Str::from(definition.id.as_str()), pairs(&definition.dbrps));
         let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();

@@ -16,9 +16,10 @@ use serde_json::json;
 use tokio::sync::Notify;
 
 use super::definition::{Definition, Status, Template};
-use super::{Refused, RunState, TASKS, TEMPLATES, Tasks, alive, script};
-use crate::load;
+use super::loaded;
+use super::{Refused, RunState, TASKS, TEMPLATES, Tasks, script};
 use crate::store::{Change, StoreError, Table};
+use crate::workers::alive;
 
 /// The definitions of one kind among those that changed, by id, and what the store must change for them.
 fn read<T: Serialize + DeserializeOwned>(
@@ -122,7 +123,7 @@ impl Tasks {
         if self.shared.is_none() {
             return Ok(());
         }
-        let loaded = load::made(&self.store)?;
+        let loaded = loaded::made(&self.store)?;
         definitions.retain(|(key, _)| !loaded.contains(key));
         let shared = self.runner.member.command(Command::Share(definitions)).await;
         shared.map(drop).map_err(|why| Refused::Failed(why.to_string()))
@@ -207,7 +208,7 @@ impl Tasks {
             return;
         }
         let taken = async {
-            let loaded = load::made(&self.store)?;
+            let loaded = loaded::made(&self.store)?;
             keys.retain(|key| !loaded.contains(key));
             let mut wanted = self.shared_now(keys).await;
             wanted.retain(|(key, text)| self.own(key) != *text);

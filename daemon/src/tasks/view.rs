@@ -8,11 +8,10 @@ use model::Time;
 use serde_json::{Map, Value as Json, json};
 
 use super::definition::{Definition, Status, Template};
-use super::worker::Running;
 use super::{RunState, Tasks, script, vars};
 use crate::clock;
-use crate::http::answer::Link;
-use crate::http::lists::ListParameters;
+use crate::link::Link;
+use crate::workers::Running;
 
 /// How scripts and graphs are shown.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,11 +88,6 @@ impl Tasks {
             shown.insert("index".to_owned(), json!(conditions));
         }
         Some(shown)
-    }
-
-    /// Ids of the tasks that a list is to have.
-    pub(crate) fn select(&self, parameters: &ListParameters) -> Vec<String> {
-        parameters.select(self.known().tasks.keys(), |id| id).into_iter().cloned().collect()
     }
 
     /// Ids of the tasks that are wanted by id and error, those with an error first.

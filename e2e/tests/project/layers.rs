@@ -1,8 +1,10 @@
-//! Which crate may import which: the table of ARCHITECTURE.md, compared with `cargo metadata`.
+//! Allowed imports: between crates (the table in ARCHITECTURE.md), and between the modules of the daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
+
+use crate::tidy::{root, sources};
 
 /// Each crate, and the crates it may import.
 const TABLE: &[(&str, &[&str])] = &[
@@ -102,5 +104,49 @@ fn only_the_operator_knows_kubernetes() {
     for (name, imported) in imports(&[DependencyKind::Normal, DependencyKind::Build]) {
         let kube = imported.iter().find(|i| i.starts_with("kube") || *i == "k8s-openapi");
         assert!(name == "kapacitor-operator" || kube.is_none(), "{name} imports {kube:?}");
+    }
+}
+
+/// The modules of `daemon/src` in the order of the layer table in ARCHITECTURE.md, lowest first.
+fn module_order() -> Vec<String> {
+    let page = std::fs::read_to_string(root().join("ARCHITECTURE.md")).expect("readable");
+    let (_, section) = page.split_once("## Modules of kapacitord").expect("the section exists");
+    let section = section.split("\n## ").next().unwrap_or_default();
+    let cells = section.lines().filter_map(|row| row.split('|').nth(2));
+    cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
+}
+
+/// An order that all imports follow rules out import cycles.
+#[test]
+fn modules_of_the_daemon_import_only_those_below_them() {
+    let order = module_order();
+    let rank = |module: &str| order.iter().position(|listed| listed == module);
+    let daemon = root().join("daemon/src");
+    for path in sources() {
+        let Ok(file) = path.strip_prefix(&daemon) else { continue };
+        let file = file.to_string_lossy();
+        let module = file.split(['/', '.']).next().unwrap_or_default();
+        if ["lib", "main"].contains(&module) || file.contains("tests") {
+            continue;
+        }
+        let own = rank(module);
+        assert!(own.is_some(), "add `{module}` to the table of modules in ARCHITECTURE.md");
+        let text = std::fs::read_to_string(&path).expect("readable");
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+        for import in lines.flat_map(|line| line.split("crate::").skip(1)) {
+            let path = import.split(';').next().unwrap_or_default();
+            // `crate::{a, b}` names several modules.
+            let names = path.strip_prefix('{').map_or(vec![path], |all| all.split(',').collect());
+            for name in names {
+                let other = name.trim().split(|c: char| !c.is_alphanumeric() && c != '_').next();
+                let other = other.unwrap_or_default();
+                assert!(
+                    rank(other) <= own,
+                    "daemon/src/{file} imports `{other}`, which ARCHITECTURE.md lists after `{module}`: \
+                     move the shared code down, or pass it in"
+                );
+            }
+        }
     }
 }

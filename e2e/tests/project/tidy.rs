@@ -46,11 +46,11 @@ const CORE: &[&str] =
 const READERS: [&str; 3] =
     ["daemon/connect/src/response.rs", "daemon/client/src/stream.rs", "daemon/src/net/call.rs"];
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e lies in the root").to_owned()
 }
 
-fn sources() -> Vec<PathBuf> {
+pub(crate) fn sources() -> Vec<PathBuf> {
     let mut found = Vec::new();
     for top in ["daemon", "operator", "e2e"] {
         collect(&root().join(top), &mut found);

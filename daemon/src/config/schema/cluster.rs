@@ -99,6 +99,9 @@ pub(super) static ALERT: Section = Section::table(
         /// Most MiB that this takes in data_dir, of which the oldest are forgotten first. 0: no
         /// history.
         "history-size" = Int(64);
+        /// Also write every alert to the measurement `alerts` of the database `chronograf` in the
+        /// default InfluxDB, where Chronograf's alert history reads it.
+        "history-influxdb" = Bool(false);
         /// Let everybody who may define tasks and handlers define such as run programs (exec) or
         /// write to any file (log) of the member's host. Without it that takes a login with the
         /// permission `exec`, or the member's admin.token.

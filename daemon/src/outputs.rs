@@ -11,12 +11,12 @@ use rpc::{ClusterState, SpecKey};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::{Disk, MemberHandle};
 use crate::deliver::Deliverer;
 use crate::fault;
+use crate::member_handle::{Disk, Executor, MemberHandle};
 use crate::net::{datagram, probe::Dialer, stream};
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::worker::{Job, Worker};
+use crate::workers::{Job, Worker};
 
 /// What the rest of the daemon must hear of the member.
 pub(crate) enum Notice {
@@ -47,9 +47,16 @@ pub(crate) struct OutputExecutor {
     pub(crate) key: Key,
 }
 
-impl OutputExecutor {
-    /// Hands one output to who does it.
-    pub(super) fn carry_out(&mut self, output: Output) {
+impl Executor for OutputExecutor {
+    fn member(&self) -> &MemberHandle {
+        &self.member
+    }
+
+    fn disk_has_room(&self) -> bool {
+        self.disk.has_room()
+    }
+
+    fn carry_out(&mut self, output: Output) {
         match output {
             Output::Persist { number, write } => self.disk.write(number, write),
             Output::Datagram { to, bytes } => self.packets.send(&self.member, to.address, bytes),
@@ -98,18 +105,18 @@ impl OutputExecutor {
         }
     }
 
-    /// All outputs of a round were taken: the writes among them are given to the disk together.
-    pub(super) fn flush(&mut self) {
+    fn flush(&mut self) {
         self.disk.flush();
     }
 
-    /// Tasks that waited for the member may go on.
-    pub(super) fn wake_tasks(&self) {
+    fn wake_tasks(&self) {
         for worker in &self.workers {
             worker.give(Job::Wake);
         }
     }
+}
 
+impl OutputExecutor {
     fn notice(&self, notice: Notice) {
         // Nobody listens any more only when the daemon goes down.
         let _ = self.notices.send(notice);

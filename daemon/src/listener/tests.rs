@@ -26,7 +26,7 @@ fn limits() -> Limits {
 /// How many connections ended for their headers, and for silence, once there are so many.
 async fn ended(limits: &Limits, wanted: [u64; 2]) {
     let counts =
-        || [&limits.ended.headers, &limits.ended.silent].map(|n| n.load(Ordering::Relaxed));
+        || [&limits.ended.headers, &limits.ended.timed_out].map(|n| n.load(Ordering::Relaxed));
     let all = async {
         while counts() != wanted {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -183,7 +183,7 @@ async fn silent_connections_keep_nobody_out() {
         assert!(rest(send(at, &ask("/")).await).await.ends_with("here"));
     }
     assert!(rest(slow).await.ends_with("done"), "who is being answered stays");
-    assert!(limits.ended.crowded.load(Ordering::Relaxed) > 12);
+    assert!(limits.ended.evicted.load(Ordering::Relaxed) > 12);
 }
 
 #[tokio::test]

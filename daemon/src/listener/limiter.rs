@@ -11,16 +11,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use super::Ended;
+use super::ClosedConnections;
 use crate::clock;
 
 /// The places of one port.
-pub(crate) struct Places {
+pub(crate) struct ConnectionLimiter {
     limit: usize,
     taken: Mutex<Taken>,
     /// Somebody has gone.
     freed: Notify,
-    ended: Arc<Ended>,
+    ended: Arc<ClosedConnections>,
 }
 
 #[derive(Default)]
@@ -39,8 +39,8 @@ pub(crate) struct Activity {
 }
 
 /// The place of one connection, until it is dropped.
-pub(crate) struct Place {
-    places: Arc<Places>,
+pub(crate) struct Permit {
+    places: Arc<ConnectionLimiter>,
     number: u64,
     activity: Arc<Activity>,
 }
@@ -48,14 +48,14 @@ pub(crate) struct Place {
 /// A request that is being answered.
 pub(crate) struct Request(Arc<Activity>);
 
-impl Places {
-    pub(crate) fn new(limit: usize, ended: Arc<Ended>) -> Arc<Self> {
+impl ConnectionLimiter {
+    pub(crate) fn new(limit: usize, ended: Arc<ClosedConnections>) -> Arc<Self> {
         Arc::new(Self { limit, taken: Mutex::default(), freed: Notify::new(), ended })
     }
 
     /// A place for a connection from there; waits while every one is busy. `None`: its address has its share, and
     /// all of that is busy.
-    pub(crate) async fn take(self: &Arc<Self>, from: IpAddr) -> Option<Place> {
+    pub(crate) async fn take(self: &Arc<Self>, from: IpAddr) -> Option<Permit> {
         let from = network(from);
         loop {
             {
@@ -67,7 +67,7 @@ impl Places {
                 }
                 let idle = taken.idle(|other| !has_share || other == from);
                 if has_share || idle.is_some() {
-                    self.ended.crowded.fetch_add(1, Ordering::Relaxed);
+                    self.ended.evicted.fetch_add(1, Ordering::Relaxed);
                     let (_, activity) = taken.by_number.remove(&idle?)?;
                     activity.lost.notify_one();
                     return Some(self.enter(&mut taken, from));
@@ -84,12 +84,12 @@ impl Places {
         }
     }
 
-    fn enter(self: &Arc<Self>, taken: &mut Taken, from: IpAddr) -> Place {
+    fn enter(self: &Arc<Self>, taken: &mut Taken, from: IpAddr) -> Permit {
         let (number, activity) = (taken.next, Arc::<Activity>::default());
         activity.note();
         taken.next += 1;
         taken.by_number.insert(number, (from, activity.clone()));
-        Place { places: self.clone(), number, activity }
+        Permit { places: self.clone(), number, activity }
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
@@ -108,7 +108,7 @@ impl Taken {
     }
 }
 
-impl Place {
+impl Permit {
     pub(crate) fn activity(&self) -> &Arc<Activity> {
         &self.activity
     }
@@ -119,7 +119,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
         self.places.taken().by_number.remove(&self.number);
         self.places.freed.notify_one();
@@ -157,7 +157,7 @@ pub(crate) fn network(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    async fn is_lost(place: &Place) -> bool {
+    async fn is_lost(place: &Permit) -> bool {
         tokio::select! {
             biased;
             () = place.lost() => true,
@@ -169,7 +169,7 @@ mod tests {
     async fn who_comes_gets_the_place_of_the_connection_that_is_idle_longest() {
         let [one, two, other]: [IpAddr; 3] =
             ["10.0.0.1", "10.0.0.2", "fd00::1"].map(|ip| ip.parse().expect("an address"));
-        let places = Places::new(4, Arc::default());
+        let places = ConnectionLimiter::new(4, Arc::default());
         let first = places.take(one).await.expect("free");
         let request = first.activity().request();
         let second = places.take(one).await.expect("free");
@@ -184,13 +184,13 @@ mod tests {
         assert!(is_lost(&third).await, "it was opened before the first was answered");
         let _seventh = places.take("fd00::2".parse().expect("one")).await.expect("of all");
         assert!(is_lost(&fifth).await && !is_lost(&first).await && !is_lost(&sixth).await);
-        assert_eq!(places.ended.crowded.load(Ordering::Relaxed), 4);
+        assert_eq!(places.ended.evicted.load(Ordering::Relaxed), 4);
         drop(also_busy);
     }
 
     #[tokio::test]
     async fn while_all_are_busy_a_newcomer_waits() {
-        let places = Places::new(2, Arc::default());
+        let places = ConnectionLimiter::new(2, Arc::default());
         let addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|ip| ip.parse().expect("one"));
         let first = places.take(addresses[0]).await.expect("free");
         let second = places.take(addresses[1]).await.expect("free");

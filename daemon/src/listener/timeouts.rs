@@ -58,7 +58,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
             return read;
         }
         ready!(this.idle.as_mut().poll(cx));
-        this.limits.ended.silent.fetch_add(1, Ordering::Relaxed);
+        this.limits.ended.timed_out.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }

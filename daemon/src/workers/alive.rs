@@ -8,7 +8,6 @@ use model::{Dimensions, Group, Str};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::definition::Definition;
 use crate::store::{Change, Store, StoreError, Table};
 
 const ALIVE: Table<Row> = Table::new("alive");
@@ -61,12 +60,12 @@ pub(crate) fn forget(task: &str) -> Change {
 }
 
 /// What was kept of a task, if it is still defined as it was then.
-pub(crate) fn read(store: &Store, task: &Definition) -> Alive {
-    let row = store.get(ALIVE, &task.id).unwrap_or_else(|error| {
-        tracing::warn!(service = "task_store", task = %task.id, %error, "silence since the last run goes unnoticed");
+pub(crate) fn read(store: &Store, task: &str, version: u64) -> Alive {
+    let row = store.get(ALIVE, task).unwrap_or_else(|error| {
+        tracing::warn!(service = "task_store", task, %error, "silence since the last run goes unnoticed");
         None
     });
-    let Some(row) = row.filter(|row| row.version == task.version()) else { return Alive::new() };
+    let Some(row) = row.filter(|row| row.version == version) else { return Alive::new() };
     let groups = |keys: Vec<Key>| keys.into_iter().map(Group::from).collect();
     row.nodes.into_iter().map(|(node, keys)| (node.into(), groups(keys))).collect()
 }

@@ -12,19 +12,21 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use member::{Command, Input};
 use model::{MemberId, Str};
-use rpc::{Call, Header, MAX_INBOUND_CALLS, Refusal, Request};
+use rpc::{Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use super::call::{CONTENT_TYPE, RETRY_AFTER_MS};
-use super::credentials::Credentials;
-use super::refused::Refused;
-use crate::http::App;
-use crate::http::bodies::{self, Bodies};
-use crate::http::server::Visit;
+use crate::app::App;
 use crate::http::write::take;
 use crate::ingest::Ingest;
+use crate::listener::ConnectionInfo;
+use crate::listener::bodies::{self, Bodies};
+use crate::listener::refused::Refused;
 use crate::member_handle::MemberHandle;
+use crate::net::ask::HISTORY;
+use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
+use crate::net::credentials::Credentials;
+use crate::problems::{PROBLEMS, Problems};
 
 /// What the port works with.
 #[derive(Clone)]
@@ -37,12 +39,13 @@ pub(crate) struct Port {
     pub(crate) ingest: Arc<Ingest>,
     /// Answers the questions of other daemons.
     pub(crate) app: Arc<App>,
+    pub(crate) problems: Arc<Problems>,
 }
 
 /// Who calls.
 struct Caller {
     address: SocketAddr,
-    visit: Arc<Visit>,
+    visit: Arc<ConnectionInfo>,
 }
 
 /// The router of the RPC port.
@@ -56,7 +59,7 @@ pub(crate) fn router(port: Port) -> Router {
 async fn answer(
     State((port, places)): State<(Port, Arc<Semaphore>)>,
     ConnectInfo(address): ConnectInfo<SocketAddr>,
-    Extension(visit): Extension<Arc<Visit>>,
+    Extension(visit): Extension<Arc<ConnectionInfo>>,
     request: axum::extract::Request,
 ) -> Response {
     let Some(call) = Call::of_path(request.uri().path()) else {
@@ -133,9 +136,24 @@ impl Port {
             self.add(from, address).await?;
         }
         if let (Ok(_), Some((from, question))) = (&answer, question) {
-            return super::ask::answer(&self.app, from, question).await;
+            return self.answer_question(from, question).await;
         }
         answer
+    }
+
+    async fn answer_question(&self, from: MemberId, question: Question) -> rpc::Answer {
+        let Question { about, json } = question;
+        let malformed = |why: String| Refusal::Malformed(why.into());
+        match &*about {
+            PROBLEMS => self.problems.take(from, &json),
+            HISTORY => {
+                let query = serde_json::from_str(&json).map_err(|e| malformed(e.to_string()))?;
+                let history =
+                    self.app.services.history.read(query, &self.app.member_id.to_string()).await;
+                Ok(Reply::Text(serde_json::to_string(&history).expect("plain data").into()))
+            }
+            _ => Err(malformed(format!("no daemon answers questions about {about}"))),
+        }
     }
 
     /// Adds a member that asks for it.

@@ -108,7 +108,7 @@ fn word<T: Default + DeserializeOwned>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::auth::user::Kind;
+    use crate::config::user::Kind;
 
     const HASH: &str = "$2y$04$......................................................";
 

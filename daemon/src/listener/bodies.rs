@@ -10,23 +10,21 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use connect::response::json_memory;
 use hyper::body::{Body as _, Frame, SizeHint};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, Sleep, sleep};
-
-use super::frame::refused;
 
 /// Bytes of all bodies that were read and whose requests are not answered yet.
 const TOGETHER: usize = 256 << 20;
 
 /// Lines of points that all writes together may have read and not yet given to tasks. The shortest line becomes
 /// a point of 200 bytes. InfluxDB forwards fewer at once: it takes 25 MB, and adds a time to each line.
-pub(super) const LINES: usize = 1_000_000;
+pub(crate) const LINES: usize = 1_000_000;
 
 /// The answer to a request that finds no room.
-pub(super) const TOO_MUCH: &str = "too much is being written at once; try again soon";
+pub(crate) const TOO_MUCH: &str = "too much is being written at once; try again soon";
 
 /// How long a client may send nothing in the middle of a body.
 const STILL: Duration = Duration::from_secs(30);
@@ -55,14 +53,14 @@ impl Bodies {
     }
 
     /// Room for so many bytes that are made of a body; `None`: there is too little.
-    pub(super) fn hold(self: &Arc<Self>, made: usize) -> Option<Share> {
+    pub(crate) fn hold(self: &Arc<Self>, made: usize) -> Option<Share> {
         let (bytes, over) = (AtomicUsize::new(0), AtomicBool::new(false));
         let share = Share { bodies: self.clone(), bytes, over };
         share.take(made).then_some(share)
     }
 
     /// Waits until the lines of a write may be read; `None`: they are too many for one write.
-    pub(super) async fn read(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn read(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
         let lines = model::line::most_lines(body);
         if lines > LINES {
             self.refused.fetch_add(1, Ordering::Relaxed);
@@ -73,7 +71,7 @@ impl Bodies {
 }
 
 /// What one request holds until it is answered.
-pub(super) struct Share {
+pub(crate) struct Share {
     bodies: Arc<Bodies>,
     bytes: AtomicUsize,
     over: AtomicBool,
@@ -107,14 +105,13 @@ pub(crate) async fn measure(
     if request.body().is_end_stream() {
         return next.run(request).await;
     }
-    let uri = request.uri().clone();
     let still = bodies.still;
     let together = bodies.together;
     let (bytes, over) = (AtomicUsize::new(0), AtomicBool::new(false));
     let share = Arc::new(Share { bodies, bytes, over });
     // Lines of points have a limit of their own.
     let weigh: fn(&[u8]) -> usize =
-        if uri.path().ends_with("/write") { <[u8]>::len } else { json_memory };
+        if request.uri().path().ends_with("/write") { <[u8]>::len } else { json_memory };
     let measured = request.map(|body| {
         let (share, timer) = (share.clone(), Box::pin(sleep(still)));
         Body::new(Measured { body, share, weigh, still, timer })
@@ -123,9 +120,9 @@ pub(crate) async fn measure(
     if share.over.load(Ordering::Relaxed) {
         if share.bytes.load(Ordering::Relaxed) > together {
             let text = "the body has too many values; send less at once";
-            return refused(&uri, StatusCode::PAYLOAD_TOO_LARGE, text);
+            return (StatusCode::PAYLOAD_TOO_LARGE, text).into_response();
         }
-        return refused(&uri, StatusCode::SERVICE_UNAVAILABLE, TOO_MUCH);
+        return (StatusCode::SERVICE_UNAVAILABLE, TOO_MUCH).into_response();
     }
     response
 }

@@ -3,15 +3,19 @@
 //! Both the HTTP API and the RPC port are served by it. Slow clients and too many connections
 //! of one client do not affect others.
 
-mod places;
+pub(crate) mod bodies;
+mod limiter;
+pub(crate) mod refused;
 mod timeouts;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use axum::http::StatusCode;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -23,23 +27,41 @@ use tokio::sync::watch;
 use tokio_rustls::server::TlsStream;
 use tower::ServiceExt as _;
 
-pub(crate) use self::places::{Places, network};
+pub(crate) use self::limiter::{ConnectionLimiter, network};
+use self::refused::Refused;
 use self::timeouts::TimedStream;
-use crate::net::refused::Refused;
 use crate::tls::Acceptor;
+
+/// Bytes of a request's body, unpacked too. InfluxDB sends at most 25 MB at once.
+pub(crate) const BODY_LIMIT: usize = 32 << 20;
+
+/// Counts of HTTP responses by status code.
+#[derive(Debug, Default)]
+pub(crate) struct ResponseCounts(Mutex<BTreeMap<u16, u64>>);
+
+impl ResponseCounts {
+    pub(crate) fn note(&self, status: StatusCode) {
+        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *counts.entry(status.as_u16()).or_default() += 1;
+    }
+
+    pub(crate) fn counts(&self) -> BTreeMap<u16, u64> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
 
 /// Connections that a limit has ended.
 #[derive(Debug, Default)]
-pub(crate) struct Ended {
+pub(crate) struct ClosedConnections {
     /// Their headers were too long, or too slow.
     pub(crate) headers: AtomicU64,
     /// Their client said nothing, or took nothing, for too long.
-    pub(crate) silent: AtomicU64,
+    pub(crate) timed_out: AtomicU64,
     /// Another one needed the place; or there was none for them.
-    pub(crate) crowded: AtomicU64,
+    pub(crate) evicted: AtomicU64,
 }
 
-impl Ended {
+impl ClosedConnections {
     /// A connection has ended with this error, or with one behind it.
     fn note(&self, error: &(dyn std::error::Error + 'static)) {
         let mut causes = std::iter::successors(Some(error), |error| error.source());
@@ -52,7 +74,7 @@ impl Ended {
             if error.downcast_ref().is_some_and(headers) {
                 Some(&self.headers)
             } else {
-                error.downcast_ref().is_some_and(deaf).then_some(&self.silent)
+                error.downcast_ref().is_some_and(deaf).then_some(&self.timed_out)
             }
         });
         if let Some(counter) = counter {
@@ -64,7 +86,7 @@ impl Ended {
 /// Limits of one listener.
 #[derive(Clone, Debug)]
 pub(crate) struct Limits {
-    /// Connections at once, see [`Places`].
+    /// Connections at once, see [`ConnectionLimiter`].
     pub(crate) connections: usize,
     /// From the first byte to the end of the headers; until the first byte of all, too.
     pub(crate) header_time: Duration,
@@ -75,7 +97,7 @@ pub(crate) struct Limits {
     /// How long a client may take nothing of what is sent to it.
     pub(crate) deaf_time: Duration,
     /// Counts whom they concerned.
-    pub(crate) ended: Arc<Ended>,
+    pub(crate) ended: Arc<ClosedConnections>,
 }
 
 impl Default for Limits {
@@ -93,12 +115,12 @@ impl Default for Limits {
 
 /// A connection, for those who answer its requests.
 #[derive(Default)]
-pub(crate) struct Visit {
+pub(crate) struct ConnectionInfo {
     end: OnceLock<Box<dyn FnOnce() + Send + Sync>>,
     certificates: OnceLock<Vec<CertificateDer<'static>>>,
 }
 
-impl Visit {
+impl ConnectionInfo {
     /// Has something done when the connection has ended; what was asked first counts.
     pub(crate) fn at_end<F: FnOnce() + Send + Sync + 'static>(&self, end: impl FnOnce() -> F) {
         self.end.get_or_init(|| Box::new(end()));
@@ -110,7 +132,7 @@ impl Visit {
     }
 }
 
-impl Drop for Visit {
+impl Drop for ConnectionInfo {
     fn drop(&mut self) {
         if let Some(end) = self.end.take() {
             end();
@@ -129,7 +151,7 @@ pub(crate) async fn serve(
     mut stop: watch::Receiver<bool>,
     grace: Duration,
 ) {
-    let places = Places::new(limits.connections, limits.ended.clone());
+    let places = ConnectionLimiter::new(limits.connections, limits.ended.clone());
     loop {
         let stream = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -149,7 +171,7 @@ pub(crate) async fn serve(
             _ = stop.wait_for(|stop| *stop) => break,
         };
         let Some(place) = place else { continue };
-        let (visit, activity) = (Arc::new(Visit::default()), place.activity().clone());
+        let (visit, activity) = (Arc::new(ConnectionInfo::default()), place.activity().clone());
         let (router, visited) = (router.clone(), visit.clone());
         let service = tower::service_fn(move |mut request: hyper::Request<Incoming>| {
             request.extensions_mut().insert(ConnectInfo(peer));

@@ -4,6 +4,8 @@
 //! and come back as jobs; a task that has too much in flight keeps its points in its own inbox
 //! while the worker goes on with the others. Tasks that rest cost it nothing.
 
+pub(crate) mod alive;
+pub(crate) mod feed;
 mod log;
 mod written;
 
@@ -22,8 +24,8 @@ use tokio::sync::oneshot;
 pub(crate) use log::log_line;
 pub(crate) use written::{POINT_BYTES, Written};
 
-use super::alive::Alive;
-use super::feed::Feed;
+use self::alive::Alive;
+use self::feed::Feed;
 use crate::clock;
 use crate::member_handle::Backlog;
 use crate::udf::Agent;

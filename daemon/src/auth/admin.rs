@@ -6,18 +6,17 @@
 use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock};
 
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, header};
 use ed25519_dalek::{Signature, Verifier as _, VerifyingKey};
 use model::{ClusterId, Time};
 use serde::Deserialize;
 
-use super::answer::Refusal;
 use crate::auth::jwt::Jwt;
 use crate::config::keys::AdminKey;
 use crate::logging::Secret;
 
 /// What permits changes.
-pub(crate) struct Permission {
+pub(crate) struct AdminAccess {
     pub(crate) token: Secret,
     pub(crate) token_file: PathBuf,
     pub(crate) admin_keys: RwLock<Vec<AdminKey>>,
@@ -45,19 +44,19 @@ impl Default for Audience {
     }
 }
 
-impl Permission {
+impl AdminAccess {
     /// The keys of the configuration have changed.
     pub(crate) fn set_admin_keys(&self, keys: Vec<AdminKey>) {
         *self.admin_keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
     }
 
-    /// Refuses with 401 and what to do.
+    /// Checks the bearer token. The error says how to get one.
     pub(crate) fn check(
         &self,
         headers: &HeaderMap,
         cluster: ClusterId,
         now: Time,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), String> {
         if self.open {
             return Ok(());
         }
@@ -66,15 +65,12 @@ impl Permission {
             .and_then(|v| v.to_str().ok())
             .and_then(|v| v.strip_prefix("Bearer "));
         let refuse = |why: &str| {
-            Refusal::new(
-                StatusCode::UNAUTHORIZED,
-                format!(
-                    "{why}: this needs the token of this member's file {} (kapacitor and \
+            format!(
+                "{why}: this needs the token of this member's file {} (kapacitor and \
                      kapacitorctl on the same host find it through the daemon's configuration; \
                      elsewhere set KAPACITOR_ADMIN_TOKEN), or a token signed by one of [cluster] \
                      admin-keys",
-                    self.token_file.display()
-                ),
+                self.token_file.display()
             )
         };
         match bearer {
@@ -145,7 +141,7 @@ mod tests {
         let key = SigningKey::from_bytes(&[7; 32]);
         let other = SigningKey::from_bytes(&[8; 32]);
         let cluster: ClusterId = "876ddfb4-1879-4f40-87e2-4080c04d3096".parse().unwrap();
-        let permission = Permission {
+        let permission = AdminAccess {
             token: Secret::new("sesame"),
             token_file: "/data/admin.token".into(),
             admin_keys: RwLock::new(vec![AdminKey(key.verifying_key().to_bytes())]),
@@ -168,7 +164,7 @@ mod tests {
             let got = permission.check(&headers, cluster, Time(10_000_000_000)).err();
             match (got, refused) {
                 (None, None) => {}
-                (Some(got), Some(why)) => assert!(got.text.contains(why), "{}", got.text),
+                (Some(got), Some(why)) => assert!(got.contains(why), "{got}"),
                 (got, _) => panic!("{token:?}: {got:?}"),
             }
         }

@@ -1,0 +1,88 @@
+//! The parts of a running member, as the HTTP API, the RPC port and the search for problems see them.
+
+use std::sync::Arc;
+
+use crate::auth::Auth;
+use crate::auth::admin::AdminAccess;
+use crate::auth::host::HostRight;
+use crate::auth::origin::Origins;
+use crate::config::Config;
+use crate::deliver::services::Services;
+use crate::health::DiskHealth;
+use crate::influxdb::turn::Outlet;
+use crate::influxdb::write::Writer;
+use crate::ingest::Ingest;
+use crate::keys::Keys;
+use crate::listener::bodies::Bodies;
+use crate::listener::refused::Refused;
+use crate::listener::{ClosedConnections, ResponseCounts};
+use crate::load::Loader;
+use crate::logging::Log;
+use crate::member_handle::MemberHandle;
+use crate::net::credentials::Credentials;
+use crate::net::forward::Forwarder;
+use crate::net::probe::Dialer;
+use crate::overrides::Overrides;
+use crate::recordings::Recordings;
+use crate::replays::Replays;
+use crate::subscribe::{SubscriptionSyncs, Subscriptions};
+use crate::tasks::Tasks;
+use crate::udp::Packets;
+
+/// The parts of a running member.
+pub(crate) struct App {
+    pub(crate) config: Arc<Config>,
+    pub(crate) member: MemberHandle,
+    pub(crate) tasks: Arc<Tasks>,
+    pub(crate) recordings: Arc<Recordings>,
+    pub(crate) replays: Replays,
+    pub(crate) ingest: Arc<Ingest>,
+    pub(crate) packets: Arc<Packets>,
+    pub(crate) subscriptions: Arc<Subscriptions>,
+    pub(crate) subscription_syncs: SubscriptionSyncs,
+    pub(crate) writer: Arc<Writer>,
+    pub(crate) outlet: Arc<Outlet>,
+    pub(crate) overrides: Arc<Overrides>,
+    pub(crate) services: Arc<Services>,
+    pub(crate) auth: Arc<Auth>,
+    pub(crate) permission: Arc<AdminAccess>,
+    /// What everybody may do on this host.
+    pub(crate) host: HostRight,
+    pub(crate) keys: Arc<Keys>,
+    pub(crate) credentials: Arc<Credentials>,
+    pub(crate) refused: Arc<Refused>,
+    /// At the HTTP API with `https-enabled`.
+    pub(crate) refused_http: Arc<Refused>,
+    pub(crate) dialer: Dialer,
+    pub(crate) bodies: Arc<Bodies>,
+    pub(crate) forwarder: Forwarder,
+    pub(crate) responses: ResponseCounts,
+    pub(crate) origins: Origins,
+    /// Connections of both ports.
+    pub(crate) ended: Arc<ClosedConnections>,
+    pub(crate) log: Log,
+    pub(crate) disk: Arc<DiskHealth>,
+    pub(crate) loader: Arc<Loader>,
+    pub(crate) member_id: model::MemberId,
+}
+
+impl App {
+    /// What to do with the database of the original, while this member has taken nothing from it.
+    pub(crate) fn old_database(&self) -> Option<String> {
+        let file = &self.config.storage.boltdb;
+        if self.tasks.has_any() || !file.is_file() {
+            return None;
+        }
+        let file = file.display();
+        Some(format!(
+            "{file} is the database of a Kapacitor before this one, and is not read: start that one \
+             on another port, and take over what it has with `kapacitor import http://HOST:PORT` \
+             (docs/coming-from-kapacitor.md)"
+        ))
+    }
+
+    /// Why the disk does not take writes: events, or definitions.
+    pub(crate) fn disk_trouble(&self) -> Option<String> {
+        self.disk.trouble().or_else(|| self.tasks.store().trouble())
+    }
+}
