@@ -17,7 +17,7 @@ part() {
 
 as_root=()
 [ "$(id -u)" = 0 ] || as_root=(e2e/rootless.sh)
-part env KAPACITOR_PROGRAMS="$programs" "${as_root[@]}" cargo test --quiet --workspace --test processes -- --ignored --test-threads 1
+part env KAPACITOR_PROGRAMS="$programs" MINUTES=$((($1 + 2) / 3)) "${as_root[@]}" cargo test --quiet --workspace --test processes -- --ignored --test-threads 1
 part env KAPACITOR_PROGRAMS="$programs" KILLS=200 "${as_root[@]}" cargo test --quiet --workspace --test processes -- kill_9
 part e2e/kube/run.sh "$programs"
 part e2e/fuzz.sh $(((end - SECONDS) / 60 + 1))

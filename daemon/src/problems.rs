@@ -1,15 +1,15 @@
-//! The one list of problems: all that keeps alerts from being raised or delivered, on any member.
+//! The cluster's list of problems: everything that keeps alerts from being raised or delivered.
 //!
-//! Each member finds its own problems ([`kinds`]) in what it knows of itself ([`observed`]), and sends its list to the others
-//! when it has changed, or when one of them has started. So each has all lists, and shows them without asking anybody.
+//! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the others ([`share`]). So
+//! every member can show the whole list without waiting for another one.
 
 mod kinds;
 mod losses;
-mod observed;
+mod observer;
 mod share;
 mod traffic;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -18,17 +18,17 @@ use model::{MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::app::App;
-use kinds::{Finding, KINDS};
-use observed::Observer;
+use kinds::{KINDS, Symptom};
+use observer::Observer;
 pub(crate) use share::PROBLEMS;
 
-/// Problems of one kind that a member shows; it says how many more there are.
+/// Maximum number of problems of one kind that a member lists. It counts the rest.
 const SHOWN: usize = 30;
 
-/// Characters of a text. With [`SHOWN`] it keeps the list far below what a call may carry.
+/// Maximum characters of a text. Together with [`SHOWN`], this keeps a report well below the size limit of a call.
 const MAX_TEXT: usize = 500;
 
-/// How long a member remembers what happened once, such as an alert that was refused.
+/// How long a member remembers a one-off event, such as an alert that was refused.
 const REMEMBERED: Duration = Duration::from_hours(24);
 
 /// Something that keeps alerts from being raised or delivered.
@@ -36,18 +36,16 @@ const REMEMBERED: Duration = Duration::from_hours(24);
 pub(crate) struct Problem {
     /// One of [`KINDS`].
     pub(crate) kind: String,
-    /// What it is about: `task cpu`.
+    /// The affected object, such as `task cpu`.
     pub(crate) subject: String,
     pub(crate) since: Time,
-    /// How often it happened, if that can be counted; else 1.
+    /// Number of occurrences, or 1 if they cannot be counted.
     pub(crate) count: u64,
-    /// What is wrong.
     pub(crate) text: String,
-    /// What to do.
     pub(crate) remedy: String,
 }
 
-/// A problem, and the members that have it, by the addresses of their APIs.
+/// A problem and the API addresses of the members that have it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClusterProblem {
     pub(crate) problem: Problem,
@@ -61,63 +59,63 @@ impl fmt::Display for ClusterProblem {
     }
 }
 
-/// What a member tells the others.
+/// A member's message to the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Report {
     problems: Vec<Problem>,
-    /// When this member last delivered an alert to receivers that fail for others, by subject.
+    /// The time of this member's last delivery for each handler that fails on other members.
     delivered: BTreeMap<String, Time>,
 }
 
 /// The problems of all members, as far as this one knows.
 #[derive(Debug, Default)]
-pub(crate) struct Problems(Mutex<Known>);
+pub(crate) struct Problems(Mutex<ProblemList>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct ProblemList {
     now: Time,
     /// The members that are up, with the addresses of their APIs.
     members: BTreeMap<MemberId, Str>,
     me: Option<MemberId>,
-    /// By kind, as a number in [`KINDS`], and subject. Those that may pass by themselves are among them.
+    /// By index in [`KINDS`] and subject. Includes problems that are too young to be reported.
     own: BTreeMap<(usize, String), Problem>,
     delivered: BTreeMap<String, Time>,
     others: BTreeMap<MemberId, Report>,
-    /// When another member last delivered to receivers that have failed here.
+    /// The time of another member's last delivery for each handler that failed here.
     delivered_by_others: BTreeMap<String, Time>,
 }
 
-/// Looks for problems once. What it gives goes on with that, and tells the others, until the member ends.
+/// Checks for problems once. The returned future keeps checking, and sharing the results, until the member stops.
 pub(crate) async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
     let mut observer = Observer::new(app.clone(), problems.clone());
-    // It fails only when the member ends already.
-    let _ = observer.look().await;
+    // Fails only if the member is already stopping.
+    let _ = observer.check().await;
     async {
         tokio::join!(observer.run(), share::share(app, problems));
     }
 }
 
 impl Problems {
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, ProblemList> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Those of all members; the same one on several members is one.
+    /// The problems of all members, with equal ones merged.
     pub(crate) fn all(&self) -> Vec<ClusterProblem> {
         self.lock().all()
     }
 
-    /// How many this member has, by kind; kinds without any among them.
+    /// The number of this member's problems for every kind.
     pub(crate) fn counts(&self) -> BTreeMap<&'static str, usize> {
-        let known = self.lock();
+        let list = self.lock();
         let mut counts: BTreeMap<_, _> = KINDS.iter().map(|kind| (kind.name, 0)).collect();
-        known.lasting().for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
+        list.lasting().for_each(|(kind, _)| *counts.entry(KINDS[kind].name).or_default() += 1);
         counts
     }
 
-    /// What is wrong with tasks, by id: here, or else on another member.
+    /// One problem for each affected task, by id. This member's come first.
     pub(crate) fn of_tasks(&self) -> BTreeMap<String, String> {
-        let known = self.lock();
+        let list = self.lock();
         let mut found = BTreeMap::new();
         let mut add = |problem: &Problem, place: &str| {
             if let Some(id) = problem.subject.strip_prefix("task ") {
@@ -125,9 +123,9 @@ impl Problems {
                 found.entry(id.to_owned()).or_insert_with(text);
             }
         };
-        known.lasting().for_each(|(_, problem)| add(problem, ""));
-        for (id, name) in &known.members {
-            let report = known.others.get(id).into_iter();
+        list.lasting().for_each(|(_, problem)| add(problem, ""));
+        for (id, name) in &list.members {
+            let report = list.others.get(id).into_iter();
             let place = format!(" (on {name})");
             report.flat_map(|report| &report.problems).for_each(|problem| add(problem, &place));
         }
@@ -135,13 +133,13 @@ impl Problems {
     }
 }
 
-impl Known {
-    /// Takes what is wrong here now. What was found before keeps its time.
-    fn find(&mut self, now: Time, found: impl Iterator<Item = (usize, Finding)>) {
+impl ProblemList {
+    /// Replaces this member's problems. Those that persist keep their start time.
+    fn update(&mut self, now: Time, found: impl Iterator<Item = (usize, Symptom)>) {
         self.now = now;
         self.delivered_by_others.retain(|_, at| now.since(*at).to_std() < REMEMBERED);
         let before = std::mem::take(&mut self.own);
-        for (kind, Finding { subject, count, text, remedy }) in found {
+        for (kind, Symptom { subject, count, text, remedy }) in found {
             let key = (kind, subject);
             let since = before.get(&key).map_or(now, |problem| problem.since);
             let text = text.chars().take(MAX_TEXT).collect();
@@ -151,15 +149,15 @@ impl Known {
         }
     }
 
-    /// Its own ones, without those that may still pass by themselves.
+    /// This member's problems that have lasted long enough to be reported.
     fn lasting(&self) -> impl Iterator<Item = (usize, &Problem)> {
         let is_lasting = |((kind, _), problem): &(&(usize, String), &Problem)| {
-            self.now.since(problem.since).to_std() >= KINDS[*kind].patience
+            self.now.since(problem.since).to_std() >= KINDS[*kind].delay
         };
         self.own.iter().filter(is_lasting).map(|((kind, _), problem)| (*kind, problem))
     }
 
-    /// What it tells the others: the first ones of each kind.
+    /// Lists the first problems of each kind.
     fn report(&self) -> Report {
         let mut problems = Vec::new();
         let all: Vec<(usize, &Problem)> = self.lasting().collect();
@@ -170,8 +168,8 @@ impl Known {
                 problems.push(Problem {
                     subject: String::new(),
                     count: more as u64,
-                    text: format!("{more} more problems of the kind {}", next.kind),
-                    remedy: "solve those that are shown first".to_owned(),
+                    text: format!("{more} more problems of kind {}", next.kind),
+                    remedy: "fix the listed ones first".to_owned(),
                     ..(*next).clone()
                 });
             }
@@ -188,32 +186,44 @@ impl Known {
             for problem in report(id).into_iter().flat_map(|report| &report.problems) {
                 let kind = KINDS.iter().position(|kind| kind.name == problem.kind);
                 let key = (kind.unwrap_or(KINDS.len()), &*problem.subject);
-                let known = all.entry(key).or_insert_with(|| {
+                let merged = all.entry(key).or_insert_with(|| {
                     let problem = Problem { count: 0, ..problem.clone() };
                     ClusterProblem { problem, members: Vec::new() }
                 });
-                known.members.push(name.clone());
-                known.problem.count += problem.count;
-                known.problem.since = known.problem.since.min(problem.since);
+                merged.members.push(name.clone());
+                merged.problem.count += problem.count;
+                merged.problem.since = merged.problem.since.min(problem.since);
             }
         }
         all.into_values().collect()
     }
 
-    /// Takes the list of another member.
-    fn hear(&mut self, from: MemberId, report: Report) {
+    fn receive(&mut self, from: MemberId, report: Report) {
         for (subject, at) in &report.delivered {
-            let known = self.delivered_by_others.entry(subject.clone()).or_default();
-            *known = (*known).max(*at);
+            let last = self.delivered_by_others.entry(subject.clone()).or_default();
+            *last = (*last).max(*at);
         }
         self.others.insert(from, report);
     }
 
-    /// Takes who is up, of all members of the cluster.
-    fn follow(&mut self, me: MemberId, up: BTreeMap<MemberId, Str>, all: &[MemberId]) {
+    fn set_members(&mut self, me: MemberId, up: BTreeMap<MemberId, Str>, all: &[MemberId]) {
         (self.me, self.members) = (Some(me), up);
-        // One that is away and comes back without a restart does not tell again what it has told.
+        // Keep the reports of unreachable members: they resend them only after a restart.
         self.others.retain(|id, _| all.contains(id));
+    }
+
+    /// The subjects of the handlers that fail on other members.
+    fn failing_elsewhere(&self) -> BTreeSet<String> {
+        let problems = self.others.values().flat_map(|report| &report.problems);
+        let handlers = problems.filter(|problem| problem.kind == kinds::RECEIVER);
+        handlers.map(|problem| problem.subject.clone()).collect()
+    }
+
+    /// True if no member has delivered with this handler since it `failed` here.
+    fn still_fails(&self, handler: &str, failed: Time, now: Time) -> bool {
+        let delivered = self.delivered_by_others.get(handler);
+        delivered.is_none_or(|delivered| *delivered < failed)
+            && now.since(failed).to_std() < REMEMBERED
     }
 }
 

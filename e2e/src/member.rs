@@ -113,6 +113,12 @@ impl Member {
         Some(self)
     }
 
+    /// Sets the `kapacitord` for the next start.
+    pub fn set_program(&mut self, program: &Path) -> &mut Self {
+        program.clone_into(&mut self.program);
+        self
+    }
+
     /// From now on it dies at this step ([`Member::set_faulty`]; steps: `daemon/src/fault.rs`).
     pub fn arm(&self, step: &str) {
         // Moved into its place whole: half a step is no step.

@@ -1,4 +1,4 @@
-//! What was lost lately, by counters that only rise.
+//! Detects recent losses from monotonic counters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use model::Time;
 /// How long a loss is shown.
 const SHOWN: Duration = Duration::from_hours(1);
 
-/// Counters as they were, and when each last rose.
+/// The last value of each counter, and when it last rose.
 #[derive(Debug, Default)]
 pub(super) struct Losses(BTreeMap<String, (u64, Time)>);
 
 impl Losses {
-    /// Whether a counter that is `total` now has risen lately.
-    pub(super) fn rose(&mut self, what: &str, total: u64, now: Time) -> bool {
+    /// True if the counter, now at `total`, has risen recently.
+    pub(super) fn is_recent(&mut self, what: &str, total: u64, now: Time) -> bool {
         if total == 0 {
             return false;
         }
@@ -43,7 +43,7 @@ mod tests {
             (130, 6, false),
         ] {
             let now = Time((1_000 + minute) * 60_000_000_000);
-            assert_eq!(losses.rose("points", total, now), is_shown, "minute {minute}");
+            assert_eq!(losses.is_recent("points", total, now), is_shown, "minute {minute}");
         }
     }
 }

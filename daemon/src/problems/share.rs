@@ -12,44 +12,43 @@ use super::{Problems, Report};
 use crate::app::App;
 use crate::net::ask::ask_others;
 
-/// What [`Question::about`] says.
+/// The value of [`Question::about`].
 pub(crate) const PROBLEMS: &str = "problems";
 
-/// Between two looks whether there is news.
+/// Interval between checks for changes.
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Problems {
-    /// Takes the list of another member.
+    /// Accepts the report of another member.
     pub(crate) fn take(&self, from: MemberId, json: &str) -> Answer {
         let report = serde_json::from_str(json);
         let report: Report = report.map_err(|e| Refusal::Malformed(e.to_string().into()))?;
-        self.lock().hear(from, report);
+        self.lock().receive(from, report);
         Ok(Reply::Text("".into()))
     }
 }
 
-/// Sends the list to the other members when it has changed, or when one of them has started or come back, until this one
-/// ends. At rest nothing is sent.
+/// Sends the report to the other members whenever it changes, or one of them starts or comes back.
 pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
-    // The starts of members that have the list, and the list.
-    let mut told = (Vec::new(), Str::default());
+    // The last report that arrived, and the members that received it.
+    let mut sent = (Vec::new(), Str::default());
     while let Ok(up) = app.member.look(others).await {
         let report = problems.lock().report();
         let json: Str = serde_json::to_string(&report).expect("texts and numbers").into();
         let (count, news) = (up.len(), (up, json.clone()));
-        if count > 0 && news != told {
+        if count > 0 && news != sent {
             let question = Question { about: PROBLEMS.into(), json };
             let caller = &app.dialer.caller;
-            let heard = ask_others(&app.member, caller, question, Call::Ask.deadline()).await;
-            if heard.len() == count && heard.iter().all(|(_, answer)| answer.is_ok()) {
-                told = news;
+            let answers = ask_others(&app.member, caller, question, Call::Ask.deadline()).await;
+            if answers.len() == count && answers.iter().all(|(_, answer)| answer.is_ok()) {
+                sent = news;
             }
         }
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// The other members that are up, with their starts.
+/// The other members that are up, with their boot generations.
 fn others(member: &Member) -> Vec<(MemberId, Option<BootGeneration>)> {
     let boots: BTreeMap<_, _> =
         member.cluster_view().members.into_iter().map(|member| (member.id, member.boot)).collect();

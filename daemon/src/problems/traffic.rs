@@ -1,4 +1,4 @@
-//! Databases whose points have stopped, although they came all the time.
+//! Databases whose points have stopped, after a steady flow.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,13 +7,13 @@ use model::{Str, Time};
 
 use super::REMEMBERED;
 
-/// For so long points must have come without a gap: there are databases that get some once a day.
+/// A flow is steady after this long without a gap. Some databases get points only once a day.
 const STEADY: Duration = Duration::from_hours(1);
 
-/// The longest time without points in that hour. It is longer than two looks are apart.
+/// The longest time without points in that hour. Must exceed the interval between audits.
 const GAP: Duration = Duration::from_secs(150);
 
-/// For so long there must have been none. InfluxDB or Telegraf can be restarted in this time.
+/// A flow has stopped after this long without points, which leaves time to restart InfluxDB or Telegraf.
 const STOPPED: Duration = Duration::from_mins(5);
 
 /// The points of each database that tasks read.
@@ -23,19 +23,19 @@ pub(super) struct Traffic(BTreeMap<Str, Stream>);
 #[derive(Debug)]
 struct Stream {
     total: u64,
-    /// Since when points have come without a gap.
+    /// The start of the current flow without gaps.
     since: Time,
     last: Time,
 }
 
 impl Traffic {
-    /// Takes how many points each database has had; those that have stopped, and since when. To be called once a minute.
+    /// Returns the databases whose flow has stopped, and when. Call it once a minute with the totals of their points.
     pub(super) fn stopped(&mut self, now: Time, totals: BTreeMap<Str, u64>) -> Vec<(Str, Time)> {
         self.0.retain(|database, _| totals.contains_key(database));
         for (database, total) in totals {
             let stream =
                 self.0.entry(database).or_insert(Stream { total: 0, since: now, last: now });
-            // Of a database with fewer tasks fewer points count.
+            // The total can fall when a task is removed.
             if total != stream.total {
                 if now.since(stream.last).to_std() > GAP {
                     stream.since = now;

@@ -12,6 +12,7 @@ mod kafka;
 mod member;
 mod moving;
 mod nodes;
+mod problems;
 mod receivers;
 mod replays;
 mod rules;

@@ -1,0 +1,279 @@
+//! Causes each kind of problem in a real cluster, and finds it on every member. Ordinary operation reports none.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+use e2e::program::need;
+use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
+use serde_json::{Value as Json, json};
+
+use crate::cluster::{add, everyone_lists};
+use crate::durable::SmallDisk;
+
+/// The time in which every member reports a problem.
+const REPORTED: Duration = Duration::from_mins(2);
+
+const SOON: Duration = Duration::from_secs(30);
+
+const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
+
+// The kinds that each test causes.
+const BEFORE_TASKS: [&str; 1] = ["old-database"];
+const MISTAKES: [&str; 10] = [
+    "receiver",
+    "section",
+    "task-fails",
+    "task-definition",
+    "task-stopped",
+    "disagreement",
+    "options",
+    "subscription",
+    "lost",
+    "file",
+];
+const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
+const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
+const JOINING: [&str; 1] = ["member-not-ready"];
+const HOST: [&str; 3] = ["crash", "no-points", "disk"];
+
+fn problems(member: &Member) -> Result<Vec<Json>, String> {
+    Ok(member.json("/problems")?["problems"].as_array().cloned().expect("a list"))
+}
+
+/// Waits until every member reports all `kinds`, each with its time, place, text and remedy. Calls `meanwhile` in between.
+fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
+    until(REPORTED, &format!("every member reports {kinds:?}"), || {
+        meanwhile();
+        for member in members {
+            let all = problems(member)?;
+            for kind in kinds {
+                let problem = all.iter().find(|problem| problem["kind"] == *kind);
+                let problem = problem.ok_or_else(|| format!("no {kind} in {}", json!(all)))?;
+                for text in ["/since", "/members/0", "/text", "/remedy"] {
+                    let text = problem.pointer(text).and_then(Json::as_str);
+                    assert!(text.is_some_and(|text| !text.is_empty()), "{problem}");
+                }
+            }
+        }
+        Ok::<_, String>(())
+    });
+}
+
+fn prepare(count: usize) -> Option<Vec<Member>> {
+    need("kapacitorctl")?;
+    (0..count).map(|_| Member::prepare()).collect()
+}
+
+fn start(members: &mut [Member]) {
+    members.iter_mut().for_each(Member::run);
+    members[1..].iter().for_each(|joiner| add(&members[0], joiner));
+    everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
+}
+
+fn follow(member: &mut Member, influxd: &Influxd) {
+    member.set("[[influxdb]]", "enabled", "true");
+    member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
+    member.set("[[influxdb]]", "subscriptions-sync-interval", "\"1s\"");
+}
+
+/// Writes a file below the member's directory.
+fn put(member: &Member, name: &str, content: &str) -> PathBuf {
+    let path = member.directory().join(name);
+    fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+    // Renamed, so that the member never reads half of it.
+    let new = member.directory().join("new");
+    fs::write(&new, content).and_then(|()| fs::rename(&new, &path)).expect("written");
+    path
+}
+
+fn quoted(path: &Path) -> String {
+    format!("{:?}", path.display().to_string())
+}
+
+fn set_load_directory(member: &mut Member) {
+    let directory = quoted(&member.directory().join("load"));
+    member.set("[load]", "enabled", "true").set("[load]", "dir", &directory);
+}
+
+#[test]
+fn these_tests_cause_every_kind() {
+    let Some(member) = Member::start() else { return };
+    let metrics = member.get("/metrics").expect("served").text();
+    let series = metrics.lines().filter_map(|line| line.strip_prefix("kapacitor_problems{kind=\""));
+    let kinds: BTreeSet<&str> = series.filter_map(|rest| rest.split('"').next()).collect();
+    let caused = [&BEFORE_TASKS[..], &MISTAKES, &OUTAGE, &ABSENCE, &JOINING, &HOST].concat();
+    assert_eq!(kinds, caused.into_iter().collect());
+}
+
+#[test]
+fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
+    let (Some(mut influxd), Some(mut members)) = (Influxd::start(), prepare(3)) else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    influxd.query("CREATE DATABASE results");
+    influxd.write("results", "cpu value=\"a text\"");
+    for member in &mut members {
+        follow(member, &influxd);
+    }
+    let old = quoted(&put(&members[0], "kapacitor.db", "the database of the original"));
+    members[0].set("[storage]", "boltdb", &old);
+    members[0].set("[[influxdb]]", "name", "\"only-here\"");
+    let users = quoted(&put(&members[1], "users.yaml", "- {name: ann, password: sesame}"));
+    members[1].set("[http]", "auth-enabled", "true").set("[auth]", "enabled", "true");
+    members[1].set("[auth]", "users-file", &users);
+    members[2].set("[[influxdb]]", "subscription-protocol", "\"https\"");
+    put(&members[2], "load/tasks/broken.tick", "stream|from(");
+    set_load_directory(&mut members[2]);
+    start(&mut members);
+    reported(&members, &BEFORE_TASKS, || ());
+
+    let out = "|influxDBOut().database('results').flushInterval(100ms)";
+    let refusing = Receiver::start();
+    refusing.behave(Behaviour::Answer(400, Duration::ZERO));
+    for (id, script) in [
+        ("receiver", format!("{CPU}|alert().crit(lambda: TRUE).post('{}')", refusing.url("/"))),
+        ("section", format!("{CPU}|alert().crit(lambda: FALSE).email()")),
+        ("fails", format!("{CPU}|alert().crit(lambda: \"valeu\" > 1.0).topic('cpu')")),
+        ("definition", "stream|from().database('elsewhere')|log()".to_owned()),
+        ("stopped", format!("{CPU}{out}.cluster('only-here')")),
+        ("disagreement", format!("{CPU}|window().periodCount(3).everyCount(3)|count('value')")),
+        ("lost", format!("{CPU}{out}")),
+    ] {
+        members[0].define(id, &script);
+    }
+    reported(&members, &MISTAKES, || influxd.write("telegraf", "cpu,host=a value=99"));
+    let doctor = members[0].ctl(&["doctor"]);
+    assert_eq!(doctor.code, Some(1), "{doctor:?}");
+
+    influxd.kill();
+    put(&members[1], "users.yaml", "- {name: ann}");
+    reported(&members, &OUTAGE, || drop(members[0].write("cpu,host=a value=99")));
+}
+
+#[test]
+fn absent_members_and_tasks_are_reported_by_every_member() {
+    let (Some(mut members), Some(mut joining)) = (prepare(3), Member::prepare()) else { return };
+    put(
+        &members[0],
+        "load/tasks/here.tick",
+        &format!("dbrp \"telegraf\".\"autogen\"\n{CPU}|log()"),
+    );
+    set_load_directory(&mut members[0]);
+    joining.set("[cluster]", "seeds", "[\"127.0.0.1:9\"]").run();
+    start(&mut members);
+    members[2].kill();
+    // Any change of a task makes a member compare the tasks now instead of within a minute.
+    members[0].define("other", &format!("{CPU}|log()"));
+    reported(&members[..2], &ABSENCE, || ());
+    reported(&[joining], &JOINING, || ());
+}
+
+#[test]
+fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
+    let Some(mut members) = prepare(2) else { return };
+    let Some(disk) = SmallDisk::mount(members[0].directory()) else { return };
+    let clock = members[0].directory().join("clock").display().to_string();
+    let [first, second] = &mut members[..] else { unreachable!() };
+    first.set_data_dir(&disk.0.join("data"));
+    if first.set_faulty().is_none() {
+        return;
+    }
+    first.run();
+    let hanging = Receiver::start();
+    hanging.behave(Behaviour::Hang);
+    let post =
+        format!("|alert().crit(lambda: TRUE).stateChangesOnly().post('{}')", hanging.url("/"));
+    first.define("deadly", &format!("{CPU}{post}"));
+    first.write("cpu,host=a value=1").expect("accepted");
+    for attempts in 1..=2 {
+        let tried = || (hanging.count() >= attempts).then_some(()).ok_or("no attempt");
+        until(SOON, "the alert is being sent", tried);
+        first.kill();
+        first.set_variable("KAPACITOR_FAULT_CLOCK", &clock).run();
+    }
+    second.run();
+    add(first, second);
+    reported(&members, &HOST[..1], || ());
+
+    // An hour of points and then silence, in steps of two minutes. A finding about a new task shows that the member has
+    // seen a step.
+    let first = &members[0];
+    for step in 0..36 {
+        put(first, "clock", &(step * 120).to_string());
+        if step < 33 {
+            first.write("memory value=1").expect("accepted");
+        }
+        first.define(&format!("step{step}"), "stream|from().database('elsewhere')|log()");
+        until(SOON, "the member has seen the step", || {
+            let seen = first.metric("kapacitor_problems{kind=\"task-definition\"}")?;
+            (seen > f64::from(step)).then_some(()).ok_or(format!("{seen} steps"))
+        });
+    }
+    reported(&members, &HOST[1..2], || ());
+
+    let (large, mut n) = (format!("http://127.0.0.1:9/{}", "x".repeat(20_000)), 0);
+    reported(&members, &HOST[2..], || {
+        disk.fill();
+        n += 1;
+        // Uses up the space that the member has preallocated.
+        let _ = first.define_post_handler("other", &format!("h{n}"), &large);
+    });
+    // The member has to end before its disk is unmounted.
+    members[0].kill();
+}
+
+/// Runs for `MINUTES` (60). `UPGRADE_FROM` names the `kapacitord` to begin with; members are upgraded halfway.
+#[test]
+#[ignore = "takes an hour"]
+fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
+    let (Some(influxd), Some(mut members)) = (Influxd::start(), prepare(3)) else { return };
+    let minutes = std::env::var("MINUTES").map_or(60, |text| text.parse().expect("a number"));
+    let new = need("kapacitord").expect("the members have it");
+    let old = std::env::var_os("UPGRADE_FROM").map_or(new.clone(), PathBuf::from);
+    influxd.query("CREATE DATABASE telegraf");
+    influxd.write("telegraf", "cpu,host=a value=1");
+    for member in &mut members {
+        follow(member, &influxd);
+        member.set("[logging]", "level", "\"INFO\"").set_program(&old);
+    }
+    start(&mut members);
+    let receiver = Receiver::start();
+    let alert = "|alert().crit(lambda: \"value\" > 90.0).stateChangesOnly().topic('cpu')";
+    let mean = "|window().period(10s).every(10s)|mean('value').as('value')";
+    let query = "batch|query('SELECT max(value) AS value FROM telegraf.autogen.cpu').period(10s).every(10s)";
+    members[0].define_post_handler("cpu", "pager", &receiver.url("/")).expect("defined");
+    members[0].define("threshold", &format!("{CPU}{alert}"));
+    members[0].define("deadman", &format!("{CPU}|deadman(0.0, 1m).topic('cpu')"));
+    members[0].define("means", &format!("{CPU}{mean}|influxDBOut().create().database('means')"));
+    members[0].define_of("batch", "batch", &format!("{query}.align(){alert}"));
+
+    let mut written = 0;
+    let mut operate = |members: &[&Member], seconds| {
+        holds(Duration::from_secs(seconds), "there is no problem", || {
+            let second = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+            if std::mem::replace(&mut written, second) == second {
+                return Ok(());
+            }
+            let value = if (second / 20).is_multiple_of(2) { 10 } else { 99 };
+            influxd.write("telegraf", &format!("cpu,host=a value={value}\ncpu,host=b value=5"));
+            let all: Result<Vec<_>, _> = members.iter().map(|member| problems(member)).collect();
+            let all = all?.concat();
+            if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
+        });
+    };
+    let (began, duration) = (Instant::now(), Duration::from_mins(minutes));
+    for round in (0..).take_while(|_| began.elapsed() < duration) {
+        members.rotate_left(1);
+        let (member, others) = members.split_first_mut().expect("three");
+        if round % 4 == 3 {
+            member.kill();
+        } else {
+            member.stop(SOON);
+        }
+        operate(&others.iter().collect::<Vec<_>>(), 15);
+        member.set_program(if began.elapsed() < duration / 2 { &old } else { &new }).run();
+        operate(&members.iter().collect::<Vec<_>>(), 105);
+    }
+    assert!(receiver.count() as u64 >= minutes * 2, "{} alerts arrived", receiver.count());
+}
