@@ -1,7 +1,8 @@
-//! The history of alerts: each update becomes lines in the log and a record in `data_dir/history`.
+//! Alert history: each update becomes log lines and a record in `data_dir/history`.
 //!
-//! A thread writes many records at once, and syncs nothing. A disk that is full or slow loses records, never alerts.
+//! A thread writes the records in batches, without fsync. A full or slow disk loses records, never alerts.
 
+pub(crate) mod chronograf;
 mod files;
 
 use std::path::{Path, PathBuf};
@@ -18,27 +19,27 @@ use crate::clock;
 use crate::config::Alert;
 use files::Files;
 
-/// Updates that may wait to be written; further ones are lost, and counted.
+/// Maximum number of queued updates. Further ones are dropped and counted.
 const WAITING: usize = 10_000;
 
-/// Time in which updates come together for one write.
+/// How long updates are collected for one write.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How long a reader waits for what was recorded last.
+/// How long a reader waits for queued updates.
 const FLUSH: Duration = Duration::from_secs(1);
 
-/// Takes what becomes of alerts, and answers questions about it.
+/// Records and queries the history.
 pub(crate) struct Recorder {
     jobs: SyncSender<Job>,
     lost: Arc<AtomicU64>,
     dir: PathBuf,
-    /// Held by the one who reads: it takes much of a core.
+    /// Allows one query at a time, since each can keep a core busy.
     reading: Arc<Mutex<()>>,
 }
 
 enum Job {
     Record(AlertUpdate),
-    /// Drop this when everything before is written.
+    /// Dropped once all earlier jobs are written.
     Flush(oneshot::Sender<()>),
 }
 
@@ -56,14 +57,14 @@ impl Recorder {
         Self { jobs, lost, dir, reading: Arc::default() }
     }
 
-    /// Takes an update, unless too many wait.
+    /// Queues an update, or drops it if the queue is full.
     pub(crate) fn record(&self, update: AlertUpdate) {
         if self.jobs.try_send(Job::Record(update)).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Updates that were not written.
+    /// The number of updates that were not written.
     pub(crate) fn lost(&self) -> u64 {
         self.lost.load(Ordering::Relaxed)
     }
@@ -76,10 +77,10 @@ impl Recorder {
         }
     }
 
-    /// What this member, named `me`, knows.
+    /// Queries the records of this member, whose id is `me`.
     pub(crate) async fn read(&self, query: HistoryQuery, me: &str) -> History {
         self.flush().await;
-        // Reading goes on if nobody waits for it any more.
+        // The guard moves into the read, which continues even if the caller goes away.
         let turn = self.reading.clone().lock_owned().await;
         let dir = self.dir.clone();
         let read = tokio::task::spawn_blocking(move || {
@@ -106,7 +107,7 @@ impl Writer {
     fn run(mut self, inbox: &Receiver<Job>) {
         while let Ok(first) = inbox.recv() {
             if matches!(first, Job::Record(_)) {
-                // Nobody has to wake this thread for what comes meanwhile.
+                // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
                 thread::sleep(PAUSE);
             }
             let (mut lines, mut count, mut flushed) = (Vec::new(), 0, Vec::new());
@@ -138,15 +139,14 @@ impl Writer {
         if let Err(error) = &written {
             self.lost.fetch_add(count, Ordering::Relaxed);
             if !self.is_failing {
-                tracing::warn!(service = "history", %error, "failed to record alerts; they are sent all the same");
+                tracing::warn!(service = "history", %error, "failed to record alerts; they are still sent");
             }
         }
         self.is_failing = written.is_err();
     }
 }
 
-/// Writes a line for the alert, if it is new, and one for each delivery that has come to something. The first has the
-/// fields of the original's.
+/// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.
 fn log(update: &AlertUpdate) {
     let body = &*update.body;
     let (task, node) = (&body.data.task, body.source.0.rsplit(':').next().unwrap_or_default());

@@ -34,7 +34,7 @@ use crate::deliver::log::Files;
 use crate::deliver::mqtt::Publisher;
 use crate::deliver::services::Services;
 use crate::health::DiskHealth;
-use crate::history::Recorder;
+use crate::history::{Recorder, chronograf};
 use crate::http::router;
 use crate::influxdb::turn::Outlet;
 use crate::influxdb::write::Writer;
@@ -224,6 +224,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
             zone: clock::zone(),
             functions: functions.clone(),
             deadman: config.deadman.clone(),
+            history_influxdb: config.alert.history_influxdb,
             sideloads: Arc::new(Sideloads::new(services.clone(), runtime.clone())),
         },
     );
@@ -256,6 +257,10 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         anyhow::Ok(prepared)
     })?;
     let linked = subscription_syncs.follow(change).await;
+
+    if config.alert.history_influxdb {
+        writer.create_database(&chronograf::DESTINATION);
+    }
 
     let permission = Arc::new(AdminAccess {
         token: store.identity().admin_token()?,

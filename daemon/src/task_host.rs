@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 use crate::clock;
 use crate::deliver::http::{CAPTURE_LIMIT, build, causes, limit};
 use crate::deliver::services::Services;
+use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::query::query;
 use crate::influxdb::turn::{Outlet, is_turn};
@@ -200,6 +201,11 @@ impl Host for TaskHost {
     }
 
     fn raise(&self, task: &Running, events: Vec<Raise>) {
+        if task.writes_history
+            && let Some(write) = chronograf::points(&events)
+        {
+            self.outlet.write(&task.id, write);
+        }
         self.member.raise(events, task.backlog.clone());
     }
 

@@ -117,6 +117,8 @@ pub(crate) struct Running {
     pub(crate) version: u64,
     /// Groups that its dead-man switches know to be alive.
     pub(crate) alive: Alive,
+    /// Its alerts are also written to InfluxDB, for Chronograf.
+    pub(crate) writes_history: bool,
     run: u64,
     inbox: VecDeque<Admitted>,
     stopping: Option<(Then, oneshot::Sender<()>)>,
@@ -137,6 +139,7 @@ impl Running {
             agents: Vec::new(),
             version: 0,
             alive: Alive::new(),
+            writes_history: false,
             run: 0,
             inbox: VecDeque::new(),
             stopping: None,

@@ -325,6 +325,11 @@ pub(crate) trait Define: fmt::Debug + Send + Sync {
         None
     }
 
+    /// For `influxDBOut`: the database that the script names.
+    fn database(&self) -> Option<&str> {
+        None
+    }
+
     /// For `alert`: kind and options of each handler that the script gives it.
     fn handlers(&self) -> Vec<(&'static str, serde_json::Value)> {
         Vec::new()

@@ -196,6 +196,11 @@ impl Plan {
         self.nodes.iter().flat_map(|n| n.define.handlers())
     }
 
+    /// True if an `influxDBOut` node names this database.
+    pub fn writes_to(&self, database: &str) -> bool {
+        self.nodes.iter().any(|node| node.define.database() == Some(database))
+    }
+
     /// Directories of this host that the script reads.
     pub fn directories(&self) -> impl Iterator<Item = &str> {
         self.nodes.iter().filter_map(|node| node.define.directory())

@@ -1,5 +1,5 @@
-//! The files of the history: a JSON line for each record, in files that are named after the time of their first one.
-//! The oldest file is deleted when all of them take too much, or when it is too old.
+//! History files: one JSON line per record, each file named after the time of its first record.
+//! The oldest file is deleted when the total size or its age exceeds the limit.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -12,16 +12,15 @@ use model::Time;
 
 use crate::store::{FILE_MODE, create_dir};
 
-/// How many files the limits of size and time are divided among.
+/// The size and time limits are divided among this many files.
 const PARTS: u32 = 16;
 
-/// Most bytes of one write.
+/// Maximum bytes per write.
 const MAX_BATCH: u64 = 1 << 20;
 
-/// Writes them.
 pub(super) struct Files {
     dir: PathBuf,
-    /// Most bytes of all; 0: nothing is written.
+    /// Maximum total bytes; 0 disables the history.
     size: u64,
     /// How long a record is kept.
     time: Duration,
@@ -34,7 +33,6 @@ struct Current {
     size: u64,
 }
 
-/// A file that was found.
 struct Found {
     began: Time,
     path: PathBuf,
@@ -50,7 +48,7 @@ impl Files {
         self.part().min(MAX_BATCH) as usize
     }
 
-    /// Most bytes of a file.
+    /// Maximum bytes per file.
     fn part(&self) -> u64 {
         self.size / u64::from(PARTS)
     }
@@ -74,13 +72,13 @@ impl Files {
         if written.is_ok() {
             current.size += size;
         } else {
-            // A part of a line would spoil the next one.
+            // A partial line would corrupt the next one.
             let _ = current.file.set_len(current.size);
         }
         written
     }
 
-    /// Begins a file, and deletes those that are over.
+    /// Starts a new file, and deletes those beyond the limits.
     fn begin(&self, now: Time) -> io::Result<Current> {
         if !self.dir.is_dir() {
             create_dir(&self.dir)?;
@@ -117,10 +115,10 @@ fn find(dir: &Path) -> io::Result<Vec<Found>> {
     Ok(all)
 }
 
-/// What the files have of the alerts that are asked for. Lines and files that cannot be read are left out.
+/// Returns the alerts that match the query. Skips unreadable lines and files.
 pub(super) fn read(dir: &Path, query: &HistoryQuery) -> History {
     let files = find(dir).unwrap_or_default();
-    // Those before it have older records only.
+    // Earlier files hold only older records.
     let first = files.iter().rposition(|file| file.began <= query.since).unwrap_or(0);
     let files = files[first..].iter().filter_map(|file| File::open(&file.path).ok());
     let lines = files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));

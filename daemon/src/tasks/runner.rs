@@ -17,6 +17,7 @@ use super::{Refused, script};
 use crate::clock;
 use crate::config::Deadman;
 use crate::deliver::services::Services;
+use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
 use crate::ingest::{Ingest, Target};
 use crate::kubernetes;
@@ -61,6 +62,8 @@ pub(crate) struct Common {
     pub(crate) functions: Arc<udf::Functions>,
     pub(crate) deadman: Deadman,
     pub(crate) sideloads: Arc<Sideloads>,
+    /// `[alert] history-influxdb`
+    pub(crate) history_influxdb: bool,
 }
 
 /// Starts and stops tasks.
@@ -270,6 +273,8 @@ impl Runner {
         }));
         let mut running = Running::new(key, id.clone(), task, feed.clone());
         (running.version, running.alive) = (definition.version(), alive);
+        running.writes_history =
+            self.common.history_influxdb && !plan.writes_to(chronograf::DATABASE);
         let jobs = worker.clone();
         let wake: Wake = Arc::new(move || jobs.give(Job::Wake));
         running.agents = self.common.functions.start(&id, plan.agents(), &wake);

@@ -359,3 +359,42 @@ fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
 fn same(seen: f64, wanted: f64) -> Result<(), String> {
     if seen == wanted { Ok(()) } else { Err(seen.to_string()) }
 }
+
+#[test]
+fn chronograf_finds_each_alert_in_the_history_once() {
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(members) = crate::cluster::cluster_of(2, |member| {
+        member.set("[[influxdb]]", "enabled", "true");
+        member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
+        member.set("[alert]", "history-influxdb", "true");
+    }) else {
+        return;
+    };
+    let alert = "stream|from().groupBy('host')|alert().crit(lambda: \"load\" > 90).topic('cpu')";
+    let own = "|default().field('value', 1.5)|influxDBOut().database('chronograf')\
+               .measurement('alerts').tag('alertName', 'own').flushInterval(100ms)";
+    for member in &members {
+        member.define("plain", &format!("{alert}.log('/dev/null').id('two\nlines\\\\ ')"));
+        member.define("own", &format!("{alert}{own}"));
+    }
+    for member in &members {
+        member
+            .write("cpu,host=a load=99i 1000000000\ncpu,host=a load=5i 2000000000")
+            .expect("taken");
+    }
+    let expect = json!([
+        ["1970-01-01T00:00:01Z", "a", 1.5, null, "own"],
+        ["1970-01-01T00:00:01Z", "a", 99, "CRITICAL", "plain"],
+        ["1970-01-01T00:00:02Z", "a", 1.5, null, "own"],
+        ["1970-01-01T00:00:02Z", "a", 5, "OK", "plain"],
+    ]);
+    until(SOON, "Chronograf's query returns the alerts", || {
+        let query = "q=SELECT+host,value,level,alertName+FROM+alerts&db=chronograf";
+        let found = e2e::http::request(influxd.http(), "GET", &format!("/query?{query}"), &[], b"");
+        let found = found.map_err(|e| e.to_string())?.json();
+        let rows = found["results"][0]["series"][0]["values"].as_array();
+        let mut rows = rows.cloned().unwrap_or_default();
+        rows.sort_by_key(|row| format!("{}{}", row[0], row[4]));
+        if json!(rows) == expect { Ok(()) } else { Err(found.to_string()) }
+    });
+}

@@ -100,6 +100,10 @@ impl Define for Rule {
         Ok(Returned::Same)
     }
 
+    fn database(&self) -> Option<&str> {
+        Some(&self.database)
+    }
+
     fn validate(&self) -> Result<(), String> {
         let (precision, consistency) = (&self.precision, &self.consistency);
         if !PRECISIONS.contains(&&**precision) {
