@@ -8,8 +8,7 @@ use rpc::{Call, Request};
 use sim::{EventName, Settings, World};
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    let mut world = World::new(1, 2, Settings::default());
-    assert!(world.form(&[0, 1]));
+    let mut world = World::formed(1, 2, Settings::default());
     world.define(0, "t", "h", None);
     let mut rest = bytes;
     while let Some((length, more)) = rest.split_first() {

@@ -1,238 +1,173 @@
-//! Chaos: a seeded run of events, edits and faults, then calm, then judgement.
+//! A chaos run: random events, edits and faults from one seed, then a calm period, then the checks.
 
 mod fault;
 
 use std::collections::BTreeMap;
-use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use clap::builder::RangedU64ValueParser;
 use member::Command;
+use model::{ClusterId, MemberId};
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 
-pub use fault::Kind;
+pub(crate) use fault::FaultKind;
 
 use crate::agenda::Agenda;
-use crate::check::{Checks, Tally, Violation, judge};
+use crate::check::judge;
+use crate::counts::Counts;
 use crate::history::EventName;
-use crate::world::{COMES_AND_GOES, Decisions, Settings, World, handler};
+use crate::network::random_below;
+use crate::node::running;
+use crate::world::{COMES_AND_GOES, Settings, World, handler};
 use fault::Undo;
 
-/// Topics that events are raised for.
 const TOPICS: [&str; 3] = ["cpu", "disk", "web"];
-/// A topic that nobody handles and that is deleted again and again.
-const GONE: &str = "gone";
-/// Event ids per topic.
-const IDS: u64 = 4;
-/// How much later than the first one a member can see the same data.
-const LATE: Duration = Duration::from_millis(400);
-/// While its data is late a member gets it up to so much after the others, who have handled what it tells.
-const TOO_LATE: Duration = Duration::from_secs(30);
-/// What happens beside the faults: to data, to packets, at the receiver. None may stay out of a campaign.
-pub(crate) const HAPPENS: [&str; 11] = [
-    "data-late",
-    "data-missing",
-    "data-twice",
-    "packet-cut",
-    "packet-lost",
-    "packet-too-long",
-    "packet-twice",
-    "receiver-failing",
-    "receiver-hanging",
-    "receiver-refusing",
-    "receiver-slow",
-];
-/// Time in which the windows of a restarted member's task fill.
+/// A topic without handlers that is deleted repeatedly.
+const DELETED_TOPIC: &str = "gone";
+const IDS_PER_TOPIC: u64 = 4;
+/// Members normally get the same data within this time of each other.
+const DATA_SPREAD: Duration = Duration::from_millis(400);
+/// Time that the windows of a restarted member's task need to fill.
 const WINDOWS: Duration = Duration::from_mins(1);
-/// In the calm a full sync finds what retries have missed; it comes every 5 min, give or take a tenth.
+/// Longest time between full syncs (5 min ± 10 %), which repair anything that retries missed.
 const FULL_SYNC: Duration = Duration::from_secs(330);
-/// Members that were removed while they were away know it by then.
-const TOLD: Duration = Duration::from_mins(5);
-/// Faults at a time.
-const AT_ONCE: usize = 2;
+/// Members that were removed while they were away learn of it within this time.
+const REMOVAL_NOTICED: Duration = Duration::from_mins(5);
+const MAX_OPEN_FAULTS: usize = 2;
 
-/// What a run does.
-#[derive(Clone, Debug)]
-pub struct Plan {
-    /// Hosts, all in one cluster at the beginning.
-    pub members: usize,
-    /// Length of the chaos.
-    pub length: Duration,
-    /// Faults that may happen; none: a faultless run.
-    pub faults: Vec<Kind>,
-    /// `[alert] redundancy`.
-    pub redundancy: usize,
-    /// `[alert] delay-per-member`.
-    pub delay: Duration,
-    /// Mean time between events.
-    pub every: Duration,
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct ChaosPlan {
+    /// Number of members, which start as one cluster.
+    #[arg(long, default_value_t = 3)]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
+    pub(crate) members: usize,
+    /// Minutes of chaos before the calm period.
+    #[arg(long, default_value_t = 10)]
+    pub(crate) minutes: u64,
+    /// `[alert] redundancy`; 0 means every member. Default: 0, 1 or 2, depending on the seed.
+    #[arg(long)]
+    pub(crate) redundancy: Option<usize>,
+    /// `[alert] delay-per-member`, in seconds.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) delay: u64,
+    /// Mean time between events, in milliseconds.
+    #[arg(long, default_value_t = 5000, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) every: u64,
+    /// Print everything that happens in the first seed.
+    #[arg(long)]
+    pub(crate) story: bool,
+    /// Faults that may happen.
+    #[arg(skip)]
+    pub(crate) kinds: Vec<FaultKind>,
 }
 
-/// What a run came to.
-#[derive(Clone, Debug, Default)]
-pub struct Report {
-    /// Its seed.
-    pub seed: u64,
-    /// What was found broken, first first.
-    pub violations: Vec<Violation>,
-    /// Events raised.
-    pub events: usize,
-    /// Arrivals at the receiver.
-    pub arrivals: usize,
-    /// What became of them otherwise.
-    pub tally: Tally,
-    /// Time from raise to first arrival of each, sorted.
-    pub lateness: Vec<Duration>,
-    /// Faults by kind, and all else that happened to data and packets.
-    pub faults: BTreeMap<&'static str, usize>,
-    /// How often each invariant was looked at.
-    pub looked: BTreeMap<&'static str, u64>,
-    /// What de-duplication decided.
-    pub decisions: Decisions,
-    /// Bytes over the network.
-    pub bytes: u64,
-    /// Hash over all that happened.
-    pub trace: u64,
+impl ChaosPlan {
+    pub(crate) fn redundancy(&self, seed: u64) -> usize {
+        self.redundancy.unwrap_or([0, 1, 0, 2][(seed / 2 % 4) as usize])
+    }
 }
 
 enum Action {
-    /// A new event.
-    Event,
-    /// A member sees it, so often.
-    See(usize, EventName, u32),
-    /// A member whose windows are filling raises what no other does.
-    False(usize, EventName),
-    /// An edit of a handler.
+    NewEvent,
+    /// A host raises an event this many times.
+    Raise(usize, EventName, u32),
+    /// A host whose windows are filling raises an event that no other host raises.
+    RaiseFalse(usize, EventName),
     Edit,
-    /// A fault begins.
     Fault,
-    /// A fault is over.
     Undo(Undo),
-    /// Whoever added a member looks whether it is in the cluster.
-    Added(usize),
-    /// Look at sizes and specs.
-    Look,
+    /// The administrator checks that an added member has joined.
+    VerifyAdded(usize),
+    /// Runs the periodic checks.
+    Check,
 }
 
-struct Run<'a> {
-    plan: &'a Plan,
-    world: World,
+pub(crate) struct ChaosRun<'a> {
+    plan: &'a ChaosPlan,
+    pub(crate) world: World,
+    /// Faults by kind, and irregularities in the data.
+    pub(crate) counts: Counts,
     rng: StdRng,
     agenda: Agenda<Action>,
     end: Duration,
-    open: usize,
-    /// Members that were ever removed, or whose disk was: what they were told last may be gone.
-    forgiven: Vec<model::MemberId>,
-    /// Members whose disk is lost and who were not removed yet, with their hosts.
-    lost: Vec<(usize, model::MemberId)>,
-    /// When hosts were last told to be added again.
+    open_faults: usize,
+    /// Members that were removed or had their disk replaced. Their latest edits may be lost.
+    forgiven: Vec<MemberId>,
+    /// Hosts and members whose disk was lost and that still have to be removed.
+    lost: Vec<(usize, MemberId)>,
+    /// Time of the last `member add` for each host.
     added: BTreeMap<usize, Duration>,
-    counts: BTreeMap<&'static str, usize>,
     edits: u64,
-    /// When each member got its last data, and how far it is behind: it gets all in order.
-    last: Vec<Duration>,
-    lag: Vec<Duration>,
-    tally: Tally,
+    /// Arrival time of each host's latest data. Data always arrives in order.
+    last_data: Vec<Duration>,
+    data_lag: Vec<Duration>,
 }
 
-/// What the members of a plan are set to.
-pub fn settings(plan: &Plan) -> Settings {
-    let Plan { redundancy, delay, .. } = *plan;
-    Settings { redundancy, delay, windows: Some(WINDOWS), ..Settings::default() }
-}
-
-/// Runs one seed.
-pub fn run(seed: u64, plan: &Plan) -> Report {
-    run_with(seed, plan, settings(plan)).0
-}
-
-/// Runs one seed and gives the world, with its story when narrated.
-pub fn run_with(seed: u64, plan: &Plan, settings: Settings) -> (Report, World) {
-    let mut run = Run::new(seed, plan, settings);
-    run.form();
-    run.rage();
-    run.settle();
-    run.report(seed)
-}
-
-impl Report {
-    /// What a run comes to; one that panics breaks its seed only.
-    pub(crate) fn of(seed: u64, run: impl FnOnce() -> Self) -> Self {
-        std::panic::catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|why| {
-            let text = why.downcast_ref::<String>().cloned();
-            let text = text.or_else(|| why.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            let text = text.unwrap_or_default();
-            let violation = Violation { invariant: "panic", at: Duration::ZERO, text };
-            Self { seed, violations: vec![violation], ..Self::default() }
-        })
+impl<'a> ChaosRun<'a> {
+    /// Runs one seed. The results are in `world.checks`.
+    pub(crate) fn run(seed: u64, plan: &'a ChaosPlan) -> Self {
+        let mut run = Self::new(seed, plan);
+        run.chaos();
+        run.settle();
+        run
     }
 
-    /// The same seed was run again.
-    pub(crate) fn other_trace(&self, again: &Self) -> Option<Violation> {
-        (self.trace != again.trace).then(|| Violation {
-            invariant: "seed",
-            at: Duration::ZERO,
-            text: "the same seed gave another trace".into(),
-        })
-    }
-}
-
-impl<'a> Run<'a> {
-    fn new(seed: u64, plan: &'a Plan, settings: Settings) -> Self {
+    /// Forms the cluster and defines its handlers.
+    fn new(seed: u64, plan: &'a ChaosPlan) -> Self {
+        let settings = Settings {
+            redundancy: plan.redundancy(seed),
+            delay: Duration::from_secs(plan.delay),
+            windows: Some(WINDOWS),
+            narrate: plan.story,
+        };
+        let mut world = World::formed(seed, plan.members, settings);
+        for (topic, id) in TOPICS.map(|topic| (topic, "h")).into_iter().chain([(TOPICS[0], "i")]) {
+            let defined = world.define(0, topic, id, None);
+            assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
+        }
+        world.run(Duration::from_secs(12));
         Self {
             plan,
-            world: World::new(seed, plan.members, settings),
+            end: world.now + Duration::from_mins(plan.minutes),
+            world,
+            counts: Counts::default(),
             rng: StdRng::seed_from_u64(seed ^ 0x0063_6861_6f73),
-            agenda: Agenda::default(),
-            end: Duration::ZERO,
-            open: 0,
+            agenda: Agenda::new(),
+            open_faults: 0,
             forgiven: Vec::new(),
             lost: Vec::new(),
             added: BTreeMap::new(),
-            counts: BTreeMap::new(),
             edits: 0,
-            last: vec![Duration::ZERO; plan.members],
-            lag: vec![Duration::ZERO; plan.members],
-            tally: Tally::default(),
+            last_data: vec![Duration::ZERO; plan.members],
+            data_lag: vec![Duration::ZERO; plan.members],
         }
     }
 
-    fn form(&mut self) {
-        let all: Vec<usize> = (0..self.plan.members).collect();
-        let formed = self.world.form(&all);
-        let world = &mut self.world;
-        let handlers = TOPICS.map(|topic| (topic, "h")).into_iter().chain([(TOPICS[0], "i")]);
-        let defined = handlers
-            .into_iter()
-            .all(|(topic, id)| matches!(world.define(0, topic, id, None), Some(Ok(_))));
-        if !formed || !defined {
-            world.checks.report("agree", world.now, "the cluster did not form".into());
+    /// Schedules an action after a random delay with the given mean.
+    fn schedule(&mut self, mean: Duration, action: Action) {
+        self.agenda.add(self.world.now + random_below(&mut self.rng, 2 * mean), action);
+    }
+
+    fn chance(&mut self, probability: f64) -> bool {
+        self.rng.random::<f64>() < probability
+    }
+
+    /// Picks a random host that meets a condition.
+    fn pick(&mut self, condition: impl Fn(&World, usize) -> bool) -> Option<usize> {
+        let hosts = self.world.hosts(condition);
+        let at = self.rng.next_u64() as usize;
+        (!hosts.is_empty()).then(|| hosts[at % hosts.len()])
+    }
+
+    fn chaos(&mut self) {
+        self.schedule(Duration::from_millis(self.plan.every), Action::NewEvent);
+        self.schedule(Duration::from_secs(1), Action::Check);
+        if !self.plan.kinds.is_empty() {
+            self.schedule(Duration::from_secs(10), Action::Fault);
+            self.schedule(Duration::from_secs(40), Action::Edit);
         }
-        world.run(Duration::from_secs(12));
-        self.end = world.now + self.plan.length;
-    }
-
-    fn soon(&mut self, mean: Duration) -> Duration {
-        let mean = mean.as_nanos() as u64;
-        self.world.now + Duration::from_nanos(self.rng.next_u64() % (2 * mean).max(1))
-    }
-
-    fn plan_next(&mut self, mean: Duration, action: Action) {
-        let at = self.soon(mean);
-        self.agenda.add(at, action);
-    }
-
-    fn rage(&mut self) {
-        self.plan_next(self.plan.every, Action::Event);
-        self.plan_next(Duration::from_secs(1), Action::Look);
-        if !self.plan.faults.is_empty() {
-            self.plan_next(Duration::from_secs(10), Action::Fault);
-            self.plan_next(Duration::from_secs(40), Action::Edit);
-        }
-        while let Some(at) = self.agenda.next()
-            && at <= self.end
-        {
-            let Some((at, action)) = self.agenda.pop() else { break };
+        while let Some((at, action)) = self.agenda.pop(self.end) {
             self.world.run(at.saturating_sub(self.world.now));
             self.act(action);
         }
@@ -240,217 +175,157 @@ impl<'a> Run<'a> {
 
     fn act(&mut self, action: Action) {
         match action {
-            Action::Event => {
-                self.event();
-                self.plan_next(self.plan.every, Action::Event);
+            Action::NewEvent => {
+                self.new_event();
+                self.schedule(Duration::from_millis(self.plan.every), Action::NewEvent);
             }
-            Action::See(n, name, times) => {
+            Action::Raise(n, name, times) => {
                 for occurrence in 0..times {
                     self.world.raise_on(n, &EventName { occurrence, ..name.clone() });
                 }
             }
-            Action::False(n, name) => self.world.raise_false(n, &name),
+            Action::RaiseFalse(n, name) => self.world.raise_false(n, &name),
             Action::Edit => {
                 self.edit();
-                self.plan_next(Duration::from_secs(40), Action::Edit);
+                self.schedule(Duration::from_secs(40), Action::Edit);
             }
             Action::Fault => {
-                if self.open < AT_ONCE {
+                if self.open_faults < MAX_OPEN_FAULTS {
                     self.fault();
                 }
-                self.plan_next(Duration::from_secs(20), Action::Fault);
+                self.schedule(Duration::from_secs(20), Action::Fault);
             }
             Action::Undo(undo) => self.undo(undo),
-            Action::Added(n) => self.look_after(n),
-            Action::Look => {
+            Action::VerifyAdded(n) => self.verify_added(n),
+            Action::Check => {
                 self.world.check_limits();
                 self.world.check_specs();
                 self.world.check_news();
                 self.world.end_apart();
-                if self.rng.random::<f64>() < 0.1
+                if self.chance(0.1)
                     && let Some(n) = self.pick(World::is_in_cluster)
                 {
                     self.world.copy_disk(n);
                 }
-                self.plan_next(Duration::from_secs(5), Action::Look);
+                self.schedule(Duration::from_secs(5), Action::Check);
             }
         }
     }
 
-    /// The same data reaches each member, a little later here and there, now and then not at all.
-    fn event(&mut self) {
+    fn new_event(&mut self) {
         let topic = TOPICS[(self.rng.next_u64() % TOPICS.len() as u64) as usize];
-        let id = format!("e{}", self.rng.next_u64() % IDS);
+        let id = format!("e{}", self.rng.next_u64() % IDS_PER_TOPIC);
         let at = self.world.now.as_nanos() as i64;
         let name = EventName { topic: topic.into(), id: id.as_str().into(), at, occurrence: 0 };
-        self.seen(&name);
-        // The same in other topics stands for itself.
-        match self.rng.next_u64() % 10 {
-            0 => TOPICS
-                .iter()
-                .filter(|other| **other != topic)
-                .for_each(|other| self.seen(&EventName { topic: (*other).into(), ..name.clone() })),
-            1 => self.seen(&EventName { topic: GONE.into(), ..name.clone() }),
-            _ => {}
+        self.distribute(&name);
+        // The same id and time in another topic is a separate event.
+        let more_topics = match self.rng.next_u64() % 10 {
+            0 => TOPICS.into_iter().filter(|other| *other != topic).collect(),
+            1 => vec![DELETED_TOPIC],
+            _ => Vec::new(),
+        };
+        for topic in more_topics {
+            self.distribute(&EventName { topic: topic.into(), ..name.clone() });
         }
         if let Some(n) = self.pick(World::is_filling) {
             let name = EventName { id: format!("{id}-false").as_str().into(), ..name };
-            self.agenda.add(self.world.now + LATE, Action::False(n, name));
+            self.agenda.add(self.world.now + DATA_SPREAD, Action::RaiseFalse(n, name));
         }
     }
 
-    fn seen(&mut self, name: &EventName) {
-        // Now and then data holds the same point twice, perhaps for some members only: the task raises the
-        // same event twice.
-        let twice = self.rng.random::<f64>() < 0.1;
+    /// Gives the data for an event to each host, at slightly different times and sometimes not at all.
+    fn distribute(&mut self, name: &EventName) {
+        // Data sometimes holds a point twice, perhaps only for some members. The task then raises
+        // the same event twice.
+        let twice = self.chance(0.1);
         for n in 0..self.plan.members {
-            let late = Duration::from_nanos(self.rng.next_u64() % LATE.as_nanos() as u64);
-            let times = if twice && self.rng.random::<f64>() < 0.7 { 2 } else { 1 };
-            if self.rng.random::<f64>() < 0.03 {
-                self.count("data-missing");
+            let delay = random_below(&mut self.rng, DATA_SPREAD) + self.data_lag[n];
+            let times = if twice && self.chance(0.7) { 2 } else { 1 };
+            if self.chance(0.03) {
+                self.counts.add("data-missing", 1);
                 continue;
             }
-            if !self.lag[n].is_zero() {
-                self.count("data-late");
-            }
-            let at = self.last[n].max(self.world.now + late + self.lag[n]);
-            self.last[n] = at;
-            if times > 1 {
-                self.count("data-twice");
-            }
-            self.agenda.add(at, Action::See(n, name.clone(), times));
+            self.counts.add("data-late", u64::from(!self.data_lag[n].is_zero()));
+            self.counts.add("data-twice", u64::from(times > 1));
+            self.last_data[n] = self.last_data[n].max(self.world.now + delay);
+            self.agenda.add(self.last_data[n], Action::Raise(n, name.clone(), times));
         }
     }
 
-    fn count(&mut self, what: &'static str) {
-        *self.counts.entry(what).or_default() += 1;
-    }
-
-    /// Someone defines or deletes a handler, or deletes a topic.
+    /// Defines or deletes a handler, or deletes a topic.
     fn edit(&mut self) {
-        let Some(n) = self.pick(|world, n| world.nodes[n].is_up() && world.is_in_cluster(n)) else {
-            return;
-        };
+        let Some(n) = self.pick(World::is_serving) else { return };
         self.edits += 1;
         let id = format!("x{}", self.rng.next_u64() % 4);
         let command = match self.rng.next_u64() % 10 {
             0..2 => Command::DeleteHandler { topic: "edited".into(), id: id.as_str().into() },
             2 => Command::DeleteHandler { topic: TOPICS[2].into(), id: COMES_AND_GOES.into() },
-            3..5 => Command::DeleteTopic { topic: GONE.into() },
+            3..5 => Command::DeleteTopic { topic: DELETED_TOPIC.into() },
             5..7 => handler(TOPICS[2], COMES_AND_GOES, None),
             _ => handler("edited", &id, Some(&format!("t{}", self.edits))),
         };
         self.world.command(n, command);
     }
 
-    /// A random host of which something holds.
-    fn pick(&mut self, holds: impl Fn(&World, usize) -> bool) -> Option<usize> {
-        let fit: Vec<usize> = (0..self.plan.members).filter(|n| holds(&self.world, *n)).collect();
-        let at = self.rng.next_u64() as usize;
-        (!fit.is_empty()).then(|| fit[at % fit.len()])
-    }
-
-    /// Everything is mended and every host runs; then all that is owed must come, though every owner waits
-    /// for its turn.
+    /// Ends all faults and starts all hosts. Then waits until every pending event must have
+    /// arrived, even if each owner waits for its turn, and runs the final checks.
     fn settle(&mut self) {
         self.end = self.world.now;
-        while let Some((_, action)) = self.agenda.pop() {
+        while let Some((_, action)) = self.agenda.pop(Duration::MAX) {
             if let Action::Undo(undo) = action {
                 self.undo(undo);
             }
         }
-        for n in 0..self.plan.members {
-            self.world.resume(n);
-        }
-        let going = |world: &mut World| world.nodes.iter().any(|node| node.stopping);
-        self.world.run_until(Duration::from_mins(1), |world| !going(world));
-        for n in 0..self.plan.members {
-            self.world.start(n);
-        }
-        let delay = self.plan.delay;
+        let members = self.plan.members;
+        (0..members).for_each(|n| self.world.resume(n));
+        let stopped = |world: &World| world.nodes.iter().all(|node| !node.stopping);
+        self.world.run_until(Duration::from_mins(1), stopped);
+        (0..members).for_each(|n| self.world.start(n));
         self.world.run(Duration::from_secs(30));
-        self.replace_the_lost();
+        self.replace_lost_members();
         self.remove_ghosts();
-        // Whoever was removed while it was away is told once a minute, one at a time.
-        let told = self.world.now + TOLD;
-        while !self.knows_itself() && self.world.now < told {
+        // Members that were removed while they were away are notified one per minute.
+        let deadline = self.world.now + REMOVAL_NOTICED;
+        while !self.members_list_each_other() && self.world.now < deadline {
             self.world.run(Duration::from_secs(5));
         }
-        self.gather();
-        let main = self.main_cluster();
-        let limit = FULL_SYNC + delay * self.plan.members as u32;
-        self.world.calm(&main, limit);
-        self.world.check_limits();
-        self.world.check_specs();
-        let forgiven = std::mem::take(&mut self.forgiven);
-        self.world.forget_edits(&forgiven);
-        self.world.check_resurrection(&main);
-        self.tally = judge(&self.world.history, self.world.now, &mut self.world.checks);
-        self.delete_behind_a_back(&main);
+        self.add_standalone_members();
+        let (main, world) = (self.main_cluster(), &mut self.world);
+        world.calm(&main, FULL_SYNC + Duration::from_secs(self.plan.delay * members as u64));
+        world.check_limits();
+        world.check_specs();
+        world.check_resurrection(&main, &self.forgiven);
+        judge(&world.history, world.now, &mut world.checks);
+        self.delete_topic_during_absence(&main);
     }
 
-    /// A topic is deleted while a member is away that has states of it.
-    fn delete_behind_a_back(&mut self, members: &[usize]) {
+    /// Deletes a topic while a member that holds event states of it is stopped.
+    fn delete_topic_during_absence(&mut self, members: &[usize]) {
         let [by, .., away] = *members else { return };
-        self.world.stop(away);
-        self.world.run_until(Duration::from_mins(1), |world| world.nodes[away].member.is_none());
-        let deleted = self.world.command_now(by, Command::DeleteTopic { topic: GONE.into() });
-        self.world.start(away);
+        let world = &mut self.world;
+        world.stop(away);
+        world.run_until(Duration::from_mins(1), |world| world.nodes[away].member.is_none());
+        let deleted = world.command_now(by, Command::DeleteTopic { topic: DELETED_TOPIC.into() });
+        world.start(away);
         if matches!(deleted, Some(Ok(_))) {
-            self.world.run(Duration::from_secs(15));
-            self.world.check_deleted(GONE, members);
+            world.run(Duration::from_secs(15));
+            world.check_deleted(DELETED_TOPIC, members);
         }
     }
 
-    /// Whether the members of one cluster id list each other.
-    fn knows_itself(&self) -> bool {
+    fn members_list_each_other(&self) -> bool {
         let main = self.main_cluster();
-        let ids: Vec<_> = main.iter().map(|n| self.world.nodes[*n].id).collect();
-        let members = main.iter().filter_map(|n| self.world.nodes[*n].member.as_ref());
-        members.map(member::Member::roster).all(|r| ids.iter().all(|id| r.live(id).is_some()))
+        main.iter().all(|n| main.iter().all(|other| self.world.lists(*n, *other) == Some(true)))
     }
 
-    /// Hosts whose member is in the cluster of most.
+    /// Returns the hosts of the largest cluster.
     fn main_cluster(&self) -> Vec<usize> {
-        let mut by_cluster: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (n, node) in self.world.nodes.iter().enumerate() {
-            if let Some(member) = &node.member {
-                by_cluster.entry(member.cluster().to_string()).or_default().push(n);
-            }
+        let mut by_cluster: BTreeMap<ClusterId, Vec<usize>> = BTreeMap::new();
+        for (n, member) in running(&self.world.nodes) {
+            by_cluster.entry(member.cluster()).or_default().push(n);
         }
-        // Where everybody is alone, the one that was left behind holds what the cluster held.
+        // If every member is alone, the one that stayed in the cluster holds the cluster's data.
         let size = |hosts: &Vec<usize>| (hosts.len(), self.world.is_in_cluster(hosts[0]));
         by_cluster.into_values().max_by_key(size).unwrap_or_default()
-    }
-
-    fn report(self, seed: u64) -> (Report, World) {
-        let world = self.world;
-        let history = &world.history;
-        let mut lateness: Vec<Duration> = history
-            .events
-            .values()
-            .filter_map(|seen| {
-                let (raised, _) = seen.raised?;
-                let first = seen.arrivals.values().flatten().map(|(at, _)| *at).min()?;
-                Some(first.saturating_sub(raised))
-            })
-            .collect();
-        lateness.sort_unstable();
-        let Checks { violations, looked, .. } = world.checks.clone();
-        let packets = world.network.counts.iter().map(|(what, count)| (*what, *count));
-        let report = Report {
-            seed,
-            violations,
-            events: history.events.len(),
-            arrivals: history.copies(),
-            tally: self.tally,
-            lateness,
-            faults: self.counts.into_iter().chain(packets).collect(),
-            looked,
-            decisions: world.decisions(),
-            bytes: world.bytes,
-            trace: world.trace(),
-        };
-        (report, world)
     }
 }

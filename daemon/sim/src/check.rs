@@ -1,20 +1,20 @@
-//! What must hold in every simulated world. What became of each event is judged from the history when all is calm again;
-//! the rest is looked at every few seconds.
+//! The invariants of every simulated cluster. Deliveries are checked from the history after the
+//! calm period; most other invariants are checked every few seconds.
 //!
-//! | invariant | |
+//! | invariant | meaning |
 //! |---|---|
-//! | `lost` | an event that a member of the cluster held durably is delivered, unless a newer one of its id was |
-//! | `once`, `order` | without faults each event arrives once, and those of an id as they were raised |
-//! | `late` | without faults an event arrives at once |
-//! | `false` | an alert of half-filled windows is not sent while a member with full ones is there |
-//! | `agree` | in the calm all members have the same roster, handlers, deletions and event states, and hold nothing |
-//! | `deleted` | what was deleted does not come back |
-//! | `removed` | a removed member is shown by nobody, and sends nothing for the cluster |
-//! | `ready` | who has become ready is ready in the eyes of all some seconds later |
-//! | `limits` | everything that grows is bounded |
-//! | `seed` | equal seeds give equal traces |
+//! | `lost` | an event that a member of the cluster stored durably is delivered, unless a newer event with its id was |
+//! | `once`, `order` | without faults each event arrives once, and events with the same id arrive in order |
+//! | `late` | without faults an event arrives promptly |
+//! | `false` | an alert from half-filled windows is not sent while a member with full windows is available |
+//! | `agree` | after the calm period all members have the same roster, handlers, deletions and event states, and no pending events |
+//! | `deleted` | deleted handlers and topics do not come back |
+//! | `removed` | no member lists a removed member, and a removed member sends nothing for the cluster |
+//! | `ready` | all members learn within seconds that a member is ready |
+//! | `limits` | all queues and tables stay within their limits |
+//! | `seed` | the same seed gives the same trace |
 //!
-//! Under faults copies are counted, not forbidden: [`crate::simulate`] says how many there may be.
+//! Under faults duplicates are counted, not forbidden. `simulate.rs` limits their share.
 
 mod agree;
 mod deliver;
@@ -22,24 +22,27 @@ mod filling;
 mod limits;
 mod news;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use agree::{Seen, agreement};
-pub use deliver::{Tally, judge};
-pub use limits::Limits;
+pub(crate) use deliver::judge;
 
-/// An invariant that was found broken.
+use crate::counts::Counts;
+
+/// Invariants that a campaign with all faults must have checked at least once.
+pub(crate) const INVARIANTS: [&str; 7] =
+    ["lost", "false", "agree", "deleted", "removed", "ready", "limits"];
+/// Further violations in the same run rarely add information.
+const MAX_VIOLATIONS: usize = 20;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
-    /// Its name.
-    pub invariant: &'static str,
-    /// When it was noticed.
-    pub at: Duration,
-    /// Which event or member, who held it, what broke it.
-    pub text: String,
+pub(crate) struct Violation {
+    pub(crate) invariant: &'static str,
+    /// Time at which it was noticed.
+    pub(crate) at: Duration,
+    pub(crate) text: String,
 }
 
 impl std::fmt::Display for Violation {
@@ -48,34 +51,32 @@ impl std::fmt::Display for Violation {
     }
 }
 
-/// What was found broken, and how often each invariant was looked at.
 #[derive(Clone, Debug, Default)]
-pub struct Checks {
-    /// What was found, first first.
-    pub violations: Vec<Violation>,
-    /// How often each invariant was looked at: one that never was tells nothing.
-    pub looked: BTreeMap<&'static str, u64>,
-    /// Who was ready at the last look, and since when: hosts, their lives, and how often they were added.
-    pub(crate) ready: BTreeMap<(usize, u64, u32), Duration>,
-    /// The writes of specs that each host held durably at the last look, by life.
+pub(crate) struct Checks {
+    /// Oldest first.
+    pub(crate) violations: Vec<Violation>,
+    /// How often each invariant was checked.
+    pub(crate) checked: Counts,
+    /// Events that did not arrive exactly once and in order; see [`judge`].
+    pub(crate) irregular: Counts,
+    /// Members that were ready at the last check, by (host, life, roster epoch), and since when.
+    ready: BTreeMap<(usize, u64, u32), Duration>,
+    /// The spec writes that each process held durably at the last check, by (host, life).
     pub(crate) held: BTreeMap<(usize, u64), BTreeMap<rpc::SpecKey, rpc::Stamp>>,
 }
 
-/// What a campaign with all faults looks at.
-pub(crate) const LOOKED: [&str; 7] =
-    ["lost", "false", "agree", "deleted", "removed", "ready", "limits"];
-
 impl Checks {
-    /// Violations kept; more of a run tell nothing new.
-    const KEPT: usize = 20;
-
-    pub(crate) fn look(&mut self, invariant: &'static str) {
-        *self.looked.entry(invariant).or_default() += 1;
-    }
-
-    pub(crate) fn report(&mut self, invariant: &'static str, at: Duration, text: String) {
-        if self.violations.len() < Self::KEPT {
-            self.violations.push(Violation { invariant, at, text });
+    /// Counts a check of an invariant, and records a violation unless it `holds`.
+    pub(crate) fn require(
+        &mut self,
+        invariant: &'static str,
+        at: Duration,
+        holds: bool,
+        text: impl FnOnce() -> String,
+    ) {
+        self.checked.add(invariant, 1);
+        if !holds && self.violations.len() < MAX_VIOLATIONS {
+            self.violations.push(Violation { invariant, at, text: text() });
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A disk: the definitions store and the journal, with a tail that is written but not yet durable.
+//! A disk: the definitions store and the journal, plus writes that are not durable yet.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -6,13 +6,12 @@ use member::{Row, Stored, Write, WriteNumber};
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt};
 
-/// One member's disk. Survives its processes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
     rows: BTreeMap<Row, Vec<u8>>,
-    journal: Vec<Vec<u8>>,
+    pub(crate) journal: Vec<Vec<u8>>,
     tail: VecDeque<(WriteNumber, Write)>,
-    /// It takes no writes.
+    /// A full disk makes no write durable.
     pub(crate) full: bool,
 }
 
@@ -21,67 +20,37 @@ impl Disk {
         self.tail.push_back((number, write));
     }
 
-    /// Makes durable what was written up to `number`.
+    /// Makes the writes up to `number` durable.
     pub(crate) fn sync(&mut self, number: WriteNumber) {
-        while let Some((at, _)) = self.tail.front()
-            && *at <= number
-        {
-            if let Some((_, write)) = self.tail.pop_front() {
-                self.apply(write);
+        while let Some((_, write)) = self.tail.pop_front_if(|(at, _)| *at <= number) {
+            match write {
+                Write::Put(row, value) => _ = self.rows.insert(row, value),
+                Write::Delete(row) => _ = self.rows.remove(&row),
+                Write::Journal(record) => self.journal.push(record),
             }
         }
     }
 
-    /// The process ended in order: all that it wrote gets there.
+    /// Makes all writes durable, as a clean shutdown does.
     pub(crate) fn flush(&mut self) {
-        for (_, write) in std::mem::take(&mut self.tail) {
-            self.apply(write);
-        }
+        self.sync(WriteNumber(u64::MAX));
     }
 
-    /// What is durable, as a copy.
+    /// Copies the durable part.
     pub(crate) fn copy(&self) -> Self {
         Self { rows: self.rows.clone(), journal: self.journal.clone(), ..Self::default() }
     }
 
-    /// The process dies: of what was not durable a random first part has reached the disk. A record that got there in part is
-    /// none: its checksum tells (`src/store/journal`).
+    /// Keeps a random prefix of the writes that were not durable. Torn records need no
+    /// simulation, because the real journal detects them by their checksum.
     pub(crate) fn crash(&mut self, rng: &mut StdRng) {
         let kept = (rng.next_u64() % (self.tail.len() as u64 + 1)) as usize;
-        let kept = if rng.random::<bool>() { kept } else { 0 };
-        for (_, write) in self.tail.drain(..kept).collect::<Vec<_>>() {
-            self.apply(write);
-        }
-        self.tail.clear();
+        self.tail.truncate(if rng.random() { kept } else { 0 });
+        self.flush();
     }
 
-    fn apply(&mut self, write: Write) {
-        match write {
-            Write::Put(row, value) => {
-                self.rows.insert(row, value);
-            }
-            Write::Delete(row) => {
-                self.rows.remove(&row);
-            }
-            Write::Journal(record) => self.journal.push(record),
-        }
-    }
-
-    /// What a starting process reads.
+    /// Returns the data that a starting process reads.
     pub(crate) fn stored(&self) -> Stored {
-        Stored {
-            rows: self.rows.iter().map(|(k, v)| (k.clone(), v.clone())).collect(),
-            journal: self.journal.clone(),
-        }
-    }
-
-    /// Takes the oldest segment out once the journal is long, to be rewritten.
-    pub(crate) fn oldest_segment(&mut self, longest: usize) -> Option<Vec<Vec<u8>>> {
-        (self.journal.len() > longest).then(|| self.journal[..longest / 2].to_vec())
-    }
-
-    /// Drops a segment that was rewritten.
-    pub(crate) fn drop_segment(&mut self, records: usize) {
-        self.journal.drain(..records.min(self.journal.len()));
+        Stored { rows: self.rows.clone().into_iter().collect(), journal: self.journal.clone() }
     }
 }

@@ -1,27 +1,24 @@
-//! Simulated clusters: the production machines of `member` under a virtual network, virtual clocks
-//! and disks, with faults, checked against the invariants of [`check`].
+//! Simulated clusters: the production state machines of `member` run on a virtual network with
+//! virtual clocks and disks, under faults, and are checked against the invariants in `check.rs`.
 //!
-//! A library for tests and the program `simulate`. Start with [`World`]; [`chaos`] runs seeds,
-//! [`scenario`] plays transcripts (`scenarios/*.txt`), [`check`] holds the invariants.
+//! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
+//! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.
 //!
-//! Invariant: equal seeds give equal traces, on every platform.
+//! Invariant: the same seed gives the same trace on every platform.
 
 mod agenda;
-pub mod chaos;
-pub mod check;
+mod chaos;
+mod check;
+mod counts;
 mod disk;
-pub mod history;
-pub mod measure;
+mod history;
+mod measure;
 mod network;
 mod node;
 mod receiver;
-pub mod scenario;
+mod scenario;
 pub mod simulate;
 mod world;
 
-pub use check::{Checks, Violation};
-pub use history::{EventName, History};
-pub use network::Network;
-pub use node::Node;
-pub use receiver::{Mood, Receiver};
-pub use world::{Settings, Trap, World, member_id};
+pub use history::EventName;
+pub use world::{Settings, World};

@@ -1,114 +1,90 @@
-//! What the machines do in a world without chaos: how fast news spread, how soon a death is noticed, what
-//! idling costs, how long a heal takes, how evenly topics fall on members.
+//! Measurements of clusters without chaos: the speed of broadcasts and of failure detection, idle
+//! traffic, the time to heal a partition, and the distribution of topics over members.
 //!
-//! Every figure comes from the production machines and from seeds alone: it is the same on every machine.
+//! The results depend only on the production code and the seeds, so they are the same on every
+//! machine.
 
 mod life;
 mod owners;
 mod spread;
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Seeds per row; more make the percentiles finer.
-pub const SEEDS: u64 = 10;
-
-/// One measured figure and the target that it must hold.
-#[derive(Clone, Debug)]
-pub struct Row {
-    /// What was measured.
-    pub measure: &'static str,
-    /// In a cluster of how many.
-    pub members: usize,
-    /// The figure.
-    pub value: f64,
-    /// Its unit.
-    pub unit: &'static str,
-    /// The most that it may be, where there is a target.
-    pub most: Option<f64>,
+#[derive(Clone, Debug, serde::Serialize)]
+pub(crate) struct Measurement {
+    measure: &'static str,
+    members: usize,
+    value: f64,
+    unit: &'static str,
+    /// Upper limit of the value.
+    target: Option<f64>,
 }
 
-impl Row {
+impl Measurement {
     fn new(measure: &'static str, members: usize, value: f64, unit: &'static str) -> Self {
-        Self { measure, members, value, unit, most: None }
+        Self { measure, members, value, unit, target: None }
     }
 
-    fn most(mut self, most: Option<f64>) -> Self {
-        self.most = most;
-        self
+    fn at_most(self, target: f64) -> Self {
+        Self { target: Some(target), ..self }
     }
 
-    /// Whether it holds its target.
-    pub fn holds(&self) -> bool {
-        self.most.is_none_or(|most| self.value <= most)
+    /// Sets the target from pairs of cluster size and limit. Other sizes have no target.
+    fn by_size(self, targets: &[(usize, f64)]) -> Self {
+        let target = targets.iter().find(|(members, _)| *members == self.members);
+        Self { target: target.map(|(_, limit)| *limit), ..self }
+    }
+
+    pub(crate) fn holds(&self) -> bool {
+        self.target.is_none_or(|target| self.value <= target)
     }
 }
 
-/// Every row for clusters of these sizes.
-pub fn measure(sizes: &[usize], seeds: u64) -> Vec<Row> {
+/// Takes all measurements for clusters of these sizes.
+pub(crate) fn measure(sizes: &[usize], seeds: u64) -> Vec<Measurement> {
     let mut rows = Vec::new();
-    for members in sizes.iter().copied() {
-        rows.extend(spread::rows(members, seeds));
-        rows.extend(life::rows(members, seeds));
+    for members in sizes {
+        rows.extend(spread::measure(*members, seeds));
+        rows.extend(life::measure(*members, seeds));
     }
-    rows.extend(life::heal_rows(seeds));
-    rows.extend(owners::rows());
+    rows.extend([2, 3, 4, 5, 7, 10, 16, 24, 32].map(|members| life::measure_heal(members, seeds)));
+    rows.extend(owners::measure());
     rows
 }
 
-/// The rows as a table.
-pub fn table(rows: &[Row]) -> String {
-    let mut text =
-        String::from("| measure | members | value | target | |\n|---|---|---|---|---|\n");
-    for row in rows {
-        let most = row.most.map_or("–".into(), |most| format!("≤ {most:.3} {}", row.unit));
-        let verdict = match (row.most, row.holds()) {
-            (None, _) => "",
-            (_, true) => "holds",
-            (_, false) => "MISSED",
-        };
-        let Row { measure, members, value, unit, .. } = row;
-        let _ =
-            writeln!(text, "| {measure} | {members} | {value:.3} {unit} | {most} | {verdict} |");
-    }
-    text
-}
-
-/// The rows as JSON.
-pub fn json(rows: &[Row]) -> serde_json::Value {
-    let row = |row: &Row| {
-        serde_json::json!({
-            "measure": row.measure,
-            "members": row.members,
-            "value": row.value,
-            "unit": row.unit,
-            "target": row.most,
-            "holds": row.holds(),
-        })
+/// Formats measurements as a Markdown table.
+pub(crate) fn table(rows: &[Measurement]) -> String {
+    let line = |row: &Measurement| {
+        let Measurement { measure, members, value, unit, target } = row;
+        let verdict = if row.holds() { "holds" } else { "MISSED" };
+        let target = target.map_or("– | ".into(), |max| format!("≤ {max:.3} {unit} | {verdict}"));
+        format!("| {measure} | {members} | {value:.3} {unit} | {target} |\n")
     };
-    rows.iter().map(row).collect()
+    let lines: String = rows.iter().map(line).collect();
+    format!("| measure | members | value | target | |\n|---|---|---|---|---|\n{lines}")
 }
 
-/// The value below which a share of all lies; zero for none.
-fn percentile(values: &mut [Duration], share: f64) -> f64 {
-    values.sort_unstable();
-    let at = (values.len().saturating_sub(1) as f64 * share).round() as usize;
-    values.get(at).map_or(0.0, Duration::as_secs_f64)
+/// Returns the time in seconds below which `share` of the times lie, or 0 if there are none.
+pub(crate) fn percentile(times: impl IntoIterator<Item = Duration>, share: f64) -> f64 {
+    let mut times: Vec<_> = times.into_iter().collect();
+    times.sort_unstable();
+    let at = (times.len().saturating_sub(1) as f64 * share).round() as usize;
+    times.get(at).map_or(0.0, Duration::as_secs_f64)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// On a few seeds; `simulate measure` takes more, and larger clusters.
+    /// `simulate measure` uses more seeds and larger clusters.
     #[test]
-    fn news_spread_as_fast_as_they_can_and_nobody_alive_is_taken_for_dead() {
+    fn broadcasts_are_fast_and_no_running_member_is_declared_down() {
         let rows = measure(&[3, 10], 2);
         let held = ["broadcast", "false alarms", "owners", "topics moved"];
-        let (held, others): (Vec<&Row>, Vec<&Row>) =
+        let (held, others): (Vec<&Measurement>, Vec<&Measurement>) =
             rows.iter().partition(|row| held.iter().any(|name| row.measure.starts_with(name)));
         assert!(held.iter().all(|row| row.holds()), "{}", table(&rows));
-        assert!(held.iter().filter(|row| row.most.is_some()).count() > 4, "{}", table(&rows));
+        assert!(held.iter().filter(|row| row.target.is_some()).count() > 4, "{}", table(&rows));
         assert!(others.len() > 10, "{}", table(&rows));
     }
 
@@ -119,8 +95,8 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_above_its_floor_is_missed_and_said_so() {
-        let row = Row::new("idle", 3, 300.0, "B/s").most(Some(250.0));
+    fn a_value_above_its_target_is_marked_as_missed() {
+        let row = Measurement::new("idle", 3, 300.0, "B/s").at_most(250.0);
         assert!(!row.holds() && table(&[row]).contains("MISSED"));
     }
 }

@@ -1,4 +1,4 @@
-//! A host with its disk, clock, and the process that runs on it or does not.
+//! A host: its disk, its clock, and its process if one is running.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,46 +8,44 @@ use model::{MemberId, Time};
 
 use crate::disk::Disk;
 
-/// Wall time of the world's beginning.
+/// Wall time at the start of the simulation, in nanoseconds.
 const EPOCH: i64 = 1_600_000_000_000_000_000;
+/// Time that a healthy disk needs to make a write durable.
+pub(crate) const FSYNC: Duration = Duration::from_millis(1);
 
-/// A host.
-pub struct Node {
-    /// Identity of its member; a lost disk changes it.
-    pub id: MemberId,
-    /// Number of the cluster that its disk began with.
+pub(crate) struct Node {
+    /// Changes when the disk is lost.
+    pub(crate) id: MemberId,
+    /// Number of the cluster that the disk was initialized with.
     pub(crate) cluster: u64,
-    /// The process, when it runs.
-    pub member: Option<Member>,
-    /// Gives the events of its task their positions.
+    pub(crate) member: Option<Member>,
+    /// Assigns positions to the events of the host's task.
     pub(crate) positions: alert::Positions,
-    /// Counts starts: what was meant for an earlier process is lost.
-    pub life: u64,
-    /// When it was started last.
+    /// Increases with each start and exit. Inputs for an earlier process are dropped.
+    pub(crate) life: u64,
+    /// Time of the last start.
     pub(crate) since: Duration,
     pub(crate) disk: Disk,
-    /// A copy of the disk.
     pub(crate) copy: Option<Backup>,
     /// Inputs that wait while the process is paused.
     pub(crate) paused: Option<VecDeque<Input>>,
     pub(crate) wake: Option<Duration>,
-    /// How far its wall clock is off, ns.
+    /// Offset of the wall clock, in nanoseconds.
     pub(crate) skew: i64,
-    /// Time from a write to its report.
     pub(crate) fsync: Duration,
-    /// Since when the windows of its task are full, unless they are filling.
+    /// Time since which the task's windows are full; `None` while they fill.
     pub(crate) warm_since: Option<Duration>,
-    /// It is going down in order.
+    /// True during a clean shutdown.
     pub(crate) stopping: bool,
-    /// A rewrite of its journal is under way: records.
+    /// Number of journal records that are being rewritten.
     pub(crate) rewriting: Option<usize>,
-    /// The number of the open fault of its being down.
+    /// Index of the fault that keeps the process down.
     pub(crate) down: Option<usize>,
-    /// The number of the fault of its being back from a copy, while the others and it do not know each other.
+    /// Index of the fault that lasts from a restore until this member and the others list each
+    /// other again.
     pub(crate) apart: Option<usize>,
 }
 
-/// What putting a disk back brings back.
 #[derive(Clone)]
 pub(crate) struct Backup {
     pub(crate) made: Duration,
@@ -70,7 +68,7 @@ impl Node {
             paused: None,
             wake: None,
             skew: 0,
-            fsync: Duration::from_millis(1),
+            fsync: FSYNC,
             warm_since: None,
             stopping: false,
             rewriting: None,
@@ -79,12 +77,17 @@ impl Node {
         }
     }
 
-    /// It runs and is not paused.
-    pub fn is_up(&self) -> bool {
+    /// True if the process is running and not paused.
+    pub(crate) fn is_up(&self) -> bool {
         self.member.is_some() && self.paused.is_none()
     }
 
     pub(crate) fn wall(&self, now: Duration) -> Time {
         Time(EPOCH + now.as_nanos() as i64 + self.skew)
     }
+}
+
+/// Returns the processes that exist, paused or not, with their hosts.
+pub(crate) fn running(nodes: &[Node]) -> impl Iterator<Item = (usize, &Member)> {
+    nodes.iter().enumerate().filter_map(|(n, node)| Some((n, node.member.as_ref()?)))
 }

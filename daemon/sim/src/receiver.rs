@@ -1,4 +1,4 @@
-//! The outside: an HTTP receiver that counts what arrives, and can be slow, failing or hanging.
+//! The HTTP receiver of all handlers. It can be slow, fail, hang or refuse.
 
 use std::time::Duration;
 
@@ -6,54 +6,36 @@ use alert::Outcome;
 use rand::Rng;
 use rand::rngs::StdRng;
 
-/// After this an attempt that hears nothing has failed.
+/// An attempt without a response fails after this time.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How the receiver behaves.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
-    /// Takes everything within milliseconds.
-    #[default]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Receiver {
+    /// Accepts every event within milliseconds.
     Well,
-    /// Takes everything, a second later.
+    /// Accepts every event, and responds a second later.
     Slow,
-    /// Answers 503.
+    /// Responds with 503.
     Failing,
-    /// Accepts and never answers; takes nothing.
+    /// Accepts the connection, but never the event, and never responds.
     Hanging,
-    /// Answers 400: it takes this event neither now nor later.
+    /// Responds with 400, so the event is not retried.
     Refusing,
 }
 
-/// The receiver.
-#[derive(Clone, Debug, Default)]
-pub struct Receiver {
-    /// Its behaviour now.
-    pub mood: Mood,
-}
-
 impl Receiver {
-    /// What becomes of an attempt: when it is taken or refused for good (if it is), when the sender
-    /// knows, and what.
-    pub(crate) fn take(&self, rng: &mut StdRng) -> (Option<Duration>, Duration, Outcome) {
+    /// Handles an attempt. Returns the delay until the event is accepted or finally refused (if it
+    /// is), the delay until the sender has the outcome, and the outcome.
+    pub(crate) fn respond(self, rng: &mut StdRng) -> (Option<Duration>, Duration, Outcome) {
         let jitter = Duration::from_micros(rng.next_u64() % 2_000);
-        let failed = |text: &str| Outcome::Failed { retryable: true, text: text.into() };
-        let refused = || Outcome::Failed { retryable: false, text: "400".into() };
-        match self.mood {
-            Mood::Well => {
-                let arrives = Duration::from_millis(1) + jitter;
-                (Some(arrives), arrives + Duration::from_millis(5), Outcome::Delivered)
-            }
-            Mood::Slow => {
-                let arrives = Duration::from_millis(5) + jitter;
-                (Some(arrives), arrives + Duration::from_secs(1), Outcome::Delivered)
-            }
-            Mood::Failing => (None, Duration::from_millis(5) + jitter, failed("503")),
-            Mood::Hanging => (None, TIMEOUT, failed("no answer")),
-            Mood::Refusing => {
-                let arrives = Duration::from_millis(1) + jitter;
-                (Some(arrives), arrives + Duration::from_millis(5), refused())
-            }
+        let after = |millis| Duration::from_millis(millis) + jitter;
+        let failed = |retryable, text: &str| Outcome::Failed { retryable, text: text.into() };
+        match self {
+            Self::Well => (Some(after(1)), after(6), Outcome::Delivered),
+            Self::Slow => (Some(after(5)), after(1005), Outcome::Delivered),
+            Self::Failing => (None, after(5), failed(true, "503")),
+            Self::Hanging => (None, TIMEOUT, failed(true, "no response")),
+            Self::Refusing => (Some(after(1)), after(6), failed(false, "400")),
         }
     }
 }

@@ -1,309 +1,198 @@
-//! Scenarios as transcripts: commands after `> `, and below each what the world said.
+//! Scenarios are transcripts: each command follows `> `, and its output stands below it.
 //!
-//! [`play`] carries the commands out and gives the whole transcript anew; a scenario holds when that
-//! equals its file. Lines that begin with `#` are remarks. What happens a second or more after its command has whole
-//! seconds before it: `+10s`.
+//! A scenario passes if playing its commands reproduces the file. Lines that begin with `#` are
+//! comments. Output that comes a second or more after its command has a prefix such as `+10s`.
 //!
 //! | command | effect |
 //! |---|---|
-//! | `members N [redundancy R]` | hosts m0 … with a process each, all in one cluster |
+//! | `members N [redundancy R]` | starts the hosts m0, m1, … as one cluster |
 //! | `handler mN TOPIC/ID [to TOPIC]` | defines a handler that posts, or publishes to another topic |
-//! | `raise mA,mB TOPIC/EVENT TIME` | an event of these members' tasks |
-//! | `run TIME` | time passes |
-//! | `owners TOPIC` | the line of owners as all see it |
-//! | `kill\|stop\|start\|pause\|resume mN` or `owner TOPIC` | what happens to a process |
-//! | `trap attempt\|arrival` | the first process that comes to this point dies there |
-//! | `restart-dead` | starts every process that does not run |
-//! | `partition mA,mB\|mC` / `cut-udp mA>mB` / `cut-tcp mA>mB` / `heal` | the network |
-//! | `loss PERCENT` | UDP packets lost |
-//! | `receiver well\|slow\|failing\|hanging` | the receiver of all handlers |
-//! | `add mA mB` / `remove mA mB` | A is told to add or remove B |
-//! | `copies` | what arrived, how often |
-//! | `roster mN` | the members as N sees them |
-//! | `agree` | runs until all members of the cluster agree and hold nothing |
+//! | `raise mA,mB TOPIC/EVENT TIME` | raises an event on these members, or on `all` |
+//! | `run TIME` | lets time pass |
+//! | `owners TOPIC` | prints the delivery order of a topic |
+//! | `kill\|stop\|start\|pause\|resume mN` | controls a process |
+//! | `trap attempt\|arrival` | kills the first process that reaches this point |
+//! | `restart-dead` | starts every process that is not running |
+//! | `partition mA,mB\|mC` / `cut-udp mA>mB` / `cut-tcp mA>mB` / `heal` | cuts or restores links |
+//! | `loss PERCENT` | sets the share of lost UDP packets |
+//! | `receiver well\|slow\|failing\|hanging\|refusing` | sets the behaviour of the receiver |
+//! | `add mA mB` / `remove mA mB` | runs `member add` or `member remove` for B on A |
+//! | `copies` | prints how often each event arrived |
+//! | `roster mN` | prints the member list of N |
+//! | `agree` | runs until all members agree and have no pending events |
 
+use std::error::Error;
 use std::fmt::Write as _;
+use std::path::Path;
 use std::time::Duration;
 
+use clap::ValueEnum as _;
+
 use crate::history::EventName;
-use crate::receiver::Mood;
+use crate::receiver::Receiver;
 use crate::world::{Settings, Trap, World};
 
-/// Carries out a scenario; the transcript.
-pub fn play(text: &str) -> String {
+type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
+
+/// Plays a scenario and describes the first line that differs from its file, if one does. If the
+/// environment variable `UPDATE` is set, rewrites the file instead.
+pub(crate) fn check(file: &Path) -> Result<Option<String>, String> {
+    let failed = |error| format!("{}: {error}", file.display());
+    let text = std::fs::read_to_string(file).map_err(failed)?;
+    let played = play(&text);
+    if played != text && std::env::var_os("UPDATE").is_some() {
+        return std::fs::write(file, played).map(|()| None).map_err(failed);
+    }
+    // Unlike `lines`, `split` ends with an empty line, so a missing line is a difference too.
+    let mut lines = text.split('\n').zip(played.split('\n')).zip(1..);
+    let difference = lines.find(|((expected, got), _)| expected != got);
+    Ok(difference.map(|((a, b), line)| format!("{}:{line}:\n- {a}\n+ {b}\n", file.display())))
+}
+
+/// Runs the commands of a scenario and returns the new transcript.
+fn play(text: &str) -> String {
     let mut transcript = String::new();
-    let mut world: Option<World> = None;
-    for line in text.lines() {
-        if line.starts_with('#') || line.is_empty() {
-            transcript.push_str(line);
-            transcript.push('\n');
-        } else if let Some(command) = line.strip_prefix("> ") {
-            let _ = writeln!(transcript, "{line}");
-            match obey(&mut world, command) {
-                Ok(said) => {
-                    for line in said {
-                        let _ = writeln!(transcript, "{line}");
-                    }
-                }
-                Err(error) => {
-                    let _ = writeln!(transcript, "error: {error}");
-                }
-            }
+    let mut world = World::new(1, 0, Settings::default());
+    for line in text.lines().filter(|line| line.is_empty() || line.starts_with(['#', '>'])) {
+        let _ = writeln!(transcript, "{line}");
+        let Some(command) = line.strip_prefix("> ") else { continue };
+        let began = world.now;
+        let output = execute(&mut world, &command.split_whitespace().collect::<Vec<_>>());
+        for (at, line) in world.story.drain(..) {
+            let _ = match at.saturating_sub(began).as_secs() {
+                0 => writeln!(transcript, "{line}"),
+                seconds => writeln!(transcript, "+{seconds}s {line}"),
+            };
         }
+        transcript += &output.unwrap_or_else(|error| format!("error: {error}\n"));
     }
     transcript
 }
 
-/// The first line in which two transcripts differ, for people; empty when none does.
-pub fn difference(expected: &str, got: &str) -> String {
-    let mut before = "";
-    for (number, (a, b)) in expected.lines().zip(got.lines()).enumerate() {
-        if a != b {
-            return format!("line {}, after {before:?}:\n- {a}\n+ {b}\n", number + 1);
-        }
-        if a.starts_with('>') {
-            before = a;
-        }
-    }
-    let (a, b) = (expected.lines().count(), got.lines().count());
-    if a == b { String::new() } else { format!("{a} lines expected, {b} came\n") }
-}
-
-fn obey(world: &mut Option<World>, command: &str) -> Result<Vec<String>, String> {
-    let words: Vec<&str> = command.split_whitespace().collect();
-    if let ["members", count, rest @ ..] = words.as_slice() {
-        let count = count.parse().map_err(|e| format!("{count:?}: {e}"))?;
-        let redundancy = match rest {
-            ["redundancy", r] => r.parse().map_err(|e| format!("{r:?}: {e}"))?,
-            _ => 0,
-        };
-        let mut made =
-            World::new(1, count, Settings { redundancy, narrate: true, ..Settings::default() });
-        let all: Vec<usize> = (0..count).collect();
-        if !made.form(&all) {
-            return Err("the cluster did not form".into());
-        }
-        made.run(Duration::from_secs(12));
-        made.story.clear();
-        *world = Some(made);
-        return Ok(Vec::new());
-    }
-    let world = world.as_mut().ok_or("begin with members N")?;
-    let began = world.now;
-    let said = act(world, &words)?;
-    let told = |(at, line): (Duration, String)| match at.saturating_sub(began).as_secs() {
-        0 => line,
-        seconds => format!("+{seconds}s {line}"),
-    };
-    Ok(std::mem::take(&mut world.story).into_iter().map(told).chain(said).collect())
-}
-
-fn act(world: &mut World, words: &[&str]) -> Result<Vec<String>, String> {
-    match words {
-        ["handler", n, name, rest @ ..] => {
-            let (topic, id) = name.split_once('/').ok_or("TOPIC/ID")?;
-            let to = match rest {
-                ["to", to] => Some(*to),
-                _ => None,
-            };
-            let n = host(world, n)?;
-            let result = world.define(n, topic, id, to);
-            return Ok(vec![ended(result)]);
+/// Runs one command and returns its output.
+fn execute(world: &mut World, words: &[&str]) -> Result<String> {
+    match *words {
+        ["members", count] => start(world, count.parse()?, 0),
+        ["members", count, "redundancy", copies] => start(world, count.parse()?, copies.parse()?),
+        ["handler", n, name] | ["handler", n, name, "to", _] => {
+            let (topic, id) = name.split_once('/').ok_or("expected TOPIC/ID")?;
+            return Ok(outcome(world.define(host(world, n)?, topic, id, words.get(4).copied())));
         }
         ["raise", on, name, at] => {
-            let (topic, id) = name.split_once('/').ok_or("TOPIC/EVENT")?;
-            let at = time(at)?.as_nanos() as i64;
+            let (topic, id) = name.split_once('/').ok_or("expected TOPIC/EVENT")?;
+            let at = duration(at)?.as_nanos() as i64;
             let name = EventName { topic: topic.into(), id: id.into(), at, occurrence: 0 };
-            let on = hosts(world, on)?;
-            world.raise(&on, &name);
+            world.raise(&hosts(world, on)?, &name);
         }
-        ["run", long] => world.run(time(long)?),
+        ["run", time] => world.run(duration(time)?),
+        ["kill", n] => world.kill(host(world, n)?),
+        ["stop", n] => world.stop(host(world, n)?),
+        ["start", n] => world.start(host(world, n)?),
+        ["pause", n] => world.pause(host(world, n)?),
+        ["resume", n] => world.resume(host(world, n)?),
+        ["restart-dead"] => (0..world.nodes.len()).for_each(|n| world.start(n)),
+        ["trap", "attempt"] => world.trap = Some(Trap::Attempt),
+        ["trap", "arrival"] => world.trap = Some(Trap::Arrival),
+        ["receiver", mode] => world.receiver = Receiver::from_str(mode, false)?,
+        ["partition", sides] => {
+            let (one, other) = sides.split_once('|').ok_or("expected mA,mB|mC")?;
+            world.network.partition(&hosts(world, one)?, &hosts(world, other)?);
+        }
+        ["cut-udp", pair] => _ = world.network.udp_cut.insert(link(world, pair)?),
+        ["cut-tcp", pair] => _ = world.network.tcp_cut.insert(link(world, pair)?),
+        ["heal"] => world.network.heal(),
+        ["loss", percent] => world.network.quality.loss = percent.parse::<f64>()? / 100.0,
+        ["add", by, n] => return Ok(outcome(world.add(host(world, by)?, host(world, n)?))),
+        ["remove", by, n] => return Ok(outcome(world.remove(host(world, by)?, host(world, n)?))),
         ["owners", topic] => {
-            return Ok(vec![names(&owners(world, topic))]);
-        }
-        ["kill", rest @ ..] => {
-            let n = target(world, rest)?;
-            world.kill(n);
-        }
-        ["stop", rest @ ..] => {
-            let n = target(world, rest)?;
-            world.stop(n);
-        }
-        ["start", rest @ ..] => {
-            let n = target(world, rest)?;
-            world.start(n);
-        }
-        ["pause", rest @ ..] => {
-            let n = target(world, rest)?;
-            world.pause(n);
-        }
-        ["resume", rest @ ..] => {
-            let n = target(world, rest)?;
-            world.resume(n);
-        }
-        ["restart-dead"] => {
-            for n in 0..world.nodes.len() {
-                world.start(n);
-            }
-        }
-        ["trap", point] => {
-            world.trap = Some(match *point {
-                "attempt" => Trap::Attempt,
-                "arrival" => Trap::Arrival,
-                other => return Err(format!("no trap {other:?}")),
-            });
-        }
-        ["receiver", mood] => {
-            world.receiver.mood = match *mood {
-                "well" => Mood::Well,
-                "slow" => Mood::Slow,
-                "failing" => Mood::Failing,
-                "hanging" => Mood::Hanging,
-                other => return Err(format!("no mood {other:?}")),
-            };
-        }
-        ["add", by, n] => {
-            let (by, n) = (host(world, by)?, host(world, n)?);
-            let result = world.add(by, n);
-            return Ok(vec![ended(result)]);
-        }
-        ["remove", by, n] => {
-            let (by, n) = (host(world, by)?, host(world, n)?);
-            let result = world.remove(by, n);
-            return Ok(vec![ended(result)]);
+            let up = world.nodes.iter().filter(|node| node.is_up()).map(|node| node.id);
+            let owners = dedup::order(topic, up);
+            return Ok(names(owners.iter().filter_map(|id| world.host_of(*id))) + "\n");
         }
         ["copies"] => return Ok(copies(world)),
-        ["roster", n] => {
-            let n = host(world, n)?;
-            return roster(world, n);
-        }
-        ["agree"] => return Ok(vec![agree(world)]),
-        _ => return network(world, words),
+        ["roster", n] => return roster(world, host(world, n)?),
+        ["agree"] => return Ok(agree(world)),
+        _ => return Err(format!("unknown command {:?}", words.join(" ")).into()),
     }
-    Ok(Vec::new())
+    Ok(String::new())
 }
 
-fn network(world: &mut World, words: &[&str]) -> Result<Vec<String>, String> {
-    match words {
-        ["partition", sides] => {
-            let (one, other) = sides.split_once('|').ok_or("mA,mB|mC")?;
-            let (one, other) = (hosts(world, one)?, hosts(world, other)?);
-            world.network.partition(&one, &other);
-        }
-        ["cut-udp", pair] => {
-            let pair = direction(world, pair)?;
-            world.network.udp_cut.insert(pair);
-        }
-        ["cut-tcp", pair] => {
-            let pair = direction(world, pair)?;
-            world.network.tcp_cut.insert(pair);
-        }
-        ["heal"] => world.network.heal(),
-        ["loss", percent] => {
-            let percent: f64 = percent.parse().map_err(|e| format!("{percent:?}: {e}"))?;
-            world.network.loss = percent / 100.0;
-        }
-        _ => return Err(format!("no command {:?}", words.join(" "))),
+fn start(world: &mut World, members: usize, redundancy: usize) {
+    let settings = Settings { redundancy, narrate: true, ..Settings::default() };
+    *world = World::formed(1, members, settings);
+    world.run(Duration::from_secs(12));
+    world.story.clear();
+}
+
+fn host(world: &World, text: &str) -> Result<usize> {
+    let n = (0..world.nodes.len()).find(|n| format!("m{n}") == text);
+    Ok(n.ok_or_else(|| format!("unknown host {text:?}"))?)
+}
+
+fn hosts(world: &World, text: &str) -> Result<Vec<usize>> {
+    match text {
+        "all" => Ok((0..world.nodes.len()).collect()),
+        _ => text.split(',').map(|n| host(world, n)).collect(),
     }
-    Ok(Vec::new())
 }
 
-fn host(world: &World, text: &str) -> Result<usize, String> {
-    let n: Option<usize> = text.strip_prefix('m').and_then(|n| n.parse().ok());
-    n.filter(|n| *n < world.nodes.len()).ok_or_else(|| format!("no host {text:?}"))
-}
-
-fn hosts(world: &World, text: &str) -> Result<Vec<usize>, String> {
-    if text == "all" {
-        return Ok((0..world.nodes.len()).collect());
-    }
-    text.split(',').map(|n| host(world, n)).collect()
-}
-
-fn direction(world: &World, text: &str) -> Result<(usize, usize), String> {
-    let (from, to) = text.split_once('>').ok_or("mA>mB")?;
+fn link(world: &World, text: &str) -> Result<(usize, usize)> {
+    let (from, to) = text.split_once('>').ok_or("expected mA>mB")?;
     Ok((host(world, from)?, host(world, to)?))
 }
 
-fn target(world: &mut World, words: &[&str]) -> Result<usize, String> {
-    match words {
-        ["owner", topic] => {
-            owners(world, topic).first().copied().ok_or_else(|| "nobody owns it".into())
-        }
-        [n] => host(world, n),
-        _ => Err("mN or owner TOPIC".into()),
-    }
+fn duration(text: &str) -> Result<Duration> {
+    let duration =
+        model::Duration::parse_go(text).ok_or("expected a duration such as 500ms or 10s");
+    Ok(duration?.to_std())
 }
 
-fn owners(world: &World, topic: &str) -> Vec<usize> {
-    let ready: Vec<_> =
-        world.nodes.iter().filter(|node| node.is_up()).map(|node| node.id).collect();
-    dedup::order(topic, ready).iter().filter_map(|id| world.host_of(*id)).collect()
+fn names(hosts: impl IntoIterator<Item = usize>) -> String {
+    hosts.into_iter().map(|n| format!("m{n}")).collect::<Vec<_>>().join(" ")
 }
 
-fn names(hosts: &[usize]) -> String {
-    hosts.iter().map(|n| format!("m{n}")).collect::<Vec<_>>().join(" ")
-}
-
-fn ended(result: Option<Result<member::Done, member::CommandError>>) -> String {
+fn outcome(result: Option<Result<member::Done, member::CommandError>>) -> String {
     match result {
-        Some(Ok(done)) => format!("{done:?}"),
-        Some(Err(error)) => format!("failed: {error}"),
-        None => "no answer".into(),
+        Some(Ok(done)) => format!("{done:?}\n"),
+        Some(Err(error)) => format!("failed: {error}\n"),
+        None => "no answer\n".into(),
     }
 }
 
-fn copies(world: &World) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (name, seen) in &world.history.events {
-        if seen.arrivals.is_empty() {
-            lines.push(format!("{name}: none"));
+fn copies(world: &World) -> String {
+    let mut text = String::new();
+    for (name, event) in &world.history.events {
+        if event.arrivals.is_empty() {
+            let _ = writeln!(text, "{name}: none");
         }
-        for (handler, arrivals) in &seen.arrivals {
-            let by: Vec<usize> = arrivals.iter().map(|(_, n)| *n).collect();
-            lines.push(format!("{name} for {handler}: {} ({})", arrivals.len(), names(&by)));
+        for (handler, arrivals) in &event.arrivals {
+            let senders = names(arrivals.iter().map(|(_, n)| *n));
+            let _ = writeln!(text, "{name} for {handler}: {} ({senders})", arrivals.len());
         }
     }
-    lines
+    text
 }
 
-fn roster(world: &World, n: usize) -> Result<Vec<String>, String> {
-    let member = world.nodes[n].member.as_ref().ok_or("it does not run")?;
-    let view = member.cluster_view();
-    let mut lines = vec![view.state.to_string()];
-    lines.extend(view.members.iter().map(|m| {
-        let host = world.host_of(m.id).map_or_else(|| m.id.to_string(), |n| format!("m{n}"));
-        let ready = if m.ready { "ready" } else { "not ready" };
-        format!("{host} {} {ready}", m.status.as_str())
-    }));
-    Ok(lines)
+fn roster(world: &World, n: usize) -> Result<String> {
+    let view = world.nodes[n].member.as_ref().ok_or("the member is not running")?.cluster_view();
+    let mut text = format!("{}\n", view.state);
+    for member in view.members {
+        let host = world.host_of(member.id).map_or(member.id.to_string(), |n| format!("m{n}"));
+        let ready = if member.ready { "ready" } else { "not ready" };
+        let _ = writeln!(text, "{host} {} {ready}", member.status.as_str());
+    }
+    Ok(text)
 }
 
 fn agree(world: &mut World) -> String {
-    let members: Vec<usize> = (0..world.nodes.len()).filter(|n| world.is_in_cluster(*n)).collect();
-    let before = world.now;
-    let found = world.checks.violations.len();
+    let members = world.hosts(World::is_in_cluster);
+    let (began, known) = (world.now, world.checks.violations.len());
     world.calm(&members, Duration::from_mins(10));
-    match world.checks.violations.get(found) {
-        Some(violation) => format!("they do not: {violation}"),
-        None => format!(
-            "{} agree after {:.0}s",
-            names(&members),
-            world.now.saturating_sub(before).as_secs_f64()
-        ),
+    let took = world.now.saturating_sub(began).as_secs_f64();
+    match world.checks.violations.get(known) {
+        Some(violation) => format!("no agreement: {violation}\n"),
+        None => format!("{} agree after {took:.0}s\n", names(members)),
     }
-}
-
-fn time(text: &str) -> Result<Duration, String> {
-    let bad = || format!("{text:?} is no time, like 500ms, 10s, 5m");
-    for (unit, millis) in [("ms", 1), ("s", 1_000), ("m", 60_000)] {
-        if let Some(number) = text.strip_suffix(unit)
-            && let Ok(number) = number.parse::<u64>()
-        {
-            return Ok(Duration::from_millis(number * millis));
-        }
-    }
-    Err(bad())
 }
 
 #[cfg(test)]
@@ -316,18 +205,8 @@ mod tests {
         let mut files: Vec<_> =
             std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
         files.sort();
-        assert!(files.len() >= 8, "the scenarios are gone");
-        let update = std::env::var_os("UPDATE").is_some();
-        let mut wrong = String::new();
-        for file in files {
-            let text = std::fs::read_to_string(&file).unwrap();
-            let played = play(&text);
-            if update {
-                std::fs::write(&file, played).unwrap();
-            } else if played != text {
-                let _ = writeln!(wrong, "{}: {}", file.display(), difference(&text, &played));
-            }
-        }
+        assert!(files.len() >= 8, "scenarios are missing");
+        let wrong: String = files.iter().filter_map(|file| check(file).unwrap()).collect();
         assert!(wrong.is_empty(), "{wrong}UPDATE=1 rewrites the transcripts");
     }
 }

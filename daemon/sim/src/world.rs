@@ -1,7 +1,6 @@
-//! The world: hosts, network, disks, clocks and a receiver, all from one seed.
+//! The simulated world: hosts, network, disks, clocks and a receiver, all driven by one seed.
 //!
-//! Invariant: nothing here reads a clock or entropy; equal seeds and commands give equal traces
-//! ([`World::trace`]).
+//! Invariant: nothing here reads a clock or entropy; the same seed and commands give the same trace.
 
 mod decisions;
 mod execute;
@@ -9,6 +8,7 @@ mod operate;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::{Addresses, Key, SeededNonces};
@@ -23,17 +23,19 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::agenda::Agenda;
 use crate::check::Checks;
+use crate::counts::Counts;
 use crate::history::{EventName, History};
 use crate::network::Network;
 use crate::node::Node;
 use crate::receiver::Receiver;
+pub(crate) use operate::{COMES_AND_GOES, handler};
 
-/// Journal records after which the oldest half is rewritten.
+/// Once the journal has this many records, its older half is rewritten.
 const SEGMENT: usize = 20_000;
-/// A disk that takes no writes is tried again so often.
+/// Interval at which a write to a full disk is retried.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 
-/// The task that raises the events, as [`alert::Body::sample`] has it.
+/// The task that raises the events, as in [`alert::Body::sample`].
 pub(crate) const TASK: &str = "t";
 
 /// Settings of all members.
@@ -43,111 +45,95 @@ pub struct Settings {
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
     pub delay: Duration,
-    /// `[alert] full-sync-interval`.
-    pub full_sync: Duration,
-    /// Every member runs a task whose windows take so long to fill after a restart; without it no
-    /// member knows what tasks run where.
+    /// If set, every member runs a task whose windows need this time to fill after a restart.
+    /// Otherwise members do not know which tasks run where.
     pub windows: Option<Duration>,
-    /// Keep a log of what happens, for transcripts and for people.
+    /// Keep a readable log of the run.
     pub narrate: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self {
-            redundancy: 0,
-            delay: Duration::from_secs(10),
-            full_sync: Duration::from_mins(5),
-            windows: None,
-            narrate: false,
-        }
+        Self { redundancy: 0, delay: Duration::from_secs(10), windows: None, narrate: false }
     }
 }
 
-/// What happens.
+/// A scheduled event. The first two numbers are the host and its [`Node::life`].
 #[derive(Debug)]
 pub(crate) enum Happening {
     Input(usize, u64, Input),
     Commit(usize, u64, WriteNumber),
     Wake(usize, u64),
-    /// The windows of its task have filled.
+    /// The windows of the task have filled.
     Warm(usize, u64),
-    /// It was told to stop, and has had its time.
+    /// The shutdown timeout has expired.
     Overdue(usize, u64),
-    /// The deadline of a call.
+    /// The deadline of a call has passed.
     Lost(u64),
-    /// An attempt reaches the receiver.
+    /// The receiver accepts an attempt of a host for a handler.
     Arrival(usize, EventName, Str),
-    /// An attempt reaches the receiver and is refused for good.
+    /// The receiver finally refuses such an attempt.
     Refusal(usize, EventName, Str),
 }
 
-/// Where an answer goes.
+/// The kind of request that waits for a response.
 #[derive(Clone, Debug)]
 pub(crate) enum Back {
     Call(CallId, rpc::Call),
     Sync,
 }
 
-/// A point at which a process can be made to die.
+/// A point at which a scenario can kill a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trap {
-    /// When it is about to send.
+pub(crate) enum Trap {
+    /// Just before it sends an event.
     Attempt,
-    /// When the receiver has the event, before it can say Done.
+    /// When the receiver has the event, before the member can report it as done.
     Arrival,
 }
 
-/// The simulated world.
 pub struct World {
-    /// Time since the beginning.
-    pub now: Duration,
-    /// Hosts.
-    pub nodes: Vec<Node>,
-    /// The network between them.
-    pub network: Network,
-    /// The receiver of all handlers.
-    pub receiver: Receiver,
-    /// What was seen.
+    /// Time since the start of the simulation.
+    pub(crate) now: Duration,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) network: Network,
+    pub(crate) receiver: Receiver,
     pub history: History,
-    /// Safety checks.
-    pub checks: Checks,
-    /// A process dies at the first such point that it comes to, on any member.
-    pub trap: Option<Trap>,
-    /// What happened and when, in words, when narrated.
-    pub story: Vec<(Duration, String)>,
-    /// Results of commands.
-    pub results: BTreeMap<u64, (Duration, Result<Done, CommandError>)>,
-    pub(crate) settings: Settings,
-    pub(crate) agenda: Agenda<Happening>,
-    pub(crate) rng: StdRng,
-    pub(crate) number: u64,
-    pub(crate) inbound: BTreeMap<u64, (usize, u64, Back)>,
-    /// Connections (caller, callee) that are open: a process has made a call, and both have lived since.
-    pub(crate) links: BTreeSet<(usize, usize)>,
-    /// Raised events that wait to be durable: (member, life, number, event).
-    pub(crate) waiting: Vec<(usize, u64, WriteNumber, EventName)>,
+    pub(crate) checks: Checks,
+    /// The first process that reaches this point is killed.
+    pub(crate) trap: Option<Trap>,
+    /// The log that [`Settings::narrate`] turns on.
+    pub(crate) story: Vec<(Duration, String)>,
+    /// Results of commands, by ticket.
+    pub(crate) results: BTreeMap<u64, Result<Done, CommandError>>,
+    settings: Settings,
+    agenda: Agenda<Happening>,
+    rng: StdRng,
+    number: u64,
+    inbound: BTreeMap<u64, (usize, u64, Back)>,
+    /// Open connections (caller, callee): a call was made, and both processes are still running.
+    links: BTreeSet<(usize, usize)>,
+    /// Raised events that are not durable yet: (host, life, write number, event).
+    waiting: Vec<(usize, u64, WriteNumber, EventName)>,
+    /// A hash of everything that happened. The same seed and commands give the same hash.
     pub(crate) trace: u64,
-    /// What processes decided that have ended.
-    decided: Decisions,
+    /// Decisions of processes that have exited.
+    decided: Counts,
     /// Bytes sent over the network.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
-pub(crate) use decisions::Decisions;
-
-/// The story of a run that panics is told all the same.
+/// Prints the story of a run that panics.
 impl Drop for World {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let _ = writeln!(std::io::stderr(), "{}", self.told());
+            let _ = writeln!(std::io::stderr(), "{}", self.story_text());
         }
     }
 }
-pub(crate) use operate::{COMES_AND_GOES, handler};
 
 /// The member id of a host's first disk.
-pub fn member_id(n: usize) -> MemberId {
+pub(crate) fn member_id(n: usize) -> MemberId {
     format!("00000000-0000-4000-8000-{:012x}", n + 1).parse().expect("valid")
 }
 
@@ -155,7 +141,7 @@ pub(crate) fn cluster_id(n: u64) -> ClusterId {
     format!("10000000-0000-4000-8000-{n:012x}").parse().expect("valid")
 }
 
-/// What a member makes to be a cluster of its own.
+/// The id and key for a new cluster of one member.
 pub(crate) fn new_cluster(n: u64) -> NewCluster {
     let mut key = [1; 32];
     key[..8].copy_from_slice(&n.to_le_bytes());
@@ -170,7 +156,13 @@ pub(crate) fn addresses(n: usize) -> Addresses {
     }
 }
 
-/// The host and port of an address, be it a name or an IP.
+/// The address that a host's packets come from.
+pub(crate) fn source(n: usize) -> SocketAddr {
+    let [_, b, c, d] = (n as u32).to_be_bytes();
+    SocketAddr::from(([10, b, c, d], 9090))
+}
+
+/// Returns the host and port of an address with a name or an IP.
 pub(crate) fn node_of(address: &str) -> Option<(usize, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let port = port.parse().ok()?;
@@ -183,27 +175,27 @@ pub(crate) fn node_of(address: &str) -> Option<(usize, u16)> {
 }
 
 impl World {
-    /// A world with that many hosts, all started, each a cluster of its own.
-    pub fn new(seed: u64, members: usize, settings: Settings) -> Self {
+    /// Starts this many hosts, each as a standalone member.
+    pub(crate) fn new(seed: u64, members: usize, settings: Settings) -> Self {
         let mut world = Self {
             now: Duration::from_secs(1),
             nodes: (0..members).map(|n| Node::new(member_id(n), n as u64)).collect(),
             network: Network::default(),
-            receiver: Receiver::default(),
+            receiver: Receiver::Well,
             history: History::default(),
             checks: Checks::default(),
             trap: None,
             story: Vec::new(),
             results: BTreeMap::new(),
             settings,
-            agenda: Agenda::default(),
+            agenda: Agenda::new(),
             rng: StdRng::seed_from_u64(seed),
             number: 1000,
             inbound: BTreeMap::new(),
             links: BTreeSet::new(),
             waiting: Vec::new(),
             trace: seed,
-            decided: Decisions::new(),
+            decided: Counts::default(),
             bytes: 0,
         };
         for n in 0..members {
@@ -212,9 +204,14 @@ impl World {
         world
     }
 
-    /// A hash over all that happened: equal for equal seeds and commands.
-    pub fn trace(&self) -> u64 {
-        self.trace
+    /// Starts all hosts and makes one cluster of them.
+    pub fn formed(seed: u64, members: usize, settings: Settings) -> Self {
+        let mut world = Self::new(seed, members, settings);
+        for n in 1..members {
+            let added = world.add(0, n);
+            assert!(matches!(added, Some(Ok(_))), "failed to add m{n}: {added:?}");
+        }
+        world
     }
 
     pub(crate) fn note(&mut self, what: &[u8]) {
@@ -223,14 +220,13 @@ impl World {
     }
 
     /// Adds a line to the story.
-    pub fn say(&mut self, line: impl FnOnce() -> String) {
+    pub(crate) fn say(&mut self, line: impl FnOnce() -> String) {
         if self.settings.narrate {
             self.story.push((self.now, line()));
         }
     }
 
-    /// The story for people, to the millisecond.
-    pub fn told(&self) -> String {
+    pub(crate) fn story_text(&self) -> String {
         let line = |(at, line): &(Duration, String)| format!("{:>9.3}s {line}\n", at.as_secs_f64());
         self.story.iter().map(line).collect()
     }
@@ -239,14 +235,14 @@ impl World {
         self.agenda.add(self.now + after, happening);
     }
 
-    /// The clocks of a process: the steady one begins with it.
+    /// Reads the clocks of a process. The monotonic clock starts with the process.
     fn moment(&self, n: usize) -> Now {
         let node = &self.nodes[n];
         Now { elapsed: self.now.saturating_sub(node.since), wall: node.wall(self.now) }
     }
 
     /// Starts the process of a host from its disk.
-    pub fn start(&mut self, n: usize) {
+    pub(crate) fn start(&mut self, n: usize) {
         if self.nodes[n].member.is_some() {
             return;
         }
@@ -275,25 +271,26 @@ impl World {
         }
     }
 
-    /// The process that a host's disk makes.
+    /// Creates a process from a host's disk.
     fn process(&self, n: usize, next_cluster: NewCluster, seed: u64) -> Member {
         let node = &self.nodes[n];
         let moment = self.moment(n);
         let stored = node.disk.stored();
         let unix_ms = u64::try_from(moment.wall.0).unwrap_or_default() / 1_000_000;
-        let boot = BootGeneration::next(stored_boot(&stored).expect("a disk of ours"), unix_ms);
+        let boot =
+            BootGeneration::next(stored_boot(&stored).expect("a member wrote this disk"), unix_ms);
         let cluster = new_cluster(node.cluster);
         let identity = Identity { member: node.id, cluster, next_cluster, boot };
         let mut config = Config::new(addresses(n));
         config.redundancy = self.settings.redundancy;
         config.delay_per_member = self.settings.delay;
-        config.full_sync_interval = self.settings.full_sync;
+        config.full_sync_interval = Duration::from_mins(5);
         config.seed = seed;
         let nonces = Box::new(SeededNonces::new(seed));
-        Member::new(config, identity, &stored, nonces, moment).expect("a disk of ours")
+        Member::new(config, identity, &stored, nonces, moment).expect("a member wrote this disk")
     }
 
-    /// At the first start there is no data that other members have seen and this one has not.
+    /// At the first start the task is ready at once, because it has not missed any data.
     fn start_task(&mut self, n: usize, windows: Duration) {
         let life = self.nodes[n].life;
         let ready = life == 1;
@@ -306,8 +303,8 @@ impl World {
         self.input(n, Input::TaskStarted(task));
     }
 
-    /// Gives an input to a process; one that is paused gets it later.
-    pub fn input(&mut self, n: usize, input: Input) {
+    /// Passes an input to a process. A paused process gets it when it resumes.
+    pub(crate) fn input(&mut self, n: usize, input: Input) {
         let moment = self.moment(n);
         let node = &mut self.nodes[n];
         if let Some(waiting) = &mut node.paused {
@@ -319,12 +316,9 @@ impl World {
         self.drain(n);
     }
 
-    /// Lets one thing happen, if it does until then.
-    pub fn step(&mut self, until: Duration) -> bool {
-        if self.agenda.next().is_none_or(|at| at > until) {
-            return false;
-        }
-        let Some((at, happening)) = self.agenda.pop() else { return false };
+    /// Runs the next event. Returns false if none is due by `until`.
+    fn step(&mut self, until: Duration) -> bool {
+        let Some((at, happening)) = self.agenda.pop(until) else { return false };
         self.now = self.now.max(at);
         match happening {
             Happening::Input(n, life, input) => {
@@ -405,34 +399,44 @@ impl World {
     /// Rewrites the journal's oldest half once it is long.
     fn rewrite(&mut self, n: usize) {
         let node = &mut self.nodes[n];
-        if node.rewriting.is_some() {
-            return;
-        }
-        if let Some(records) = node.disk.oldest_segment(SEGMENT) {
+        if node.rewriting.is_none() && node.disk.journal.len() > SEGMENT {
+            let records = node.disk.journal[..SEGMENT / 2].to_vec();
             node.rewriting = Some(records.len());
             self.input(n, Input::Rewrite { ticket: Ticket(0), records });
         }
     }
 
-    /// Runs for a time.
     pub fn run(&mut self, time: Duration) {
         let until = self.now + time;
         while self.step(until) {}
         self.now = self.now.max(until);
     }
 
-    /// Runs until something holds, or for that long at most; whether it came to hold.
-    pub fn run_until(&mut self, limit: Duration, mut holds: impl FnMut(&mut Self) -> bool) -> bool {
+    /// Runs until a condition holds, for at most `limit`. Tests it after every event.
+    pub(crate) fn run_until(&mut self, limit: Duration, holds: impl Fn(&Self) -> bool) {
         let until = self.now + limit;
-        loop {
-            if holds(self) {
-                return true;
-            }
+        while !holds(self) {
             if !self.step(until) {
                 self.now = self.now.max(until);
-                return holds(self);
+                return;
             }
         }
+    }
+
+    /// Like [`Self::run_until`], but tests an expensive condition only at an interval. Returns the
+    /// elapsed time.
+    pub(crate) fn poll(
+        &mut self,
+        interval: Duration,
+        limit: Duration,
+        holds: impl Fn(&Self) -> bool,
+    ) -> Duration {
+        let mut elapsed = Duration::ZERO;
+        while elapsed < limit && !holds(self) {
+            self.run(interval);
+            elapsed += interval;
+        }
+        elapsed
     }
 
     fn logged(&mut self, n: usize, line: &LogLine) {
@@ -445,26 +449,26 @@ impl World {
         }
     }
 
-    /// Gives a command; its number.
-    pub fn command(&mut self, n: usize, command: Command) -> u64 {
+    /// Starts a command and returns its ticket.
+    pub(crate) fn command(&mut self, n: usize, command: Command) -> u64 {
         self.number += 1;
         let ticket = self.number;
         self.input(n, Input::Command { ticket: Ticket(ticket), command });
         ticket
     }
 
-    /// Gives a command and runs until it has ended; `None` when it does not end in two minutes.
-    pub fn command_now(
+    /// Runs a command to its end. Returns `None` if it takes more than two minutes.
+    pub(crate) fn command_now(
         &mut self,
         n: usize,
         command: Command,
     ) -> Option<Result<Done, CommandError>> {
         let ticket = self.command(n, command);
         self.wait_for(ticket);
-        self.results.remove(&ticket).map(|(_, result)| result)
+        self.results.remove(&ticket)
     }
 
-    /// Runs until a command has ended, two minutes at most.
+    /// Runs until a command has ended, for at most two minutes.
     pub(crate) fn wait_for(&mut self, ticket: u64) {
         self.run_until(Duration::from_mins(2), |w| w.results.contains_key(&ticket));
     }

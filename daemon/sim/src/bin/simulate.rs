@@ -1,4 +1,4 @@
-//! The simulated world on the command line: `simulate chaos`, `simulate measure`, `simulate play FILE`.
+//! The simulator's command line: `simulate chaos`, `simulate measure`, `simulate play FILE`.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -9,11 +9,10 @@ use clap::Parser as _;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = sim::simulate::Arguments::parse();
-    match sim::simulate::run_command(arguments) {
-        Ok(output) => {
-            let _ = std::io::stdout().write_all(output.text.as_bytes());
-            if output.well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    match sim::simulate::SimulateCommand::parse().run() {
+        Ok((text, passed)) => {
+            let _ = std::io::stdout().write_all(text.as_bytes());
+            if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "simulate: {error}");

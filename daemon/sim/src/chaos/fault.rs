@@ -1,558 +1,380 @@
-//! What can go wrong, how it begins, and how it is undone.
+//! The faults of a chaos run: how each one starts and how it is undone.
 
-use std::str::FromStr;
+use std::fmt;
 use std::time::Duration;
 
-use member::{Command, Done};
+use clap::ValueEnum;
+use member::{Command, Done, Input};
 use model::MemberId;
 use rand::{Rng, RngExt};
 
-use super::{Action, Run, TOO_LATE};
-use crate::receiver::Mood;
-use crate::world::addresses;
+use super::{Action, ChaosRun};
+use crate::network::{LinkQuality, random_below};
+use crate::node::FSYNC;
+use crate::receiver::Receiver;
+use crate::world::{World, addresses};
 
-/// Bytes that still pass where the way is narrow: a probe does, one that carries much news does not.
-const SHORT: usize = 200;
-/// Time between the starts of two processes after all had died, on average.
-const BETWEEN: Duration = Duration::from_secs(1);
-/// People look after so long, on average, whether a member that they added is there.
-const AGAIN: Duration = Duration::from_secs(20);
+/// With this MTU a probe still passes, but not one that carries many updates.
+const SMALL_MTU: usize = 200;
+const HIGH_LATENCY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(150));
+const MAX_DATA_LAG: Duration = Duration::from_secs(30);
+const MAX_CLOCK_JUMP: Duration = Duration::from_hours(1);
+/// Mean time between the starts of two processes after a power cut.
+const START_INTERVAL: Duration = Duration::from_secs(1);
+/// Mean time after which an administrator checks that an added member has joined.
+const VERIFY_AFTER: Duration = Duration::from_secs(20);
 
-/// A kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
-    /// A process is killed and started again later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum FaultKind {
+    /// A process is killed and restarted later.
     Kill,
-    /// All processes are killed at once, and started again one after the other.
+    /// All processes are killed at once and restarted one after the other.
     Power,
-    /// A process is stopped in order and started again later.
+    /// A process is stopped cleanly and restarted later.
     Stop,
-    /// A process is paused.
     Pause,
-    /// The network falls into two sides.
+    /// The network splits into two sides.
     Partition,
-    /// UDP passes in one direction only between two members, or in none, though TCP does.
+    /// UDP is cut between two members, in one or both directions. TCP still works.
     Udp,
-    /// No TCP passes between two members, though UDP does.
+    /// TCP is cut between two members. UDP still works.
     Tcp,
-    /// A fifth of the UDP packets is lost, a tenth doubled.
+    /// 20 % of UDP packets are lost and 10 % are duplicated.
     Loss,
     /// Only short UDP packets pass.
     Mtu,
-    /// Latency rises to 50–150 ms: news take longer.
     Latency,
-    /// A disk takes a second per write.
+    /// A disk needs a second for each write.
     SlowDisk,
-    /// A disk takes no writes for a while.
     FullDisk,
-    /// A process is killed, and its disk restored from a copy made minutes ago, before it is started.
+    /// A process is killed, and its disk is restored from a backup that is some minutes old.
     OldDisk,
-    /// A process is killed and its disk is lost: a new member starts on the host; the old one is
-    /// removed, and the new one added.
+    /// A process is killed and its disk is lost. A new member starts on the host; the old one is
+    /// removed and the new one is added.
     LostDisk,
-    /// A wall clock jumps by up to an hour.
+    /// A wall clock jumps.
     Clock,
-    /// A member gets its data up to half a minute late.
+    /// A member gets its data late.
     LateData,
     /// The receiver is slow, failing, hanging or refusing.
     Receiver,
-    /// A member is removed, and added again later.
+    /// A member is removed and added again later.
     Remove,
 }
 
-impl Kind {
-    /// All kinds.
-    pub const ALL: [Self; 18] = [
-        Self::Kill,
-        Self::Power,
-        Self::Stop,
-        Self::Pause,
-        Self::Partition,
-        Self::Udp,
-        Self::Tcp,
-        Self::Loss,
-        Self::Mtu,
-        Self::Latency,
-        Self::SlowDisk,
-        Self::FullDisk,
-        Self::OldDisk,
-        Self::LostDisk,
-        Self::Clock,
-        Self::LateData,
-        Self::Receiver,
-        Self::Remove,
-    ];
-
-    /// Its name on the command line.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Power => "power",
-            Self::Stop => "stop",
-            Self::Pause => "pause",
-            Self::Partition => "partition",
-            Self::Udp => "udp",
-            Self::Tcp => "tcp",
-            Self::Loss => "loss",
-            Self::Mtu => "mtu",
-            Self::Latency => "latency",
-            Self::SlowDisk => "slow-disk",
-            Self::FullDisk => "full-disk",
-            Self::OldDisk => "old-disk",
-            Self::LostDisk => "lost-disk",
-            Self::Clock => "clock",
-            Self::LateData => "late-data",
-            Self::Receiver => "receiver",
-            Self::Remove => "remove",
-        }
+impl fmt::Display for FaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().expect("no variant is skipped").get_name())
     }
 }
 
-impl FromStr for Kind {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|kind| kind.name() == text).ok_or_else(|| {
-            let known: Vec<&str> = Self::ALL.iter().map(|kind| kind.name()).collect();
-            format!("no fault {text:?}; known: {}", known.join(" "))
-        })
-    }
-}
-
-/// How a fault is undone; the number is that of the history.
 pub(super) enum Undo {
-    Start(usize),
-    Power(Vec<usize>),
-    Resume(usize, usize),
-    Heal(usize),
-    Network(usize),
-    Disk(usize, usize),
-    Clock(usize, usize),
-    Data(usize),
-    Receiver(usize),
-    Add(Removal, usize),
+    /// Starts the last of these hosts, and the others later.
+    Start(Vec<usize>),
+    /// Starts a host that lost its disk and removes its former member.
     Replace(usize),
+    /// Adds a removed member again.
+    Add(Removal),
+    /// Ends any other fault. `fault` is its index in the history.
+    End { kind: FaultKind, n: usize, fault: usize },
 }
 
-/// A member was removed.
+/// A `member remove` of member `id` on host `n`, run on host `by`.
 pub(super) struct Removal {
-    /// Its host.
     n: usize,
     id: MemberId,
-    /// By the member of this host.
     by: usize,
-    /// The number of the command.
     ticket: u64,
-    at: Duration,
+    /// Index in the history.
+    fault: usize,
 }
 
-impl Run<'_> {
+impl ChaosRun<'_> {
+    /// Starts a random fault, if it is possible now.
     pub(super) fn fault(&mut self) {
-        let kinds = &self.plan.faults;
+        let kinds = &self.plan.kinds;
         let kind = kinds[(self.rng.next_u64() % kinds.len() as u64) as usize];
-        let Some(undo) = self.begin(kind) else { return };
-        self.count(kind.name());
-        self.open += 1;
-        self.plan_next(Duration::from_secs(25), Action::Undo(undo));
+        if let Some(undo) = self.begin(kind) {
+            self.counts.add(&kind.to_string(), 1);
+            self.undo_later(Duration::from_secs(25), undo);
+        }
     }
 
-    fn begin(&mut self, kind: Kind) -> Option<Undo> {
-        let up = |world: &crate::World, n: usize| {
-            let node = &world.nodes[n];
-            node.is_up() && !node.stopping
-        };
-        let n = self.pick(up)?;
-        let now = self.world.now;
-        if kind == Kind::OldDisk && self.world.nodes[n].copy.is_none() {
-            return None;
-        }
-        let dies = matches!(kind, Kind::Kill | Kind::Power | Kind::OldDisk | Kind::LostDisk);
-        let number = if dies {
-            // The world notes these by itself.
-            0
-        } else {
-            self.world.history.begin(kind.name(), now)
-        };
-        let name = kind.name();
-        self.world.say(|| format!("fault: {name} at m{n}"));
-        Some(match kind {
-            Kind::Kill => {
-                self.world.kill(n);
-                Undo::Start(n)
-            }
-            Kind::Power => {
-                let hosts = 0..self.plan.members;
-                let hosts: Vec<usize> = hosts.filter(|n| up(&self.world, *n)).collect();
+    fn undo_later(&mut self, mean: Duration, undo: Undo) {
+        self.open_faults += 1;
+        self.schedule(mean, Action::Undo(undo));
+    }
+
+    fn begin(&mut self, kind: FaultKind) -> Option<Undo> {
+        let is_up = |world: &World, n: usize| world.nodes[n].is_up() && !world.nodes[n].stopping;
+        let n = self.pick(is_up)?;
+        let (world, rng) = (&mut self.world, &mut self.rng);
+        world.say(|| format!("fault: {kind} at m{n}"));
+        // Faults that end a process return early. The world records them until the next start.
+        match kind {
+            FaultKind::Kill | FaultKind::Power => {
+                let hosts = if kind == FaultKind::Kill { vec![n] } else { world.hosts(is_up) };
                 for n in &hosts {
-                    self.world.kill(*n);
+                    world.kill(*n);
                 }
-                Undo::Power(hosts)
+                return Some(Undo::Start(hosts));
             }
-            Kind::OldDisk => {
-                // What it alone had been told since the copy is gone; another member may have been there since.
-                self.forgiven.push(self.world.nodes[n].id);
-                self.world.restore_disk(n);
-                self.forgiven.push(self.world.nodes[n].id);
-                Undo::Start(n)
+            FaultKind::Stop => {
+                world.stop(n);
+                world.nodes[n].down = Some(world.history.begin(kind, world.now));
+                return Some(Undo::Start(vec![n]));
             }
-            Kind::LostDisk => {
-                // One at a time, and two stay: nobody can mend a cluster when most of it is lost.
-                let inside = self.inside();
-                if !self.lost.is_empty() || inside <= 2 || !self.world.is_in_cluster(n) {
+            FaultKind::OldDisk => {
+                // The backup may be that of an earlier member of this host.
+                self.forgiven.extend([world.nodes[n].copy.as_ref()?.id, world.nodes[n].id]);
+                world.restore_disk(n);
+                return Some(Undo::Start(vec![n]));
+            }
+            FaultKind::LostDisk => {
+                // One at a time, and two members stay: a cluster that lost most disks cannot recover.
+                let members = world.hosts(World::is_in_cluster);
+                if !self.lost.is_empty() || members.len() <= 2 || !members.contains(&n) {
                     return None;
                 }
-                let id = self.world.nodes[n].id;
-                self.world.lose_disk(n);
-                self.forgiven.push(id);
-                self.lost.push((n, id));
-                Undo::Replace(n)
+                self.forgiven.push(world.nodes[n].id);
+                self.lost.push((n, world.nodes[n].id));
+                world.lose_disk(n);
+                return Some(Undo::Replace(n));
             }
-            Kind::Stop => {
-                self.world.stop(n);
-                self.world.nodes[n].down = Some(number);
-                Undo::Start(n)
+            FaultKind::Remove => return self.remove(n).map(Undo::Add),
+            FaultKind::Pause => world.pause(n),
+            FaultKind::Partition => {
+                let (one, other): (Vec<_>, Vec<_>) =
+                    (0..world.nodes.len()).partition(|_| rng.random());
+                world.network.partition(&one, &other);
             }
-            Kind::Pause => {
-                self.world.pause(n);
-                Undo::Resume(n, number)
+            FaultKind::Udp => {
+                let other = (n + 1) % world.nodes.len();
+                world.network.udp_cut.insert((n, other));
+                world.network.udp_cut.extend(rng.random::<bool>().then_some((other, n)));
             }
-            Kind::Partition => {
-                let (one, other): (Vec<usize>, Vec<usize>) =
-                    (0..self.plan.members).partition(|_| self.rng.random());
-                self.world.network.partition(&one, &other);
-                Undo::Heal(number)
+            FaultKind::Tcp => _ = world.network.tcp_cut.insert((n, (n + 1) % world.nodes.len())),
+            FaultKind::Loss => {
+                world.network.quality.loss = 0.2;
+                world.network.quality.duplicate = 0.1;
             }
-            Kind::Udp | Kind::Tcp => {
-                let other = (n + 1) % self.plan.members;
-                let back = kind == Kind::Udp && self.rng.random();
-                let network = &mut self.world.network;
-                let cut =
-                    if kind == Kind::Udp { &mut network.udp_cut } else { &mut network.tcp_cut };
-                cut.insert((n, other));
-                if back {
-                    cut.insert((other, n));
-                }
-                Undo::Heal(number)
+            FaultKind::Mtu => world.network.quality.mtu = SMALL_MTU,
+            FaultKind::Latency => world.network.quality.latency = HIGH_LATENCY,
+            FaultKind::SlowDisk => world.nodes[n].fsync = Duration::from_secs(1),
+            FaultKind::FullDisk => {
+                world.nodes[n].disk.full = true;
+                world.input(n, Input::Disk(Some("no space left on device".to_owned())));
             }
-            Kind::Loss => {
-                self.world.network.loss = 0.2;
-                self.world.network.duplicate = 0.1;
-                Undo::Network(number)
+            FaultKind::Clock => {
+                let jump = random_below(rng, 2 * MAX_CLOCK_JUMP);
+                world.nodes[n].skew = jump.as_nanos() as i64 - MAX_CLOCK_JUMP.as_nanos() as i64;
             }
-            Kind::Mtu => {
-                self.world.network.mtu = SHORT;
-                Undo::Network(number)
+            FaultKind::LateData => self.data_lag[n] = random_below(rng, MAX_DATA_LAG),
+            FaultKind::Receiver => {
+                let unwell = &Receiver::value_variants()[1..];
+                world.receiver = unwell[rng.next_u64() as usize % unwell.len()];
+                self.counts.add(&format!("receiver-{:?}", world.receiver).to_lowercase(), 1);
             }
-            Kind::Latency => {
-                self.world.network.latency =
-                    (Duration::from_millis(50), Duration::from_millis(150));
-                Undo::Network(number)
-            }
-            Kind::SlowDisk => {
-                self.world.set_fsync(n, Duration::from_secs(1));
-                Undo::Disk(n, number)
-            }
-            Kind::FullDisk => {
-                self.world.nodes[n].disk.full = true;
-                let why = Some("no space left on device".to_owned());
-                self.world.input(n, member::Input::Disk(why));
-                Undo::Disk(n, number)
-            }
-            Kind::Clock => {
-                let hour = 3_600_000_000_000_i64;
-                let jump = (self.rng.next_u64() % (2 * hour as u64)) as i64 - hour;
-                self.world.set_skew(n, jump);
-                Undo::Clock(n, number)
-            }
-            Kind::LateData => {
-                let lag = self.rng.next_u64() % TOO_LATE.as_nanos() as u64;
-                self.lag[n] = Duration::from_nanos(lag);
-                Undo::Data(number)
-            }
-            Kind::Receiver => {
-                let moods = [
-                    (Mood::Slow, "receiver-slow"),
-                    (Mood::Failing, "receiver-failing"),
-                    (Mood::Hanging, "receiver-hanging"),
-                    (Mood::Refusing, "receiver-refusing"),
-                ];
-                let (mood, name) = moods[(self.rng.next_u64() % 4) as usize];
-                self.world.receiver.mood = mood;
-                self.count(name);
-                Undo::Receiver(number)
-            }
-            Kind::Remove => {
-                self.world.history.end(number, now);
-                return self.remove(n, number);
-            }
-        })
+        }
+        Some(Undo::End { kind, n, fault: world.history.begin(kind, world.now) })
     }
 
-    /// Removes a member through another one, at least two stay. One that is down is what people remove most.
-    fn remove(&mut self, n: usize, number: usize) -> Option<Undo> {
+    pub(super) fn undo(&mut self, undo: Undo) {
+        self.open_faults = self.open_faults.saturating_sub(1);
+        let world = &mut self.world;
+        match undo {
+            Undo::Start(mut hosts) => {
+                world.start(hosts.pop().expect("a fault has at least one host"));
+                if !hosts.is_empty() {
+                    self.undo_later(START_INTERVAL, Undo::Start(hosts));
+                }
+            }
+            Undo::Replace(n) => {
+                world.start(n);
+                // A removal that is not possible now is left to `replace_lost_members`.
+                for (host, id) in std::mem::take(&mut self.lost) {
+                    match (host == n).then(|| self.remove_by_another(n, id)).flatten() {
+                        Some(done) => self.undo_later(Duration::from_secs(10), Undo::Add(done)),
+                        None => self.lost.push((host, id)),
+                    }
+                }
+            }
+            Undo::Add(Removal { n, .. })
+                if world.now < self.end && world.nodes[n].member.is_none() =>
+            {
+                self.undo_later(Duration::from_secs(10), undo);
+            }
+            Undo::Add(removal @ Removal { n, id, ticket, fault, .. }) => {
+                world.history.end(fault, world.now);
+                let failed = !matches!(world.results.get(&ticket), Some(Ok(_)));
+                if failed && world.nodes[n].id != id {
+                    // Its disk is lost, so it has to be removed again.
+                    self.lost.push((n, id));
+                }
+                self.check_stays_removed(&removal);
+                self.add_again(n);
+                self.schedule(VERIFY_AFTER, Action::VerifyAdded(n));
+            }
+            Undo::End { kind, n, fault } => {
+                world.history.end(fault, world.now);
+                self.end_fault(kind, n);
+            }
+        }
+    }
+
+    fn end_fault(&mut self, kind: FaultKind, n: usize) {
+        let world = &mut self.world;
+        match kind {
+            FaultKind::Pause => world.resume(n),
+            FaultKind::Partition | FaultKind::Udp | FaultKind::Tcp => world.network.heal(),
+            FaultKind::Loss | FaultKind::Mtu | FaultKind::Latency => {
+                world.network.quality = LinkQuality::default();
+            }
+            FaultKind::SlowDisk | FaultKind::FullDisk => {
+                world.nodes[n].fsync = FSYNC;
+                if std::mem::take(&mut world.nodes[n].disk.full) {
+                    world.input(n, Input::Disk(None));
+                }
+            }
+            FaultKind::Clock => world.nodes[n].skew = 0,
+            FaultKind::LateData => self.data_lag.fill(Duration::ZERO),
+            FaultKind::Receiver => world.receiver = Receiver::Well,
+            _ => unreachable!("{kind} has a different Undo"),
+        }
+    }
+
+    /// Removes a member if at least two stay. Prefers one that is down, as administrators do.
+    fn remove(&mut self, n: usize) -> Option<Removal> {
         let down = self.pick(|world, n| world.nodes[n].member.is_none());
         let n = down.unwrap_or(n);
-        let stay = self.inside() - usize::from(down.is_none());
-        if stay < 2 || (down.is_none() && !self.world.is_in_cluster(n)) {
+        let members = self.world.hosts(World::is_in_cluster);
+        let staying = members.iter().filter(|other| **other != n).count();
+        if staying < 2 || (down.is_none() && !members.contains(&n)) {
             return None;
         }
         let id = self.world.nodes[n].id;
         self.forgiven.push(id);
-        // Now and then it is asked itself.
-        let removal = if down.is_none() && self.rng.random::<f64>() < 0.2 {
-            self.remove_by(n, n, id)
-        } else {
-            self.remove_by_another(n, id)?
-        };
-        Some(Undo::Add(removal, number))
+        if down.is_none() && self.chance(0.2) {
+            return Some(self.remove_by(n, n, id));
+        }
+        self.remove_by_another(n, id)
     }
 
-    /// How many hosts have a member that is in the cluster.
-    fn inside(&self) -> usize {
-        (0..self.plan.members).filter(|n| self.world.is_in_cluster(*n)).count()
-    }
-
-    /// Has another member remove the one that this host has, or had.
+    /// Removes `id`, the present or a former member of host `n`, through another host.
     fn remove_by_another(&mut self, n: usize, id: MemberId) -> Option<Removal> {
-        let by = self.pick(|world, by| {
-            by != n && world.nodes[by].is_up() && world.is_in_cluster(by) && sees_most(world, by)
-        })?;
+        let by = self.pick(|world, by| by != n && world.is_serving(by) && sees_most(world, by))?;
         Some(self.remove_by(by, n, id))
     }
 
     fn remove_by(&mut self, by: usize, n: usize, id: MemberId) -> Removal {
-        let ticket = self.world.command(by, Command::RemoveMember { id });
-        Removal { n, id, by, ticket, at: self.world.now }
+        let world = &mut self.world;
+        let fault = world.history.begin(FaultKind::Remove, world.now);
+        world.history.end(fault, world.now);
+        Removal { n, id, by, ticket: world.command(by, Command::RemoveMember { id }), fault }
     }
 
-    /// Has another member add the one of this host; the number of the command.
+    /// Adds the member of host `n` through another host. Returns the ticket of the command.
     fn add_again(&mut self, n: usize) -> Option<u64> {
-        let inside = |world: &crate::World, by: usize| {
-            by != n && world.nodes[by].is_up() && world.is_in_cluster(by)
-        };
-        let by = self.pick(inside)?;
-        let rpc_address = addresses(n).rpc;
+        let by = self.pick(|world, by| by != n && world.is_serving(by))?;
         self.added.insert(n, self.world.now);
-        Some(self.world.command(by, Command::AddMember { rpc_address }))
+        Some(self.world.command(by, Command::AddMember { rpc_address: addresses(n).rpc }))
     }
 
-    /// Adds a member once more that is still on its own.
-    pub(super) fn look_after(&mut self, n: usize) {
+    /// Repeats `member add` until the member has joined.
+    pub(super) fn verify_added(&mut self, n: usize) {
         if !self.world.is_in_cluster(n) {
             if self.world.nodes[n].is_up() {
                 self.add_again(n);
             }
-            self.plan_next(AGAIN, Action::Added(n));
+            self.schedule(VERIFY_AFTER, Action::VerifyAdded(n));
         }
     }
 
-    /// In the calm whoever is on its own can be added.
-    pub(super) fn gather(&mut self) {
-        let main = self.main_cluster();
-        let alone = |n: &usize| !main.contains(n) && !self.world.is_in_cluster(*n);
-        let alone: Vec<usize> = (0..self.plan.members).filter(alone).collect();
-        for n in alone {
-            self.world.checks.look("agree");
-            let mut added = self.world.add(main[0], n);
+    /// Checks that every standalone member can be added in the calm period.
+    pub(super) fn add_standalone_members(&mut self) {
+        let (main, world) = (self.main_cluster(), &mut self.world);
+        for n in world.hosts(|world, n| !main.contains(&n) && !world.is_in_cluster(n)) {
+            let mut added = world.add(main[0], n);
+            // Another change may be in progress.
             for _ in 0..3 {
-                // Another change may be under way.
                 if !matches!(added, Some(Ok(_))) {
-                    self.world.run(AGAIN);
-                    added = self.world.add(main[0], n);
+                    world.run(VERIFY_AFTER);
+                    added = world.add(main[0], n);
                 }
             }
-            if !matches!(added, Some(Ok(_))) {
-                let text = format!("m{} cannot add m{n}, which is on its own: {added:?}", main[0]);
-                self.world.checks.report("agree", self.world.now, text);
-            }
+            world.checks.require("agree", world.now, matches!(added, Some(Ok(_))), || {
+                format!("m{} cannot add the standalone member m{n}: {added:?}", main[0])
+            });
         }
     }
 
-    /// Has the members removed that were lost with the disk of this host; the new one is added later.
-    /// Where nobody can remove one now, that is owed until the calm.
-    fn replace(&mut self, n: usize) {
-        for (of, id) in std::mem::take(&mut self.lost) {
-            if of != n {
-                self.lost.push((of, id));
-            } else if let Some(removal) = self.remove_by_another(n, id) {
-                let number = self.world.history.begin(Kind::Remove.name(), removal.at);
-                self.world.history.end(number, removal.at);
-                self.open += 1;
-                self.plan_next(Duration::from_secs(10), Action::Undo(Undo::Add(removal, number)));
-            } else {
-                self.lost.push((n, id));
-            }
-        }
-    }
-
-    /// Whom nobody could remove or add while the chaos went on.
-    pub(super) fn replace_the_lost(&mut self) {
+    /// Replaces the members with lost disks that could not be replaced during the chaos.
+    pub(super) fn replace_lost_members(&mut self) {
         for (n, id) in std::mem::take(&mut self.lost) {
-            if let Some(removal) = self.remove_by_another(n, id) {
-                self.world.wait_for(removal.ticket);
-                if let Some(ticket) = self.add_again(n) {
-                    self.world.wait_for(ticket);
-                }
+            let Some(removal) = self.remove_by_another(n, id) else { continue };
+            self.world.wait_for(removal.ticket);
+            if let Some(ticket) = self.add_again(n) {
+                self.world.wait_for(ticket);
             }
         }
     }
 
-    /// People remove whoever is listed as failed and runs nowhere any more: a disk from before a removal brings
-    /// such a member back.
+    /// Removes listed members that no longer run on any host. Restoring a disk from before a
+    /// removal brings such members back.
     pub(super) fn remove_ghosts(&mut self) {
         let world = &mut self.world;
-        let here: Vec<MemberId> = world.nodes.iter().map(|node| node.id).collect();
-        for by in 0..self.plan.members {
+        for by in 0..world.nodes.len() {
             let Some(member) = &world.nodes[by].member else { continue };
-            let live = member.roster().live_members().map(|(id, _)| *id);
-            let ghosts: Vec<MemberId> = live.filter(|id| !here.contains(id)).collect();
-            for id in ghosts {
+            let listed = member.roster().live_members().map(|(id, _)| *id);
+            for id in listed.filter(|id| world.host_of(*id).is_none()).collect::<Vec<_>>() {
                 world.command_now(by, Command::RemoveMember { id });
             }
         }
     }
 
-    /// A member whose disk is lost and whose removal failed has to be removed once more.
-    fn keep_owed(&mut self, removal: &Removal) {
-        let Removal { n, id, ticket, .. } = *removal;
-        let removed = self.world.results.get(&ticket).is_some_and(|(_, result)| result.is_ok());
-        if !removed && self.world.nodes[n].id != id {
-            self.lost.push((n, id));
-        }
-    }
-
-    /// Who removed a member does not have it again before somebody adds it.
+    /// Checks that the member that ran a removal does not list the removed one until it is added.
     fn check_stays_removed(&mut self, removal: &Removal) {
-        let Removal { n, id, by, ticket, at } = *removal;
+        let Removal { n, id, by, ticket, fault } = *removal;
         let world = &mut self.world;
-        // A member that had not heard that it was added again changes nothing.
-        let result = world.results.get(&ticket).map(|(_, result)| result);
-        let ended = matches!(result, Some(Ok(Done::Removed { .. })));
+        let at = world.history.faults[fault].from;
+        // The command changes nothing on a member that has not heard of the latest `member add`.
+        let removed = matches!(world.results.get(&ticket), Some(Ok(Done::Removed { .. })));
         let added = self.added.get(&n).is_some_and(|when| *when >= at);
-        // A disk from before the removal does not know of it yet.
-        let knows = !self.forgiven.contains(&world.nodes[by].id);
-        let judged = ended && !added && knows && by != n;
-        let Some(member) = world.nodes[by].member.as_ref().filter(|_| judged) else {
-            return;
-        };
-        world.checks.look("removed");
-        if member.roster().live(&id).is_some() {
-            let text = format!(
-                "m{by} removed m{n} at {:.3}s and has it again, though nobody added it",
-                at.as_secs_f64()
-            );
-            world.checks.report("removed", world.now, text);
+        // A disk restored from before the removal does not know of it.
+        let restored = self.forgiven.contains(&world.nodes[by].id);
+        if let Some(member) = &world.nodes[by].member
+            && (removed && !added && !restored && by != n)
+        {
+            world.checks.require("removed", world.now, member.roster().live(&id).is_none(), || {
+                format!("m{by} removed m{n} at {at:.3?} and lists it again without a member add")
+            });
         }
-    }
-
-    pub(super) fn undo(&mut self, undo: Undo) {
-        self.open = self.open.saturating_sub(1);
-        let now = self.world.now;
-        let world = &mut self.world;
-        let number = match undo {
-            Undo::Start(n) => {
-                world.start(n);
-                return;
-            }
-            Undo::Power(mut hosts) => {
-                if let Some(n) = hosts.pop() {
-                    world.start(n);
-                    self.open += 1;
-                    self.plan_next(BETWEEN, Action::Undo(Undo::Power(hosts)));
-                }
-                return;
-            }
-            Undo::Replace(n) => {
-                world.start(n);
-                self.replace(n);
-                return;
-            }
-            Undo::Resume(n, number) => {
-                world.resume(n);
-                number
-            }
-            Undo::Heal(number) => {
-                world.network.heal();
-                number
-            }
-            Undo::Network(number) => {
-                let quiet = crate::Network::default();
-                world.network.mtu = quiet.mtu;
-                world.network.loss = quiet.loss;
-                world.network.duplicate = quiet.duplicate;
-                world.network.latency = quiet.latency;
-                number
-            }
-            Undo::Disk(n, number) => {
-                world.set_fsync(n, Duration::from_millis(1));
-                if std::mem::take(&mut world.nodes[n].disk.full) {
-                    world.input(n, member::Input::Disk(None));
-                }
-                number
-            }
-            Undo::Clock(n, number) => {
-                world.set_skew(n, 0);
-                number
-            }
-            Undo::Data(number) => {
-                self.lag.fill(Duration::ZERO);
-                number
-            }
-            Undo::Receiver(number) => {
-                world.receiver.mood = Mood::Well;
-                number
-            }
-            Undo::Add(Removal { n, .. }, _)
-                if now < self.end && world.nodes[n].member.is_none() =>
-            {
-                // It is still down.
-                self.open += 1;
-                return self.plan_next(Duration::from_secs(10), Action::Undo(undo));
-            }
-            Undo::Add(removal, number) => {
-                self.check_stays_removed(&removal);
-                self.keep_owed(&removal);
-                self.add_again(removal.n);
-                self.plan_next(AGAIN, Action::Added(removal.n));
-                number
-            }
-        };
-        self.world.history.end(number, now);
     }
 }
 
-/// More than half of its roster is active as the member sees it. Two sides of a partition that remove
-/// each other make two clusters of one id, until somebody unites them.
-fn sees_most(world: &crate::World, n: usize) -> bool {
+/// True if the member sees more than half of its roster as active. If both sides of a partition
+/// removed each other, there would be two clusters with one id until an administrator merges them.
+fn sees_most(world: &World, n: usize) -> bool {
     let Some(member) = &world.nodes[n].member else { return false };
-    let view = member.cluster_view();
-    let active = view.members.iter().filter(|m| m.status.is_active()).count();
-    2 * active > view.members.len()
+    let members = member.cluster_view().members;
+    2 * members.iter().filter(|m| m.status.is_active()).count() > members.len()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chaos::{Plan, settings};
+    use crate::check::tests::plan;
 
     #[test]
-    fn who_has_a_member_again_that_it_removed_is_reported() {
-        let plan = Plan {
-            members: 3,
-            length: Duration::ZERO,
-            faults: vec![Kind::Remove],
-            redundancy: 0,
-            delay: Duration::from_secs(10),
-            every: Duration::from_secs(3),
-        };
-        let mut run = Run::new(1, &plan, settings(&plan));
-        run.form();
+    fn a_removed_member_that_comes_back_is_reported() {
+        let plan = plan(3, vec![FaultKind::Remove]);
+        let mut run = ChaosRun::new(1, &plan);
         let removal = run.remove_by_another(2, run.world.nodes[2].id).expect("two others are up");
         run.world.wait_for(removal.ticket);
         run.world.run(Duration::from_secs(5));
         run.check_stays_removed(&removal);
         assert!(run.world.checks.violations.is_empty(), "{:?}", run.world.checks.violations);
-        // Behind the back of the run, which knows of nobody who added it.
+        // The run does not know of this `member add`.
         assert!(matches!(run.world.add(removal.by, 2), Some(Ok(_))));
         run.check_stays_removed(&removal);
         assert_eq!(run.world.checks.violations[0].invariant, "removed");

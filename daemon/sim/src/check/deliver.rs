@@ -1,144 +1,91 @@
-//! What became of each event, judged from the history once everything has had the time to arrive.
+//! Checks the delivery of each event, once all events have had time to arrive.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::Str;
-
 use super::Checks;
+use crate::chaos::FaultKind::{LostDisk, OldDisk, Partition, Tcp, Udp};
 use crate::history::{EventHistory, EventName, History};
 
-/// Without faults an event arrives within this: one that the first in the line has missed waits for an offer.
+/// Without faults an event arrives within this time. If the first owner missed the data, the event
+/// has to wait for an offer.
 const PROMPT: Duration = Duration::from_millis(1_500);
-/// What a fault leaves behind is over by then.
-const TRACES: Duration = Duration::from_secs(30);
+/// The effects of a fault end within this time after the fault.
+const AFTERMATH: Duration = Duration::from_secs(30);
 
-/// Events by what became of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
-    /// A handler got them more than once.
-    pub twice: usize,
-    /// The same, where members were cut off from one another or a disk was put back: each side sends.
-    pub twice_apart: usize,
-    /// A newer event of their id arrived, and they did not.
-    pub overtaken: usize,
-    /// They arrived first after a newer event of their id.
-    pub old: usize,
-}
-
-impl Tally {
-    /// Adds those of another run.
-    pub fn add(&mut self, other: &Self) {
-        self.twice += other.twice;
-        self.twice_apart += other.twice_apart;
-        self.overtaken += other.overtaken;
-        self.old += other.old;
+/// Checks all events, and counts these in [`Checks::irregular`]:
+///
+/// - `twice`: a handler got the event more than once.
+/// - `twice-apart`: the same, but members were cut off from each other or a disk was replaced, so
+///   each side sent it.
+/// - `overtaken`: the event never arrived, but a newer one with its id did.
+/// - `old`: the event arrived after a newer one with its id.
+pub(crate) fn judge(history: &History, now: Duration, checks: &mut Checks) {
+    let had_faults = !history.faults.is_empty();
+    let mut previous = BTreeMap::new();
+    // The events are sorted by topic, id and time.
+    for (name, event) in &history.events {
+        if event.arrivals.values().any(|arrivals| arrivals.len() > 1) {
+            let apart = event.revived || event.raised.is_some_and(|(at, _)| is_apart(history, at));
+            checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);
+        }
+        for (handler, arrivals) in &event.arrivals {
+            let first = arrivals[0].0;
+            let older = previous.insert((&name.topic, &name.id, handler), (name, first));
+            if let Some((older, at)) = older.filter(|(_, at)| *at > first) {
+                checks.irregular.add("old", 1);
+                checks.require("order", now, had_faults, || {
+                    format!("{older} arrived for {handler} at {at:?}, after {name}")
+                });
+            }
+            checks.require("once", now, had_faults || arrivals.len() == 1, || {
+                format!("{name} for {handler} arrived more than once (time, host): {arrivals:.3?}")
+            });
+            let Some((raised, by)) = event.raised else { continue };
+            let took = first.saturating_sub(raised);
+            checks.require("late", now, had_faults || took <= PROMPT, || {
+                format!("{name}, raised by m{by}, took {took:?}")
+            });
+        }
+        check_lost(history, name, event, now, checks);
     }
 }
 
-/// Judges all events.
-pub fn judge(history: &History, now: Duration, checks: &mut Checks) -> Tally {
-    let mut tally = Tally::default();
-    let mut newest: BTreeMap<(&Str, &Str, &Str), (&EventName, Duration)> = BTreeMap::new();
-    // In the order of topic, id, time.
-    for (name, seen) in &history.events {
-        let settled = seen.settled();
-        let apart = seen.raised.is_some_and(|(at, _)| is_apart(history, at)) || seen.revived;
-        if settled.values().any(|came| came.len() > 1) {
-            if apart {
-                tally.twice_apart += 1;
-            } else {
-                tally.twice += 1;
-            }
-        }
-        for (handler, came) in settled {
-            let first = came[0].0;
-            let last = newest.insert((&name.topic, &name.id, handler), (name, first));
-            if let Some((before, at)) = last.filter(|(_, at)| *at > first) {
-                tally.old += 1;
-                faultless(history, checks, "order", now, || {
-                    format!("{before} arrived for {handler} at {at:?}, after {name}")
-                });
-            }
-            if came.len() > 1 {
-                let by: Vec<String> = came
-                    .iter()
-                    .map(|(at, n)| format!("m{n} at {:.3}s", at.as_secs_f64()))
-                    .collect();
-                faultless(history, checks, "once", now, || {
-                    format!("{name} for {handler} arrived {} times: {}", came.len(), by.join(", "))
-                });
-            }
-            late(history, name, seen, first, now, checks);
-        }
-        lost(history, name, seen, now, checks, &mut tally);
-    }
-    tally
-}
-
-/// Members were cut off from one another when an event was raised or soon after, or had a disk of before.
+/// True if members were cut off from each other, or a disk was replaced, around this time.
 fn is_apart(history: &History, raised: Duration) -> bool {
-    let apart =
-        |kind| matches!(kind, "partition" | "tcp" | "udp" | "apart" | "old-disk" | "lost-disk");
-    history.met(raised, raised + TRACES, TRACES).any(|fault| apart(fault.kind))
+    history.faults.iter().any(|fault| {
+        matches!(fault.kind, Partition | Tcp | Udp | OldDisk | LostDisk)
+            && fault.overlaps(raised, raised + AFTERMATH, AFTERMATH)
+    })
 }
 
-fn faultless(
-    history: &History,
-    checks: &mut Checks,
-    invariant: &'static str,
-    now: Duration,
-    text: impl FnOnce() -> String,
-) {
-    checks.look(invariant);
-    if history.faults.is_empty() {
-        checks.report(invariant, now, text());
-    }
-}
-
-fn late(
+fn check_lost(
     history: &History,
     name: &EventName,
-    seen: &EventHistory,
-    first: Duration,
+    event: &EventHistory,
     now: Duration,
     checks: &mut Checks,
 ) {
-    let Some((raised, by)) = seen.raised else { return };
-    let took = first.saturating_sub(raised);
-    if took > PROMPT {
-        faultless(history, checks, "late", now, || {
-            format!("{name}, raised by m{by}, took {took:?}")
+    let must_arrive = !event.excused && !event.is_false;
+    let Some((accepted, holder)) = event.accepted.filter(|_| must_arrive) else { return };
+    let mut is_overtaken = false;
+    for handler in &event.handlers {
+        let mut this_and_newer = (history.events.range(name..))
+            .take_while(|(other, _)| other.topic == name.topic && other.id == name.id);
+        let arrived = this_and_newer.any(|(_, event)| event.is_settled(handler));
+        is_overtaken |= arrived && !event.is_settled(handler);
+        checks.require("lost", now, arrived, || {
+            let faults: Vec<_> = (history.faults.iter())
+                .filter(|fault| fault.overlaps(accepted, accepted + 2 * AFTERMATH, Duration::ZERO))
+                .map(|fault| format!("{} at {:.0?}", fault.kind, fault.from))
+                .collect();
+            format!(
+                "{name} for {handler} was stored by m{holder} at {accepted:.3?} and never arrived; \
+                 faults at that time: {faults:?}"
+            )
         });
     }
-}
-
-fn lost(
-    history: &History,
-    name: &EventName,
-    seen: &EventHistory,
-    now: Duration,
-    checks: &mut Checks,
-    tally: &mut Tally,
-) {
-    // A false alert, which only windows that fill have raised, need not arrive.
-    let counts = !seen.excused && !seen.is_false;
-    let Some((accepted, holder)) = seen.accepted.filter(|_| counts) else { return };
-    checks.look("lost");
-    let mut is_overtaken = false;
-    for handler in seen.handlers.iter().filter(|handler| !seen.is_settled(handler)) {
-        let newer = history.events.range(name.clone()..).skip(1);
-        let mut newer = newer.take_while(|(n, _)| n.topic == name.topic && n.id == name.id);
-        if newer.any(|(_, seen)| seen.is_settled(handler)) {
-            is_overtaken = true;
-            continue;
-        }
-        let text = format!(
-            "{name} for {handler} was held by m{holder} at {:.3}s and never arrived; {}",
-            accepted.as_secs_f64(),
-            history.trouble(accepted, accepted + 2 * TRACES),
-        );
-        checks.report("lost", now, text);
+    if is_overtaken {
+        checks.irregular.add("overtaken", 1);
     }
-    tally.overtaken += usize::from(is_overtaken);
 }

@@ -1,67 +1,57 @@
-//! What a member spreads reaches all while packets pass: who has become ready is ready in the eyes of
-//! everybody some seconds later. Of a thousand broadcasts one may miss a member, so it is told twice, five
-//! seconds apart. Push/pull would repair it, but minutes later in a large cluster.
+//! While the network works, all members learn within seconds that a member is ready. One broadcast
+//! in a thousand may miss a member, so readiness is broadcast twice, five seconds apart. Push/pull
+//! would repair a miss too, but only minutes later in a large cluster.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use member::Readiness;
+use member::{Member, Readiness};
 use model::MemberId;
 
+use crate::chaos::FaultKind::{Clock, Kill, Receiver, Stop};
+use crate::node::running;
 use crate::world::World;
 
-/// By then both broadcasts have reached all.
+/// Both broadcasts reach all members within this time.
 const SPREAD: Duration = Duration::from_secs(8);
-/// Members that come back at the same time may miss each other's news.
+/// Members that come back within this time of each other may miss each other's broadcasts.
 const APART: Duration = Duration::from_secs(20);
 
 impl World {
-    /// Looks whether those that have been ready for a while are seen so.
-    pub fn check_news(&mut self) {
-        self.check_news_by(|world, n, id| {
-            let view = world.nodes[n].member.as_ref().map(member::Member::cluster_view);
-            // Whom it does not list has left in its eyes: that is no news that it missed.
-            view.is_some_and(|view| view.members.iter().all(|seen| seen.id != id || seen.ready))
+    /// Checks that members that have been ready for a while see each other as ready.
+    pub(crate) fn check_news(&mut self) {
+        // A member that is not listed counts as removed, not as a missed broadcast.
+        self.check_news_by(|member, id| {
+            member.cluster_view().members.iter().all(|seen| seen.id != id || seen.ready)
         });
     }
 
-    /// The same, with whom each host takes for ready.
-    pub(crate) fn check_news_by(&mut self, sees: impl Fn(&Self, usize, MemberId) -> bool) {
-        let is_ready = |node: &crate::Node| {
-            let readiness = node.member.as_ref().map(member::Member::readiness);
-            node.is_up() && readiness == Some(Readiness::Ready)
-        };
+    /// Tests pass a different `sees_ready` to provoke a violation.
+    pub(super) fn check_news_by(&mut self, sees_ready: fn(&Member, MemberId) -> bool) {
         let before = std::mem::take(&mut self.checks.ready);
-        let nodes = self.nodes.iter().enumerate().filter(|(_, node)| is_ready(node));
-        let epoch = |node: &crate::Node| {
-            let roster = node.member.as_ref().map(member::Member::roster);
-            roster.and_then(|roster| roster.live(&node.id)).map_or(0, |entry| entry.epoch)
-        };
-        let ready: BTreeMap<(usize, u64, u32), Duration> = nodes
-            .map(|(n, node)| (n, node.life, epoch(node)))
-            .map(|key| (key, before.get(&key).copied().unwrap_or(self.now)))
+        let mut settled = Vec::new();
+        for (n, member) in running(&self.nodes) {
+            let node = &self.nodes[n];
+            if node.is_up() && member.readiness() == Readiness::Ready {
+                let key = (n, node.life, member.roster().live(&node.id).map_or(0, |e| e.epoch));
+                let since = before.get(&key).copied().unwrap_or(self.now);
+                self.checks.ready.insert(key, since);
+                settled.extend((since + SPREAD < self.now).then_some((n, member)));
+            }
+        }
+        let recent_faults: Vec<_> = (self.history.faults.iter())
+            .filter(|fault| fault.to.is_none_or(|to| to + APART > self.now))
+            .map(|fault| fault.kind)
+            .filter(|kind| !matches!(kind, Receiver | Clock))
             .collect();
-        self.checks.ready.clone_from(&ready);
-        let recent = |fault: &&crate::history::Fault| {
-            let harmless = matches!(fault.kind, "receiver" | "clock");
-            !harmless && fault.to.is_none_or(|to| to + APART > self.now)
-        };
-        let recent: Vec<_> = self.history.faults.iter().filter(recent).collect();
-        if recent.len() > 1 || recent.iter().any(|fault| !matches!(fault.kind, "kill" | "stop")) {
+        if !matches!(recent_faults[..], [] | [Kill | Stop]) {
             return;
         }
-        let long = ready.iter().filter(|(_, since)| **since + SPREAD < self.now);
-        let long: Vec<usize> = long.map(|((n, ..), _)| *n).collect();
-        let cluster = |n: usize| self.nodes[n].member.as_ref().map(member::Member::cluster);
-        let pairs = long.iter().flat_map(|n| long.iter().map(move |other| (*n, *other)));
-        let pairs: Vec<_> =
-            pairs.filter(|(n, other)| n != other && cluster(*n) == cluster(*other)).collect();
-        for (n, other) in pairs {
-            self.checks.look("ready");
-            let heard = sees(self, other, self.nodes[n].id);
-            if !heard {
-                let text = format!("m{n} has become ready, and m{other} has not heard of it");
-                self.checks.report("ready", self.now, text);
+        for (n, member) in &settled {
+            let peers = settled.iter().filter(|(at, m)| at != n && m.cluster() == member.cluster());
+            for (other, peer) in peers {
+                self.checks.require("ready", self.now, sees_ready(peer, member.id()), || {
+                    format!("m{n} is ready, but m{other} has not heard of it")
+                });
             }
         }
     }

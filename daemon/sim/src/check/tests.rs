@@ -1,9 +1,9 @@
-//! Each checker reports a planted violation, and is silent without it.
+//! Each check reports a planted violation, and nothing without it.
 
 use std::time::Duration;
 
 use super::*;
-use crate::chaos::{Kind, Plan, Report, run};
+use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::history::{EventName, History};
 use crate::simulate::Summary;
 use crate::world::{Settings, World};
@@ -28,12 +28,12 @@ fn history() -> History {
     history
 }
 
-/// What is found once `plant` has changed the history, and the tally.
-fn judged(plant: impl FnOnce(&mut History)) -> (Vec<&'static str>, Tally) {
+/// Returns the violations and the irregular events after `plant` has changed the history.
+fn judged(plant: impl FnOnce(&mut History)) -> (Vec<&'static str>, String) {
     let (mut history, mut checks) = (history(), Checks::default());
     plant(&mut history);
-    let tally = judge(&history, 100 * SECOND, &mut checks);
-    (checks.violations.iter().map(|v| v.invariant).collect(), tally)
+    judge(&history, 100 * SECOND, &mut checks);
+    (checks.violations.iter().map(|v| v.invariant).collect(), checks.irregular.to_string())
 }
 
 fn arrive(history: &mut History, id: &str, at: i64, seconds: &[u32]) {
@@ -43,7 +43,7 @@ fn arrive(history: &mut History, id: &str, at: i64, seconds: &[u32]) {
 
 #[test]
 fn events_are_judged_by_what_arrived() {
-    assert_eq!(judged(|_| {}), (vec![], Tally::default()));
+    assert_eq!(judged(|_| {}), (vec![], String::new()));
     let lost = |history: &mut History| history.event(&name("b", 1)).arrivals.clear();
     assert_eq!(judged(lost).0, ["lost"]);
     let excused = |history: &mut History| {
@@ -52,51 +52,48 @@ fn events_are_judged_by_what_arrived() {
     };
     assert!(judged(excused).0.is_empty(), "the only disk that held it is gone");
     let overtaken = |history: &mut History| history.event(&name("a", 1)).arrivals.clear();
-    assert_eq!(judged(overtaken), (vec![], Tally { overtaken: 1, ..Tally::default() }));
+    assert_eq!(judged(overtaken), (vec![], "overtaken 1".into()));
     assert_eq!(judged(|history| arrive(history, "a", 2, &[2, 3])).0, ["once"]);
     assert_eq!(judged(|history| arrive(history, "a", 1, &[3])).0, ["late", "order"]);
 }
 
 #[test]
-fn under_faults_copies_are_counted_and_those_of_members_that_were_apart_by_themselves() {
-    for (kind, wanted) in [
-        ("kill", Tally { twice: 1, ..Tally::default() }),
-        ("partition", Tally { twice_apart: 1, ..Tally::default() }),
-    ] {
+fn duplicates_under_faults_are_counted_and_those_of_partitions_separately() {
+    for (kind, wanted) in [(FaultKind::Kill, "twice 1"), (FaultKind::Partition, "twice-apart 1")] {
         let twice = |history: &mut History| {
             arrive(history, "a", 2, &[2, 30]);
             history.begin(kind, SECOND);
         };
-        assert_eq!(judged(twice), (vec![], wanted), "{kind}");
+        assert_eq!(judged(twice), (vec![], wanted.into()), "{kind}");
     }
 }
 
 #[test]
-fn members_that_differ_in_the_calm_are_reported() {
-    let seen = |host, events| Seen { host, roster: 1, specs: 2, events };
-    assert_eq!(agreement(&[seen(0, 3), seen(1, 3)]), Ok(()));
-    assert_eq!(
-        agreement(&[seen(0, 3), seen(1, 4)]),
-        Err("event states of m0 and m1 differ".into())
-    );
+fn members_that_differ_after_the_calm_period_are_reported() {
+    let mut world = World::formed(1, 2, Settings::default());
+    world.calm(&[0, 1], 60 * SECOND);
+    assert_eq!(world.checks.violations, []);
+    world.network.partition(&[0], &[1]);
+    world.define(0, "cpu", "h", None);
+    world.calm(&[0, 1], 5 * SECOND);
+    assert_eq!(world.checks.violations[0].invariant, "agree");
 }
 
 #[test]
-fn a_member_above_its_limits_and_one_that_nobody_hears_of_are_reported() {
-    let mut world = World::new(1, 2, Settings::default());
-    assert!(world.form(&[0, 1]));
+fn a_member_above_its_limits_and_a_missed_broadcast_are_reported() {
+    let mut world = World::formed(1, 2, Settings::default());
     world.define(0, "cpu", "h", None);
     world.check_limits();
     assert!(world.checks.violations.is_empty());
-    world.check_limits_of(Limits { waiting: 0, pending: 0, done: 0, specs: 0 });
+    world.check_limits_by(|size, _| size == 0);
     assert_eq!(world.checks.violations[0].invariant, "limits");
     world.checks.violations.clear();
     world.run(30 * SECOND);
-    world.check_news_by(|_, _, _| false);
+    world.check_news_by(|_, _| false);
     world.run(10 * SECOND);
     world.check_news();
     assert!(world.checks.violations.is_empty());
-    world.check_news_by(|_, _, _| false);
+    world.check_news_by(|_, _| false);
     assert_eq!(world.checks.violations[0].invariant, "ready");
 }
 
@@ -107,50 +104,48 @@ fn a_write_that_is_gone_and_a_deleted_topic_that_is_shown_are_reported() {
     world.run(SECOND);
     world.raise(&[0], &name("a", 1));
     world.check_specs();
-    world.check_resurrection(&[0]);
+    world.check_resurrection(&[0], &[]);
     assert!(world.checks.violations.is_empty());
     world.check_deleted("cpu", &[0]);
     assert_eq!(world.checks.violations[0].invariant, "deleted");
 }
 
-fn plan(members: usize, faults: Vec<Kind>) -> Plan {
-    Plan {
-        members,
-        length: Duration::from_mins(3),
-        faults,
-        redundancy: 0,
-        delay: 10 * SECOND,
-        every: 500 * SECOND / 1_000,
-    }
+pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
+    let redundancy = Some(0);
+    ChaosPlan { members, minutes: 3, redundancy, delay: 10, every: 500, story: false, kinds }
 }
 
 #[test]
-fn without_faults_every_event_arrives_once_in_order_and_at_once() {
+fn without_faults_every_event_arrives_once_in_order_and_promptly() {
     for members in [1, 2, 3, 5] {
-        let report = run(members as u64, &plan(members, Vec::new()));
-        assert_eq!(report.violations, [], "{members} members");
-        // Some members miss some points: what only such a one has can be overtaken.
-        let Tally { twice, old, overtaken, .. } = report.tally;
-        assert!(report.events > 200 && twice + old == 0 && overtaken < 5, "{:?}", report.tally);
+        let world = ChaosRun::run(members as u64, &plan(members, Vec::new())).world;
+        assert_eq!(world.checks.violations, [], "{members} members");
+        // Members miss some points, so an event that only one of them has can be overtaken.
+        let irregular = &world.checks.irregular;
+        assert!(world.history.events.len() > 200);
+        assert_eq!(irregular.get("twice") + irregular.get("old"), 0, "{irregular}");
+        assert!(irregular.get("overtaken") < 5, "{irregular}");
     }
 }
 
 #[test]
-fn orderly_stops_and_removals_cost_no_copy() {
+fn clean_stops_and_removals_cause_no_duplicates() {
     for seed in 0..4 {
-        let report = run(seed, &plan(3, vec![Kind::Stop, Kind::Remove]));
-        assert_eq!(report.violations, [], "seed {seed}");
-        assert_eq!(report.tally.twice + report.tally.twice_apart, 0, "seed {seed}");
+        let world = ChaosRun::run(seed, &plan(3, vec![FaultKind::Stop, FaultKind::Remove])).world;
+        assert_eq!(world.checks.violations, [], "seed {seed}");
+        let irregular = &world.checks.irregular;
+        assert_eq!(irregular.get("twice") + irregular.get("twice-apart"), 0, "seed {seed}");
     }
 }
 
 #[test]
-fn too_many_copies_fail_a_campaign() {
-    let report = |twice| Report {
-        events: 10_000,
-        tally: Tally { twice, ..Tally::default() },
-        ..Report::default()
+fn too_many_duplicates_fail_a_campaign() {
+    let passes = |twice| {
+        let mut summary = Summary::default();
+        summary.events = 10_000;
+        summary.irregular.add("twice", twice);
+        summary.passed()
     };
-    assert!(Summary::of(&[report(19)], false).is_within());
-    assert!(!Summary::of(&[report(21)], false).is_within());
+    assert!(passes(19));
+    assert!(!passes(21));
 }

@@ -1,15 +1,11 @@
-//! What members decided, in all processes that ever ran.
-
-use std::collections::BTreeMap;
+//! Counts the decisions of all processes, so that a campaign can show that it exercises each one.
 
 use super::World;
-
-/// How often each decision was taken.
-pub(crate) type Decisions = BTreeMap<&'static str, u64>;
+use crate::counts::Counts;
 
 impl World {
-    /// The decisions of all processes, those that have ended and those that run.
-    pub fn decisions(&self) -> Decisions {
+    /// Returns the decisions of all processes, running or not.
+    pub(crate) fn decisions(&self) -> Counts {
         let mut decisions = self.decided.clone();
         for member in self.nodes.iter().filter_map(|node| node.member.as_ref()) {
             add(&mut decisions, &member.counters());
@@ -17,7 +13,7 @@ impl World {
         decisions
     }
 
-    /// Keeps what a process decided that is about to end.
+    /// Saves the decisions of a process that is about to exit.
     pub(super) fn keep_decisions(&mut self, n: usize) {
         if let Some(member) = &self.nodes[n].member {
             add(&mut self.decided, &member.counters());
@@ -25,8 +21,8 @@ impl World {
     }
 }
 
-/// All that they decide often enough to be missed.
-fn add(decisions: &mut Decisions, counters: &member::Counters) {
+/// Adds the decisions that are frequent enough to be expected in every campaign.
+fn add(decisions: &mut Counts, counters: &member::Counters) {
     let (dedup, gossip) = (&counters.dedup, &counters.gossip);
     let counts = [
         ("call-refused", counters.calls_refused),
@@ -39,9 +35,9 @@ fn add(decisions: &mut Decisions, counters: &member::Counters) {
         ("refuted", gossip.renewals),
         ("suppressed", dedup.suppressed),
         ("sync-broken", counters.syncs_failed + gossip.syncs_failed),
-        ("told-too-late", dedup.notification_dropped),
+        ("notified-too-late", dedup.notification_dropped),
     ];
     for (what, count) in counts {
-        *decisions.entry(what).or_default() += count;
+        decisions.add(what, count);
     }
 }

@@ -1,6 +1,5 @@
-//! Carries out what members want: packets, calls, writes, attempts.
+//! Executes the outputs of members: packets, calls, writes and delivery attempts.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use alert::{AlertUpdate, DeliveryRecord, DeliveryState, Outcome};
@@ -12,11 +11,11 @@ use rpc::{
     encode_request,
 };
 
-use super::{Back, Happening, Trap, World, new_cluster, node_of};
+use super::{Back, Happening, Trap, World, new_cluster, node_of, source};
 use crate::history::EventName;
 
 impl World {
-    /// Takes all outputs of a process and schedules its commit and its next wake.
+    /// Executes all outputs of a process, and schedules its commit and its next wake-up.
     pub(super) fn drain(&mut self, n: usize) {
         let mut last = None;
         while let Some(output) = self.nodes[n].member.as_mut().and_then(Member::poll_output) {
@@ -42,12 +41,6 @@ impl World {
         }
     }
 
-    /// The address that packets of a host come from.
-    fn source(n: usize) -> SocketAddr {
-        let [_, b, c, d] = (n as u32).to_be_bytes();
-        SocketAddr::from(([10, b, c, d], 9090))
-    }
-
     fn is_listening(&self, n: usize) -> bool {
         self.nodes.get(n).is_some_and(|node| node.member.is_some())
     }
@@ -63,9 +56,9 @@ impl World {
                 };
                 self.bytes += bytes.len() as u64 + 28;
                 self.note(&bytes);
-                for _ in 0..self.network.copies(n, to, bytes.len(), &mut self.rng) {
+                for _ in 0..self.network.copies((n, to), bytes.len(), &mut self.rng) {
                     let delay = self.network.delay(&mut self.rng);
-                    let input = Input::Datagram { from: Self::source(n), bytes: bytes.clone() };
+                    let input = Input::Datagram { from: source(n), bytes: bytes.clone() };
                     let life = self.nodes[to].life;
                     self.schedule(delay, Happening::Input(to, life, input));
                 }
@@ -78,7 +71,7 @@ impl World {
                     self.inbound.remove(&id.0);
                     self.bytes += bytes.len() as u64;
                     let delay = self.network.delay(&mut self.rng);
-                    let input = Input::GossipSyncReply(Some((Self::source(n), bytes)));
+                    let input = Input::GossipSyncReply(Some((source(n), bytes)));
                     self.schedule(delay, Happening::Input(back, life, input));
                 }
             }
@@ -90,7 +83,7 @@ impl World {
                 else {
                     return;
                 };
-                // Where the way back is cut the caller hears of it by its deadline.
+                // If the return path is cut, the call times out.
                 if self.network.connects(n, back) {
                     self.inbound.remove(&id.0);
                     let result = self.answer(kind, &answer);
@@ -106,11 +99,11 @@ impl World {
             Output::Attempt { attempt, .. } => self.attempt(n, &attempt),
             Output::Completed { ticket: Ticket(0), .. } => {
                 if let Some(records) = self.nodes[n].rewriting.take() {
-                    self.nodes[n].disk.drop_segment(records);
+                    self.nodes[n].disk.journal.drain(..records);
                 }
             }
             Output::Completed { ticket, result } => {
-                self.results.insert(ticket.0, (self.now, result));
+                self.results.insert(ticket.0, result);
             }
             Output::NeedCluster => {
                 self.number += 1;
@@ -119,7 +112,7 @@ impl World {
             }
             Output::ClusterChanged { cluster, state } => {
                 self.say(|| format!("m{n} is in cluster {cluster}, {state}"));
-                // What it was told, or wrote, while it did not know yet that it had been removed is void.
+                // Writes from before it learned of its removal no longer count.
                 self.checks.held.remove(&(n, life));
             }
             Output::Stopped => {
@@ -133,7 +126,7 @@ impl World {
         }
     }
 
-    /// Tells of alerts that are lost.
+    /// Adds lost alerts to the story.
     fn recorded(&mut self, n: usize, update: &AlertUpdate) {
         let is_lost = |state| matches!(state, DeliveryState::Refused | DeliveryState::GivenUp);
         for delivery in update.deliveries.iter().filter(|delivery| is_lost(delivery.state)) {
@@ -148,7 +141,7 @@ impl World {
         }
     }
 
-    /// An answer on its way back, as the caller reads it.
+    /// Encodes and decodes a response, as on a real connection.
     fn answer(&mut self, call: Call, answer: &Answer) -> Result<Answer, CallError> {
         let body = encode_answer(answer);
         self.bytes += body.len() as u64;
@@ -170,12 +163,12 @@ impl World {
         self.note(&bytes);
         let id = self.inbound_id(n, life, Back::Sync);
         self.schedule(Duration::from_secs(10), Happening::Lost(id.0));
-        let input = Input::GossipSync { id, from: Self::source(n), bytes };
+        let input = Input::GossipSync { id, from: source(n), bytes };
         let life = self.nodes[target].life;
         self.schedule(delay, Happening::Input(target, life, input));
     }
 
-    /// Connects from a host to an address: how it goes, and how long that takes.
+    /// Connects from a host to an address. Returns the time that it takes and the result.
     fn dial(
         &mut self,
         n: usize,
@@ -214,7 +207,7 @@ impl World {
             return failed(self, delay, CallError::Unreachable("no such host".into()));
         };
         if !self.network.connects(n, target) {
-            // Packets vanish: only the deadline tells.
+            // Packets are dropped silently, so the call times out.
             return failed(self, deadline, CallError::Lost("no answer".into()));
         }
         if !self.is_listening(target) {
@@ -223,7 +216,7 @@ impl World {
         if port != 9091 {
             return failed(self, delay, CallError::NotRpc("HTTP 404".into()));
         }
-        // A member that is to join was given the key before, by its invitation.
+        // A joining member already has the key from its invitation.
         let key = |n: usize| self.nodes[n].member.as_ref().map(Member::key);
         if !matches!(call, Call::Hello | Call::Join) && key(n) != key(target) {
             let input = Input::Answer { id, result: Ok(Err(Refusal::Unauthenticated)) };
@@ -248,7 +241,7 @@ impl World {
         let handler: Str = attempt.handler.handler.clone();
         self.note(name.to_string().as_bytes());
         self.check_removed(n, attempt, &name);
-        let (arrives, told, outcome) = self.receiver.take(&mut self.rng);
+        let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
         if let Some(after) = arrives {
             let arrives = match outcome {
                 Outcome::Failed { .. } | Outcome::Busy { .. } => {
@@ -260,7 +253,7 @@ impl World {
         }
         let life = self.nodes[n].life;
         let input = Input::Attempted { token: attempt.token, outcome };
-        self.schedule(told, Happening::Input(n, life, input));
+        self.schedule(responds, Happening::Input(n, life, input));
     }
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
@@ -280,10 +273,10 @@ impl World {
         self.note(&[b'r', n as u8]);
         self.say(|| format!("receiver refuses {name} for {handler} from m{n}"));
         let now = self.now;
-        self.history.event(name).refusals.entry(handler).or_default().push((now, n));
+        self.history.event(name).arrivals.entry(handler).or_default().push((now, n));
     }
 
-    /// The trap is set and this is its point: the process dies.
+    /// Kills the process and returns true if this trap is set.
     fn springs(&mut self, n: usize, trap: Trap) -> bool {
         if self.trap != Some(trap) {
             return false;

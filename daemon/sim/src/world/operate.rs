@@ -1,32 +1,32 @@
-//! What people and accidents do to the world: kill, stop, pause, raise, define, add, remove.
+//! Actions of administrators and accidents: kill, stop, pause, raise, define, add, remove.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Body, Event, HandlerSpec, Position};
-use member::{Command, CommandError, Done, InboundId, Input, Raise};
-use model::{MemberId, Str, Time};
+use member::{Command, CommandError, Done, InboundId, Input, Member, Raise};
+use model::{ClusterId, MemberId, Str, Time};
 use rpc::{ClusterState, Frame, Header, Request};
 
 use super::{Happening, World, addresses, member_id, new_cluster};
+use crate::chaos::FaultKind;
 use crate::history::EventName;
+use crate::node::Backup;
 
-use crate::node::{Backup, Node};
-
-/// A handler that is defined and deleted while its topic has events: nothing is promised for it.
+/// A handler that is defined and deleted while its topic has events. Its deliveries are not checked.
 pub(crate) const COMES_AND_GOES: &str = "j";
 /// `[http] shutdown-timeout`.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl World {
-    /// Ends a process at once; what its disk had not written is lost in part.
-    pub fn kill(&mut self, n: usize) {
-        self.crash(n, "kill");
+    /// Kills a process. Some of the writes that are not durable are lost.
+    pub(crate) fn kill(&mut self, n: usize) {
+        self.crash(n, FaultKind::Kill);
     }
 
-    /// The same, with the kind of the fault that is behind it.
-    fn crash(&mut self, n: usize, kind: &'static str) {
+    /// Kills a process and records a fault of this kind.
+    fn crash(&mut self, n: usize, kind: FaultKind) {
         if self.nodes[n].member.is_none() {
             return;
         }
@@ -40,7 +40,7 @@ impl World {
         self.end(n);
     }
 
-    /// The process is gone.
+    /// Cleans up after a process has exited.
     pub(super) fn end(&mut self, n: usize) {
         self.keep_decisions(n);
         let node = &mut self.nodes[n];
@@ -48,7 +48,7 @@ impl World {
         node.paused = None;
         node.stopping = false;
         node.warm_since = None;
-        // What was on its way to it is for nobody.
+        // Inputs that are on their way to it are dropped.
         node.life += 1;
         self.waiting.retain(|(at, ..)| *at != n);
         let lost: Vec<u64> =
@@ -59,7 +59,7 @@ impl World {
         self.hang_up(n);
     }
 
-    /// The kernel closes the connections of a process that is gone; who is cut off does not hear of it.
+    /// The kernel closes the connections of a process that exits. Hosts that are cut off do not notice.
     fn hang_up(&mut self, n: usize) {
         let links: Vec<_> =
             self.links.extract_if(.., |(from, to)| *from == n || *to == n).collect();
@@ -72,8 +72,8 @@ impl World {
         }
     }
 
-    /// Asks a process to stop; it ends by itself, or when `shutdown-timeout` is over.
-    pub fn stop(&mut self, n: usize) {
+    /// Starts a clean shutdown. The process is killed if it exceeds `shutdown-timeout`.
+    pub(crate) fn stop(&mut self, n: usize) {
         if self.nodes[n].is_up() && !self.nodes[n].stopping {
             self.say(|| format!("m{n} is told to stop"));
             self.nodes[n].stopping = true;
@@ -84,17 +84,17 @@ impl World {
     }
 
     /// Pauses a process (SIGSTOP).
-    pub fn pause(&mut self, n: usize) {
+    pub(crate) fn pause(&mut self, n: usize) {
         if self.nodes[n].is_up() {
             self.say(|| format!("m{n} is paused"));
             self.nodes[n].paused = Some(std::collections::VecDeque::new());
         }
     }
 
-    /// Lets a paused process go on: it reads what came meanwhile, then looks at its clock.
-    pub fn resume(&mut self, n: usize) {
+    /// Resumes a paused process. It reads the waiting inputs before it runs its timers.
+    pub(crate) fn resume(&mut self, n: usize) {
         let Some(waiting) = self.nodes[n].paused.take() else { return };
-        self.say(|| format!("m{n} goes on"));
+        self.say(|| format!("m{n} resumes"));
         for input in waiting {
             self.input(n, input);
         }
@@ -102,19 +102,13 @@ impl World {
         self.input(n, Input::Tick);
     }
 
-    /// Makes one cluster of these hosts by adding the others to the first; false when that fails.
-    pub fn form(&mut self, members: &[usize]) -> bool {
-        let Some((first, others)) = members.split_first() else { return true };
-        others.iter().all(|n| matches!(self.add(*first, *n), Some(Ok(_))))
-    }
-
     /// `member add`.
-    pub fn add(&mut self, by: usize, n: usize) -> Option<Result<Done, CommandError>> {
+    pub(crate) fn add(&mut self, by: usize, n: usize) -> Option<Result<Done, CommandError>> {
         self.command_now(by, Command::AddMember { rpc_address: addresses(n).rpc })
     }
 
     /// `member remove`.
-    pub fn remove(&mut self, by: usize, n: usize) -> Option<Result<Done, CommandError>> {
+    pub(crate) fn remove(&mut self, by: usize, n: usize) -> Option<Result<Done, CommandError>> {
         let id = self.nodes[n].id;
         self.command_now(by, Command::RemoveMember { id })
     }
@@ -138,7 +132,7 @@ impl World {
     }
 
     /// Raises an event on one member.
-    pub fn raise_on(&mut self, n: usize, name: &EventName) {
+    pub(crate) fn raise_on(&mut self, n: usize, name: &EventName) {
         if !self.nodes[n].is_up() || self.nodes[n].stopping {
             return;
         }
@@ -151,7 +145,7 @@ impl World {
         let event = event(name, position);
         self.input(n, Input::Raise(Raise { event, partial }));
         if partial {
-            // Members with full windows decide whether there is an alert at all.
+            // Members with full windows decide if there is an alert at all.
             let full = self.nodes.iter().any(|node| node.warm_since.is_some());
             let seen = self.history.event(name);
             seen.asked |= full;
@@ -179,19 +173,19 @@ impl World {
         self.waiting.push((n, life, number, name.clone()));
     }
 
-    /// Raises an event that only windows which are not full make one raise.
-    pub fn raise_false(&mut self, n: usize, name: &EventName) {
+    /// Raises a false alert, if the host's windows are still filling.
+    pub(crate) fn raise_false(&mut self, n: usize, name: &EventName) {
         if self.is_filling(n) {
             self.say(|| format!("m{n} raises {name}, and no other member does"));
             self.history.event(name).is_false = true;
-            if self.is_known_better(n, self.now) {
-                self.checks.look("false");
+            if self.had_warm_peer(n, self.now) {
+                self.checks.checked.add("false", 1);
             }
             self.raise_on(n, name);
         }
     }
 
-    /// A member is sent messages as if another one had written them; nobody waits for the answer.
+    /// Sends forged messages in the name of another member, and ignores the response.
     pub fn make_up(&mut self, from: usize, to: usize, messages: Vec<dedup::Message>) {
         let Some(member) = &self.nodes[from].member else { return };
         let header = Header {
@@ -204,20 +198,25 @@ impl World {
         self.input(to, Input::Request { id: InboundId(u64::MAX), header, request });
     }
 
-    /// The windows of its task are filling.
-    pub fn is_filling(&self, n: usize) -> bool {
+    /// True while the windows of the host's task are filling.
+    pub(crate) fn is_filling(&self, n: usize) -> bool {
         let node = &self.nodes[n];
         self.settings.windows.is_some() && node.is_up() && node.warm_since.is_none()
     }
 
-    /// The member of a host is in a cluster with others (or was made to be).
-    pub fn is_in_cluster(&self, n: usize) -> bool {
+    /// True if the host's member has joined a cluster or has added another member.
+    pub(crate) fn is_in_cluster(&self, n: usize) -> bool {
         self.nodes[n].member.as_ref().is_some_and(|m| m.state() == ClusterState::Initialized)
     }
 
-    /// The host's disk is lost: a new member will start on it.
-    pub fn lose_disk(&mut self, n: usize) {
-        self.crash(n, "lost-disk");
+    /// True if the host's member is in a cluster and accepts commands.
+    pub(crate) fn is_serving(&self, n: usize) -> bool {
+        self.nodes[n].is_up() && self.is_in_cluster(n)
+    }
+
+    /// Kills the process and wipes its disk. The next start creates a new member.
+    pub(crate) fn lose_disk(&mut self, n: usize) {
+        self.crash(n, FaultKind::LostDisk);
         let (lost, before) = (self.on_disk(n), self.held());
         self.number += 1;
         self.nodes[n].disk = crate::disk::Disk::default();
@@ -226,60 +225,55 @@ impl World {
         self.excuse(lost, &before);
     }
 
-    /// Makes a copy of what is on the host's disk now.
-    pub fn copy_disk(&mut self, n: usize) {
+    /// Makes a backup of the host's disk.
+    pub(crate) fn copy_disk(&mut self, n: usize) {
         let node = &mut self.nodes[n];
         let (disk, id, cluster) = (node.disk.copy(), node.id, node.cluster);
         node.copy = Some(Backup { made: self.now, disk, id, cluster });
     }
 
-    /// The process is killed, and the disk put back to its copy. Who has joined or been removed since then
-    /// and this member do not know each other at first: it may be a side of its own.
-    pub fn restore_disk(&mut self, n: usize) {
-        self.crash(n, "old-disk");
+    /// Kills the process and restores the backup of its disk. If the roster has changed since the
+    /// backup, the member may be isolated for a while, as in a partition.
+    pub(crate) fn restore_disk(&mut self, n: usize) {
+        self.crash(n, FaultKind::OldDisk);
         if let Some(Backup { made, disk, id, cluster }) = self.nodes[n].copy.clone() {
             self.say(|| format!("the disk of m{n} is as it was at {:.3}s", made.as_secs_f64()));
             let (lost, before) = (self.on_disk(n), self.held());
             let node = &mut self.nodes[n];
             (node.disk, node.id, node.cluster) = (disk, id, cluster);
             if node.apart.is_none() {
-                node.apart = Some(self.history.begin("apart", self.now));
+                node.apart = Some(self.history.begin(FaultKind::OldDisk, self.now));
             }
             self.excuse(lost, &before);
         }
     }
 
-    /// Notes who is back from a copy and has found the others again.
-    pub fn end_apart(&mut self) {
+    /// Ends the fault of each restored member that has found the others again.
+    pub(crate) fn end_apart(&mut self) {
         for n in 0..self.nodes.len() {
             let Some(fault) = self.nodes[n].apart else { continue };
-            let lists = |a: &Node, b: &Node| {
-                a.member.as_ref().map(|member| member.roster().live(&b.id).is_some())
-            };
-            let node = &self.nodes[n];
-            let mut others = self.nodes.iter().filter(|other| other.id != node.id);
-            // What one that is down knows shows when it is back.
-            if others
-                .all(|other| lists(node, other) == Some(true) && lists(other, node) != Some(false))
-            {
+            let mut others = (0..self.nodes.len()).filter(|other| *other != n);
+            // The roster of a member that is down counts once the member is back.
+            if others.all(|m| self.lists(n, m) == Some(true) && self.lists(m, n) != Some(false)) {
                 self.history.end(fault, self.now);
                 self.nodes[n].apart = None;
             }
         }
     }
 
-    /// Events that a process on this host would hold.
+    /// Returns the pending events on a host's disk.
     fn on_disk(&self, n: usize) -> BTreeSet<EventName> {
         let process = self.process(n, new_cluster(0), 0);
         process.pending().map(|status| EventName::from(&*status.event)).collect()
     }
 
-    /// Events that some host holds: what its disk gives back, should it die now.
+    /// Returns the pending events on all disks.
     fn held(&self) -> BTreeSet<EventName> {
         (0..self.nodes.len()).flat_map(|n| self.on_disk(n)).collect()
     }
 
-    /// A disk was replaced: what it held, and nobody else, may get lost; what is held again may be sent again.
+    /// Records the effects of replacing a disk: events that only the old disk held may be lost, and
+    /// events that are pending again may be sent again.
     fn excuse(&mut self, lost: BTreeSet<EventName>, before: &BTreeSet<EventName>) {
         let after = self.held();
         for name in lost.difference(&after) {
@@ -290,19 +284,22 @@ impl World {
         }
     }
 
-    /// The host of a member.
-    pub fn host_of(&self, id: MemberId) -> Option<usize> {
+    pub(crate) fn host_of(&self, id: MemberId) -> Option<usize> {
         self.nodes.iter().position(|node| node.id == id)
     }
 
-    /// Time between a write and its report on a host.
-    pub fn set_fsync(&mut self, n: usize, fsync: Duration) {
-        self.nodes[n].fsync = fsync;
+    /// Returns the hosts that meet a condition.
+    pub(crate) fn hosts(&self, condition: impl Fn(&Self, usize) -> bool) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|n| condition(self, *n)).collect()
     }
 
-    /// Sets a wall clock off by so much.
-    pub fn set_skew(&mut self, n: usize, skew: i64) {
-        self.nodes[n].skew = skew;
+    pub(crate) fn cluster_of(&self, n: usize) -> Option<ClusterId> {
+        self.nodes[n].member.as_ref().map(Member::cluster)
+    }
+
+    /// True if the roster on host `n` lists the member of host `other`; `None` if `n` is down.
+    pub(crate) fn lists(&self, n: usize, other: usize) -> Option<bool> {
+        Some(self.nodes[n].member.as_ref()?.roster().live(&self.nodes[other].id).is_some())
     }
 }
 
