@@ -108,13 +108,13 @@ async fn ids(tool: &Tool, mut given: Given, environment: Environment, kind: Stri
 
 #[cfg(test)]
 mod tests {
-    use crate::stage::{self, FakeMember};
+    use crate::fake_member::{self, FakeMember};
     use crate::{KAPACITOR, KAPACITORCTL};
 
     #[test]
     fn a_line_is_completed_with_what_may_come_next() {
-        let fake = FakeMember::start(|asked| {
-            let is_tasks = asked.line.contains("/tasks?");
+        let fake = FakeMember::start(|request| {
+            let is_tasks = request.line.contains("/tasks?");
             let tasks = r#"{"tasks":[{"id":"cpu"},{"id":"$(reboot)"},{"id":"mem"}]}"#;
             let topics = r#"{"topics":[{"id":"page","level":"OK"}]}"#;
             (200, "", if is_tasks { tasks } else { topics }.to_owned())
@@ -144,7 +144,7 @@ mod tests {
     fn each_shell_has_a_script_for_each_tool() {
         for tool in [&KAPACITOR, &KAPACITORCTL] {
             for shell in ["bash", "zsh", "fish"] {
-                let script = stage::run(tool, &["completion", shell], &[]).out;
+                let script = fake_member::run(tool, &["completion", shell], &[]).out;
                 assert!(script.contains(&format!("{} completion words", tool.name)), "{script}");
             }
         }

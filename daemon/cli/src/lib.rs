@@ -21,7 +21,7 @@ mod ctl;
 mod kapacitor;
 
 #[cfg(test)]
-mod stage;
+mod fake_member;
 
 pub use ctl::KAPACITORCTL;
 pub use environment::Environment;

@@ -6,8 +6,8 @@ use client::cluster::Cluster;
 use expect_test::{Expect, expect};
 
 use super::{KAPACITORCTL, cluster_status, member_list};
+use crate::fake_member::{self, FakeMember, ReceivedRequest};
 use crate::kapacitor::KAPACITOR;
-use crate::stage::{self, Asked, FakeMember};
 
 const FIRST: &str = "f74f3547-efaf-4e6e-8b05-fb12b19f8287";
 const SECOND: &str = "13eeefdd-41b5-453f-928e-cb9c55fd2a5d";
@@ -102,17 +102,17 @@ fn cluster_status_shows_what_is_wrong() {
 }
 
 /// Answers as a member does; its token is `sesame`.
-fn member(asked: &Asked) -> (u16, &'static str, String) {
+fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
     const OURS: &str = "X-Kapacitor-Version: 0.1.0\r\n";
     let error =
         |text: &str| format!("{{\n    \"error\": \"{text}\",\n    \"message\": \"{text}\"\n}}");
-    if asked.line == "GET /kapacitor/v1/cluster" {
+    if request.line == "GET /kapacitor/v1/cluster" {
         return (200, OURS, cluster_json(["kapacitor-1", "kapacitor-2"]));
     }
-    if asked.authorization != "Bearer sesame" {
+    if request.authorization != "Bearer sesame" {
         return (401, OURS, error("no permission: the token is in /data/admin.token"));
     }
-    if asked.body.contains("api:9092") {
+    if request.body.contains("api:9092") {
         return (400, OURS, error("api:9092 is an HTTP API, give the RPC address"));
     }
     (204, OURS, String::new())
@@ -126,7 +126,7 @@ fn changes_say_what_was_done_and_carry_the_token() {
     let added = "Added kapacitor-2:9091 to the cluster of URL.\n";
     let removed = "Removed member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d.\n";
     let delete = "DELETE /kapacitor/v1/cluster/members/13eeefdd-41b5-453f-928e-cb9c55fd2a5d ";
-    for (words, said, asked) in [
+    for (words, said, request) in [
         (
             &["member", "add", "kapacitor-2:9091"][..],
             added,
@@ -140,18 +140,18 @@ fn changes_say_what_was_done_and_carry_the_token() {
         (&["member", "remove", SECOND, "-skipVerify"], removed, delete),
         (&["member", "remove", "kapacitor-2:9091"], removed, delete),
     ] {
-        let outcome = stage::run(&KAPACITORCTL, words, &vars);
+        let outcome = fake_member::run(&KAPACITORCTL, words, &vars);
         let out = outcome.out.replace(&url, "URL");
         assert_eq!((outcome.code, &*out, &*outcome.err), (0, said, ""), "{words:?}");
         let last = fake.last();
-        assert_eq!(format!("{} {}", last.line, last.body), asked);
+        assert_eq!(format!("{} {}", last.line, last.body), request);
     }
 }
 
 #[test]
 fn an_invitation_is_the_command_to_run_on_the_cluster() {
-    let fake = FakeMember::start(|asked| {
-        assert_eq!(asked.line, "POST /kapacitor/v1/cluster/invitation");
+    let fake = FakeMember::start(|request| {
+        assert_eq!(request.line, "POST /kapacitor/v1/cluster/invitation");
         (200, "", r#"{"rpc-address":"b:9091","code":"k="}"#.to_owned())
     });
     for (words, expect) in [
@@ -177,15 +177,15 @@ fn the_token_is_found_beside_the_data_of_the_daemon() {
     let words = ["member", "add", "b:9091", "-config", &config];
     assert_eq!(fake.run(&KAPACITORCTL, &words).code, 0);
     let in_environment = [("KAPACITOR_URL", &*fake.url()), ("KAPACITOR_CONFIG_PATH", &*config)];
-    assert_eq!(stage::run(&KAPACITORCTL, &words[..3], &in_environment).code, 0);
-    // A member may ask for a login whatever is asked of it.
+    assert_eq!(fake_member::run(&KAPACITORCTL, &words[..3], &in_environment).code, 0);
+    // A member may ask for a login whatever is request of it.
     for (tool, words) in [(&KAPACITORCTL, ["member", "list"]), (&KAPACITOR, ["list", "tasks"])] {
-        stage::run(tool, &words, &in_environment);
+        fake_member::run(tool, &words, &in_environment);
         assert_eq!(fake.last().authorization, "Bearer sesame", "{words:?}");
     }
     // A login in the URL is used alone: the token is for whoever names no user.
     let as_user = format!("http://ann:x@{}", fake.address);
-    let outcome = stage::run(&KAPACITORCTL, &[&words[..], &["-url", &as_user]].concat(), &[]);
+    let outcome = fake_member::run(&KAPACITORCTL, &[&words[..], &["-url", &as_user]].concat(), &[]);
     assert_eq!((outcome.code, &*fake.last().authorization), (1, "Basic YW5uOng="));
 }
 
@@ -276,7 +276,7 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
         (2, &[], &[], "Usage: kapacitorctl [options]"),
     ] {
         let vars: Vec<_> = [("KAPACITOR_URL", &*url)].iter().chain(vars).copied().collect();
-        let outcome = stage::run(&KAPACITORCTL, words, &vars);
+        let outcome = fake_member::run(&KAPACITORCTL, words, &vars);
         assert!(outcome.err.contains(expect), "{words:?}: {}", outcome.err);
         assert_eq!((outcome.code, &*outcome.out), (code, ""), "{words:?}");
     }
@@ -294,24 +294,24 @@ fn status_is_shown_as_json_too() {
 
 #[test]
 fn help_names_every_command() {
-    let all = stage::run(&KAPACITORCTL, &["help"], &[]);
+    let all = fake_member::run(&KAPACITORCTL, &["help"], &[]);
     assert_eq!(all.code, 0);
     for command in KAPACITORCTL.commands {
         assert!(all.out.contains(command.name), "{}", command.name);
         let words: Vec<&str> = ["help"].into_iter().chain(command.name.split(' ')).collect();
-        let one = stage::run(&KAPACITORCTL, &words, &[]);
+        let one = fake_member::run(&KAPACITORCTL, &words, &[]);
         assert!(one.code == 0 && one.out.contains(command.about), "{}", command.name);
     }
     for words in [["help", "member"], ["member", "-h"]] {
-        let group = stage::run(&KAPACITORCTL, &words, &[]);
+        let group = fake_member::run(&KAPACITORCTL, &words, &[]);
         assert!(group.code == 0 && group.out.contains("member add ADDR"), "{words:?}");
     }
-    assert_eq!(stage::run(&KAPACITORCTL, &["member", "add", "-h"], &[]).code, 0);
+    assert_eq!(fake_member::run(&KAPACITORCTL, &["member", "add", "-h"], &[]).code, 0);
 }
 
 #[test]
 fn generated_keys_are_32_bytes_and_never_the_same() {
-    let keys = ["", ""].map(|_| stage::run(&KAPACITORCTL, &["keys", "generate"], &[]).out);
+    let keys = ["", ""].map(|_| fake_member::run(&KAPACITORCTL, &["keys", "generate"], &[]).out);
     for key in &keys {
         assert!(
             key.len() == 45 && key.ends_with("=\n"),
@@ -341,12 +341,12 @@ fn check_json() -> String {
 
 #[test]
 fn the_doctor_names_what_is_wrong_and_what_to_do() {
-    let fake = FakeMember::start(|asked| {
-        if asked.line == "GET /kapacitor/v1/cluster" {
+    let fake = FakeMember::start(|request| {
+        if request.line == "GET /kapacitor/v1/cluster" {
             // Nobody resolves the other one.
             return (200, "", cluster_json(["kapacitor-1", "no.such.host.invalid"]));
         }
-        if asked.line == "GET /kapacitor/v1/problems" {
+        if request.line == "GET /kapacitor/v1/problems" {
             let problem = r#"{"problems":[{"kind":"receiver","subject":"handler h","since":"2026-01-02T03:04:05Z",
                 "count":2,"text":"h does not get alerts out","remedy":"check it","members":["a","b"]}]}"#;
             return (200, "", problem.to_owned());
@@ -357,7 +357,7 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
     assert_eq!((outcome.code, &*outcome.err), (1, ""));
     for (what, then) in [
         ("1 of 2 members answered; checked: ", ""),
-        (&format!("member {SECOND} (failed) cannot be asked"), "member remove"),
+        (&format!("member {SECOND} (failed) cannot be request"), "member remove"),
         ("kapacitor-1:9092 cannot resolve kapacitor-2:1 (gossip", "give that member a `hostname`"),
         ("does not reach kapacitor-2:1 (api", "open the API port"),
         ("as failed although its RPC answers", "for UDP"),
@@ -373,12 +373,12 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
 #[test]
 fn the_doctor_shows_a_login_only_to_members_that_are_named() {
     static OTHER: OnceLock<String> = OnceLock::new();
-    let other = FakeMember::start(|asked| match &*asked.authorization {
+    let other = FakeMember::start(|request| match &*request.authorization {
         "" => (401, "", r#"{"error":"authorization failed"}"#.to_owned()),
         _ => (200, "", check_json()),
     });
     let address = OTHER.get_or_init(|| other.address.to_string());
-    let asked = FakeMember::start(|asked| match &*asked.line {
+    let request = FakeMember::start(|request| match &*request.line {
         "GET /kapacitor/v1/cluster" => {
             let other = OTHER.get().expect("set above");
             (200, "", cluster_json(["a", "b"]).replace("b:9092", other))
@@ -386,14 +386,14 @@ fn the_doctor_shows_a_login_only_to_members_that_are_named() {
         "GET /kapacitor/v1/problems" => (200, "", NO_PROBLEMS.to_owned()),
         _ => (200, "", check_json()),
     });
-    let url = format!("http://ann:x@{}", asked.address);
+    let url = format!("http://ann:x@{}", request.address);
     for (words, sent) in [
         (&["doctor", "-url", &url][..], ""),
         (&["doctor", "-url", &url, address], "Basic YW5uOng="),
     ] {
-        let said = stage::run(&KAPACITORCTL, words, &[]).out;
+        let said = fake_member::run(&KAPACITORCTL, words, &[]).out;
         assert_eq!(
-            (&*asked.last().authorization, &*other.last().authorization),
+            (&*request.last().authorization, &*other.last().authorization),
             ("Basic YW5uOng=", sent)
         );
         assert_eq!(said.contains("name the API addresses"), sent.is_empty(), "{said}");
@@ -402,13 +402,13 @@ fn the_doctor_shows_a_login_only_to_members_that_are_named() {
 
 #[test]
 fn the_doctor_is_content_with_a_healthy_member_alone() {
-    let fake = FakeMember::start(|asked| {
-        if asked.line == "GET /kapacitor/v1/cluster" {
+    let fake = FakeMember::start(|request| {
+        if request.line == "GET /kapacitor/v1/cluster" {
             let mut alone = cluster(["kapacitor-1", "kapacitor-2"]);
             alone.members.truncate(1);
             return (200, "", serde_json::to_string(&alone).expect("JSON"));
         }
-        if asked.line == "GET /kapacitor/v1/problems" {
+        if request.line == "GET /kapacitor/v1/problems" {
             return (200, "", NO_PROBLEMS.to_owned());
         }
         let time = jiff::Timestamp::now();

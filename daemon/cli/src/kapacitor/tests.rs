@@ -1,4 +1,4 @@
-//! Whole commands against a fake member: what is asked, what is printed, exit codes.
+//! Whole commands against a fake member: what is request, what is printed, exit codes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,7 +8,7 @@ use expect_test::{Expect, expect};
 use jiff::tz::TimeZone;
 
 use super::{KAPACITOR, show, show_template, show_topic};
-use crate::stage::{self, Asked, FakeMember};
+use crate::fake_member::{self, FakeMember, ReceivedRequest};
 use crate::tool::Outcome;
 
 const OURS: &str = "X-Kapacitor-Version: 0.1.0\r\n";
@@ -22,8 +22,8 @@ fn error(text: &str) -> String {
 }
 
 /// A member with a running task `oven` and a stopped one `saw`, template `tm`, handler `furnace/hh`.
-fn member(asked: &Asked) -> (u16, &'static str, String) {
-    let path = asked.line.replace("/kapacitor/v1/", "");
+fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
+    let path = request.line.replace("/kapacitor/v1/", "");
     let task = |id: &str, status: &str| {
         format!(
             r#"{{"id":"{id}","type":"stream","status":"{status}","executing":{},
@@ -495,14 +495,14 @@ fn failures_have_the_originals_texts_and_codes() {
         assert!(outcome.err.starts_with(expect), "{words}: {}", outcome.err);
         assert_eq!((outcome.code, &*outcome.out), (code, ""), "{words}");
     }
-    assert_eq!(stage::run(&KAPACITOR, &[], &[]).code, 1);
+    assert_eq!(fake_member::run(&KAPACITOR, &[], &[]).code, 1);
 }
 
 #[test]
 fn vars_are_printed_as_the_member_sent_them() {
     let outcome = FakeMember::start(member).run(&KAPACITOR, &["vars"]);
     assert!(outcome.out.contains(r#""product":"kapacitor""#) && outcome.out.ends_with('\n'));
-    let version = stage::run(&KAPACITOR, &["version"], &[]).out;
+    let version = fake_member::run(&KAPACITOR, &["version"], &[]).out;
     assert!(version.starts_with("Kapacitor OSS ") && version.contains("(git: "), "{version}");
 }
 

@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::super::KAPACITOR;
-use crate::stage::{Asked, FakeMember, Script};
+use crate::fake_member::{FakeMember, ReceivedRequest, Responder};
 
 const VERSION: &str = "X-Kapacitor-Version: 1.8.3\r\n";
 
@@ -22,8 +22,8 @@ fn task(id: &str, more: &str) -> String {
 }
 
 /// Four tasks: of a template, with a database of its own, one that nobody here can run, and one that runs a program.
-fn old(asked: &Asked) -> (u16, &'static str, String) {
-    let path = asked.line.replace("/kapacitor/v1/", "");
+fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
+    let path = request.line.replace("/kapacitor/v1/", "");
     let body = match path.split('?').next().unwrap_or_default() {
         "GET ping" => return (204, VERSION, String::new()),
         "PATCH tasks/cpu" | "PATCH tasks/own" => "{}".to_owned(),
@@ -101,18 +101,18 @@ fn old(asked: &Asked) -> (u16, &'static str, String) {
 }
 
 /// One that has nothing yet.
-fn new(asked: &Asked) -> (u16, &'static str, String) {
-    let path = asked.line.replace("/kapacitor/v1/", "");
+fn new(request: &ReceivedRequest) -> (u16, &'static str, String) {
+    let path = request.line.replace("/kapacitor/v1/", "");
     let refused = |status: u16, text: &str| {
         (status, "X-Kapacitor-Version: 0.1.0\r\n", format!(r#"{{"error":"{text}"}}"#))
     };
-    if asked.declines_exec && asked.body.contains(r#""script":"exec""#) {
+    if request.declines_exec && request.body.contains(r#""script":"exec""#) {
         return refused(403, "it runs [id]");
     }
-    if path.starts_with("POST tasks?") && asked.body.contains(r#""script":"far""#) {
+    if path.starts_with("POST tasks?") && request.body.contains(r#""script":"far""#) {
         return refused(400, "node k8sAutoscale is not built yet");
     }
-    if asked.body.contains(r#""script":"own""#) && asked.body.contains("dbrps") {
+    if request.body.contains(r#""script":"own""#) && request.body.contains("dbrps") {
         return refused(400, "cannot specify dbrp in both implicitly and explicitly");
     }
     let body = match path.split('?').next().unwrap_or_default() {
@@ -137,14 +137,14 @@ fn new(asked: &Asked) -> (u16, &'static str, String) {
 }
 
 /// One whose secrets somebody has set.
-fn with_secrets(asked: &Asked) -> (u16, &'static str, String) {
-    let (status, head, body) = new(asked);
+fn with_secrets(request: &ReceivedRequest) -> (u16, &'static str, String) {
+    let (status, head, body) = new(request);
     let body = body.replace(r#""password":false"#, r#""password":true"#);
     (status, head, body.replace(r#""headers":null"#, r#""headers":{"X":"[REDACTED]"}"#))
 }
 
-/// What was asked but for reading, and what was said.
-fn run(new: Script, flags: &[&str]) -> (String, String) {
+/// What was request but for reading, and what was said.
+fn run(new: Responder, flags: &[&str]) -> (String, String) {
     let (old, new) = (FakeMember::start(old), FakeMember::start(new));
     let url = old.url();
     let outcome = new.run(&KAPACITOR, &[&["import", &*url][..], flags].concat());
@@ -277,7 +277,7 @@ fn a_member_does_not_take_over_from_itself() {
 
 #[test]
 fn the_other_one_may_want_a_login() {
-    let old = FakeMember::start(|asked| match &*asked.line {
+    let old = FakeMember::start(|request| match &*request.line {
         "GET /kapacitor/v1/ping" => (204, VERSION, String::new()),
         _ => (401, VERSION, r#"{"error":"unable to parse authentication credentials"}"#.to_owned()),
     });

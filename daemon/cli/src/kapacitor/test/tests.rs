@@ -8,7 +8,7 @@ use expect_test::{Expect, expect};
 
 use super::suite::Suite;
 use super::suites::Suites;
-use crate::stage;
+use crate::fake_member;
 use crate::tool::Outcome;
 
 /// The root of the project.
@@ -24,7 +24,7 @@ fn run(folder: &Path, words: &[&str]) -> Outcome {
     };
     let words: Vec<String> = words.iter().map(path).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let mut outcome = stage::run(&crate::KAPACITOR, &words, &[]);
+    let mut outcome = fake_member::run(&crate::KAPACITOR, &words, &[]);
     outcome.out = outcome.out.replace(&format!("{}/", folder.display()), "");
     if let Some((text, took)) = outcome.out.rsplit_once(" in ")
         && took.ends_with(" s\n")

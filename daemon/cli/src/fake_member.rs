@@ -12,7 +12,7 @@ use crate::tool::{Outcome, Tool};
 
 /// A request as the fake member got it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Asked {
+pub(crate) struct ReceivedRequest {
     /// `GET /kapacitor/v1/tasks?…`
     pub(crate) line: String,
     pub(crate) authorization: String,
@@ -21,26 +21,26 @@ pub(crate) struct Asked {
 }
 
 /// Status, further header lines and body for a request.
-pub(crate) type Script = fn(&Asked) -> (u16, &'static str, String);
+pub(crate) type Responder = fn(&ReceivedRequest) -> (u16, &'static str, String);
 
 /// A member that answers from a script on a port of its own, until the test ends.
 pub(crate) struct FakeMember {
     pub(crate) address: SocketAddr,
-    asked: Arc<Mutex<Vec<Asked>>>,
+    request: Arc<Mutex<Vec<ReceivedRequest>>>,
 }
 
 impl FakeMember {
-    pub(crate) fn start(script: Script) -> Self {
+    pub(crate) fn start(script: Responder) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let log = asked.clone();
+        let request = Arc::new(Mutex::new(Vec::new()));
+        let log = request.clone();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 answer(stream, script, &log);
             }
         });
-        Self { address, asked }
+        Self { address, request }
     }
 
     pub(crate) fn url(&self) -> String {
@@ -49,15 +49,15 @@ impl FakeMember {
 
     /// Request lines and bodies so far, one a line.
     pub(crate) fn transcript(&self) -> String {
-        let asked = self.asked.lock().expect("no panic");
-        asked
+        let request = self.request.lock().expect("no panic");
+        request
             .iter()
             .map(|a| format!("{} {}", a.line, a.body).trim_end().to_owned() + "\n")
             .collect()
     }
 
-    pub(crate) fn last(&self) -> Asked {
-        self.asked.lock().expect("no panic").last().expect("something was asked").clone()
+    pub(crate) fn last(&self) -> ReceivedRequest {
+        self.request.lock().expect("no panic").last().expect("something was request").clone()
     }
 
     /// Runs a tool against this member.
@@ -66,19 +66,19 @@ impl FakeMember {
     }
 }
 
-fn answer(stream: TcpStream, script: Script, log: &Mutex<Vec<Asked>>) {
+fn answer(stream: TcpStream, script: Responder, log: &Mutex<Vec<ReceivedRequest>>) {
     let mut reader = BufReader::new(stream);
-    let mut asked = Asked::default();
+    let mut request = ReceivedRequest::default();
     let mut length = 0;
     let mut line = String::new();
     while reader.read_line(&mut line).is_ok_and(|n| n > 2) {
         let (name, value) = line.trim_end().split_once(": ").unwrap_or((line.trim_end(), ""));
         match name.to_ascii_lowercase().as_str() {
             "content-length" => length = value.parse().unwrap_or(0),
-            "authorization" => value.clone_into(&mut asked.authorization),
-            "x-kapacitor-without-exec" => asked.declines_exec = true,
-            _ if asked.line.is_empty() => {
-                asked.line = line.trim_end().trim_end_matches(" HTTP/1.1").to_owned();
+            "authorization" => value.clone_into(&mut request.authorization),
+            "x-kapacitor-without-exec" => request.declines_exec = true,
+            _ if request.line.is_empty() => {
+                request.line = line.trim_end().trim_end_matches(" HTTP/1.1").to_owned();
             }
             _ => {}
         }
@@ -88,9 +88,9 @@ fn answer(stream: TcpStream, script: Script, log: &Mutex<Vec<Asked>>) {
     if reader.read_exact(&mut body).is_err() {
         return;
     }
-    asked.body = String::from_utf8_lossy(&body).into_owned();
-    let (status, headers, body) = script(&asked);
-    log.lock().expect("no panic").push(asked);
+    request.body = String::from_utf8_lossy(&body).into_owned();
+    let (status, headers, body) = script(&request);
+    log.lock().expect("no panic").push(request);
     if status == 0 {
         return;
     }
