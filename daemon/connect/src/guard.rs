@@ -8,18 +8,18 @@ use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::net::{TcpStream, lookup_host};
 
-/// What `private` stands for: loopback, link-local, private, shared and unique-local ranges, and the addresses that
-/// mean this host.
+/// The meaning of `private`: loopback, link-local, private, shared and unique-local ranges, and the unspecified
+/// addresses.
 const PRIVATE: &str = "0.0.0.0/8,100.64.0.0/10,::/128,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,\
                        169.254.0.0/16,::1/128,fe80::/10,fc00::/7";
 
-/// Knows the refused networks. Connections are refused when their address is known; a request can be checked before it
-/// is made, to say that it will never succeed.
+/// Blocks connections to some networks. The check runs after name resolution. Callers can also check an address in
+/// advance, to report that a request will never succeed.
 #[derive(Clone, Debug, Default)]
 pub struct Guard(Vec<IpNet>);
 
 impl Guard {
-    /// Refuses these networks: ranges such as `10.0.0.0/8`, separated by commas, or the word `private` among them.
+    /// Parses a comma-separated list of ranges such as `10.0.0.0/8`. The word `private` stands for all private ranges.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.replace("private", PRIVATE);
         let ranges = text.split(',').map(str::trim).filter(|range| !range.is_empty());
@@ -28,12 +28,12 @@ impl Guard {
         Ok(Self(ranges.map(parse).collect::<Result<_, _>>()?))
     }
 
-    /// Whether it refuses no network at all.
+    /// True if no network is blocked.
     pub fn is_open(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Refuses a URL whose host lies in a refused network.
+    /// Fails if the URL's host is in a blocked network.
     pub async fn check_url(&self, url: &str) -> Result<(), String> {
         if self.is_open() {
             return Ok(());
@@ -43,29 +43,30 @@ impl Guard {
         self.check_address(&format!("{}:{port}", url.host_str().unwrap_or_default())).await
     }
 
-    /// Refuses `host:port` likewise. A name is refused if any of its addresses is: which one will be used is not known.
+    /// Fails if any address of `host:port` is in a blocked network, because the connection could use any of them.
     pub async fn check_address(&self, address: &str) -> Result<(), String> {
         if self.is_open() {
             return Ok(());
         }
         match self.look_up(address).await {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Err(error.to_string()),
-            // A name that is not known now may be later, or be known to a proxy.
+            // A name that does not resolve now may resolve later, or at a proxy.
             _ => Ok(()),
         }
     }
 
-    /// The addresses of `host:port`.
+    /// Resolves `host:port`. Fails if any of its addresses is blocked.
     pub async fn look_up(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         let found: Vec<SocketAddr> = lookup_host(address).await?.collect();
-        let refuses = |to: &&SocketAddr| {
+        let is_blocked = |to: &&SocketAddr| {
             let ip = to.ip().to_canonical();
             self.0.iter().any(|network| network.contains(&ip))
         };
-        match found.iter().find(refuses) {
+        match found.iter().find(is_blocked) {
             None => Ok(found),
             Some(to) => {
-                let text = format!("{address} ({}) lies in a network of -blacklist-cidrs", to.ip());
+                let text =
+                    format!("{address} ({}) is in a network blocked by -blacklist-cidrs", to.ip());
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, text))
             }
         }
@@ -77,7 +78,7 @@ impl Guard {
     }
 }
 
-/// Looks names up for HTTP clients.
+/// Resolves names for HTTP clients.
 impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
         let guard = self.clone();

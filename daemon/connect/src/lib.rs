@@ -1,9 +1,7 @@
-//! HTTP clients with the TLS options that `kapacitor.conf`, resources and command lines offer.
+//! Builds HTTP clients with the TLS options of `kapacitor.conf`, Kubernetes resources and the command lines.
 //!
-//! A client library. Knows no API: requests to members, InfluxDBs and endpoints of handlers go through
-//! [`http_client`], and their responses are read by [`response`]. It works on systems without any certificate store: only
-//! `https` needs one.
-#![deny(missing_docs)]
+//! This crate knows no particular API. All requests to members, InfluxDB and alert receivers use [`http_client`], and
+//! all responses are read through [`response`]. Only `https` needs a certificate store on the system.
 
 mod guard;
 mod proxy;
@@ -24,27 +22,26 @@ pub use guard::Guard;
 pub use redirect::send;
 pub use trust_all::TrustAll;
 
-/// Longest wait for a connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Whose certificates are accepted.
+/// The server certificates to accept.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// Those that the system trusts. Without any on the system `https` fails, and says so.
+    /// Certificates that the system trusts. Without a certificate store, `https` fails with an error.
     #[default]
     System,
-    /// Those that these ones have signed, PEM, and no other.
+    /// Only certificates signed by these CAs (PEM).
     Only(Vec<u8>),
-    /// Anyone's: the user asked for it with `-skipVerify` or `insecure-skip-verify`.
+    /// Any certificate: `-skipVerify` or `insecure-skip-verify`.
     All,
 }
 
-/// TLS options: the text of PEM files, not their paths.
+/// TLS options. The fields contain PEM text, not file names.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    /// Whose certificates are accepted.
+    /// The server certificates to accept.
     pub trust: Trust,
-    /// The certificate to show, with its chain, and its private key.
+    /// The client certificate chain and its private key.
     pub identity: Option<(Vec<u8>, Vec<u8>)>,
 }
 
@@ -54,41 +51,36 @@ impl From<Trust> for Tls {
     }
 }
 
-/// Why TLS options cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// What should be PEM holds none of it.
-    #[error("the {0} holds no certificate")]
+    #[error("the {0} contains no certificate")]
     Empty(&'static str),
-    /// What should be PEM is something else.
-    #[error("the {0} is no PEM: {1}")]
+    #[error("the {0} is not valid PEM: {1}")]
     NotPem(&'static str, #[source] pem::Error),
-    /// Malformed, or certificate and key do not fit.
+    /// The content is malformed, or the key does not match the certificate.
     #[error("the {0} cannot be used: {1}")]
     Unusable(&'static str, #[source] rustls::Error),
-    /// The client could not be built.
     #[error("failed to build the HTTP client: {0}")]
     Client(#[from] reqwest::Error),
 }
 
-/// An error with all that led to it, outermost first, in one line. What an error repeats of its cause
-/// is said once.
+/// Formats an error and its causes on one line, outermost first. Skips a cause that the text already contains.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
     while let Some(cause) = next {
-        let said = cause.to_string();
-        if !text.contains(&said) {
+        let message = cause.to_string();
+        if !text.contains(&message) {
             text.push_str(": ");
-            text.push_str(&said);
+            text.push_str(&message);
         }
         next = cause.source();
     }
     text
 }
 
-/// A client that keeps connections, sends `user_agent`, and gives up a request after `timeout`
-/// (`None`: never). It follows no redirects; [`send`] does.
+/// Builds a client with a connection pool and an optional request timeout. The client does not follow redirects;
+/// [`send`] does.
 pub fn http_client(
     tls: &Tls,
     user_agent: &str,
@@ -101,8 +93,8 @@ pub fn http_client(
     Ok(builder.build()?)
 }
 
-/// What [`http_client`] is made from, for addresses that users choose: names that lead into the networks of `guard` are
-/// refused. A URL with an IP address must be checked by [`Guard::check_url`].
+/// The builder behind [`http_client`], for URLs that users choose. It rejects host names that resolve to a network
+/// blocked by `guard`. URLs with an IP address bypass the resolver: check them with [`Guard::check_url`].
 pub fn http_client_builder(
     tls: &Tls,
     user_agent: &str,
@@ -117,12 +109,12 @@ pub fn http_client_builder(
     Ok(proxy::follow_environment(builder))
 }
 
-/// What encrypts a connection that is not HTTP.
+/// The TLS configuration, also for protocols other than HTTP.
 pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
-        .expect("the provider speaks today's TLS");
+        .expect("the provider supports the default TLS versions");
     let builder = match &tls.trust {
         Trust::System => {
             let mut roots = RootCertStore::empty();
@@ -131,8 +123,8 @@ pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
         }
         Trust::Only(authority) => {
             let mut roots = RootCertStore::empty();
-            for certificate in certificates("authority", authority)? {
-                roots.add(certificate).map_err(|e| TlsError::Unusable("authority", e))?;
+            for certificate in certificates("CA file", authority)? {
+                roots.add(certificate).map_err(|e| TlsError::Unusable("CA file", e))?;
             }
             builder.with_root_certificates(roots)
         }
@@ -141,11 +133,11 @@ pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
         }
     };
     let Some((chain, key)) = &tls.identity else { return Ok(builder.with_no_client_auth()) };
-    let chain = certificates("certificate", chain)?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|e| TlsError::NotPem("key", e))?;
+    let chain = certificates("certificate file", chain)?;
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|e| TlsError::NotPem("key file", e))?;
     builder
         .with_client_auth_cert(chain, key)
-        .map_err(|e| TlsError::Unusable("certificate with its key", e))
+        .map_err(|e| TlsError::Unusable("certificate and key pair", e))
 }
 
 fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {

@@ -1,21 +1,20 @@
-//! Which requests go to a proxy: `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`, in small letters too, as programs written in
-//! Go read them. Addresses of this host need no proxy.
+//! Selects the proxy for a request from `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` (or their lower-case forms), as Go
+//! programs do. Loopback addresses never use a proxy.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use reqwest::{ClientBuilder, Proxy, Url};
 
-/// The proxies that the environment names.
 #[derive(Debug)]
 struct Proxies {
     http: Option<Url>,
     https: Option<Url>,
-    /// What is reached without one.
+    /// The value of `NO_PROXY`.
     direct: String,
 }
 
-/// Lets a client follow the environment.
+/// Applies the proxy variables to a client.
 pub(crate) fn follow_environment(client: ClientBuilder) -> ClientBuilder {
     let proxies = Proxies::read(|name| std::env::var(name).ok());
     if proxies.http.is_none() && proxies.https.is_none() {
@@ -30,7 +29,7 @@ impl Proxies {
             let found = variable(name).filter(|text| !text.is_empty());
             found.or_else(|| variable(&name.to_lowercase())).unwrap_or_default()
         };
-        // `proxy:3128` alone is a URL, too, but without a host.
+        // `proxy:3128` parses as a URL too, but without a host.
         let url = |text: String| {
             let url = Url::parse(&text).ok().filter(Url::has_host);
             url.or_else(|| Url::parse(&format!("http://{text}")).ok())
@@ -53,13 +52,13 @@ impl Proxies {
         let ip = host.parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
         host == "localhost"
             || ip.is_some_and(|ip| ip.is_loopback())
-            || self.direct.split(',').any(|entry| names(entry.trim(), host, ip, &port))
+            || self.direct.split(',').any(|entry| entry_matches(entry.trim(), host, ip, &port))
     }
 }
 
-/// Whether an entry of `NO_PROXY` means this host: `*`, `10.0.0.0/8`, `10.0.0.1`, `example.com` with all names below it,
-/// or `.example.com` and `*.example.com` for those alone; with a port, it means only that one.
-fn names(entry: &str, host: &str, ip: Option<IpAddr>, port: &str) -> bool {
+/// True if an entry of `NO_PROXY` matches the host. Entries are `*`, `10.0.0.0/8`, `10.0.0.1`, `example.com` (with its
+/// subdomains), or `.example.com` and `*.example.com` (subdomains only). An entry with a port matches only that port.
+fn entry_matches(entry: &str, host: &str, ip: Option<IpAddr>, port: &str) -> bool {
     if entry == "*" {
         return true;
     }
@@ -73,13 +72,13 @@ fn names(entry: &str, host: &str, ip: Option<IpAddr>, port: &str) -> bool {
     };
     let is_named = match (address(name), name.trim_start_matches('*').strip_prefix('.')) {
         (Some(address), _) => ip == Some(address),
-        (None, Some(parent)) => is_below(host, parent),
-        (None, None) => host == name || is_below(host, name),
+        (None, Some(parent)) => is_subdomain(host, parent),
+        (None, None) => host == name || is_subdomain(host, name),
     };
     is_named && wanted == port
 }
 
-fn is_below(host: &str, parent: &str) -> bool {
+fn is_subdomain(host: &str, parent: &str) -> bool {
     !parent.is_empty() && host.strip_suffix(parent).is_some_and(|rest| rest.ends_with('.'))
 }
 
@@ -87,7 +86,7 @@ fn is_below(host: &str, parent: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// The proxy for a URL, where `NO_PROXY` has this value.
+    /// The proxy for a URL when `NO_PROXY` is `direct`.
     fn proxy(url: &str, direct: &str) -> Option<String> {
         let proxies = Proxies::read(|name| match name {
             "HTTP_PROXY" => Some(String::new()),

@@ -1,15 +1,16 @@
-//! Requests that are sent on to another address, with method, headers and body.
+//! Follows redirects without changing the method, headers or body.
 //!
-//! `reqwest` makes a GET without a body of a POST that has moved, and the page that such a GET shows looks like success.
-//! So its clients follow no redirect. [`send`] does, where the request stays what it was and with the same host.
+//! `reqwest` turns a redirected POST into a GET without a body, and the response to that GET looks like success. So our
+//! clients do not follow redirects themselves. [`send`] does, if the request can be repeated unchanged on the same
+//! host.
 
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Request, Response, StatusCode, Url};
 
-/// Redirects that one request follows.
+/// Maximum number of redirects per request.
 const REDIRECTS: usize = 10;
 
-/// A server wants the request at another address.
+/// A redirect, as an error.
 #[derive(Debug, thiserror::Error)]
 #[error("moved to {}", self.shown())]
 struct Moved {
@@ -18,7 +19,7 @@ struct Moved {
     to: Url,
 }
 
-/// Has each redirect end as an error that names the new address.
+/// Turns every redirect into an error that names the new address.
 pub(crate) fn policy() -> Policy {
     Policy::custom(|redirect| match redirect.previous() {
         [.., from] => {
@@ -29,8 +30,9 @@ pub(crate) fn policy() -> Policy {
     })
 }
 
-/// Sends a request, also to where it has moved: to the same host or its `https` only, as headers and logins are meant
-/// for one host. A POST that is answered with the address of a page to look at, such as a login (302, 303), has failed.
+/// Sends a request and follows redirects, but only within the same origin or to `https` on the same host, because
+/// headers and credentials are meant for one host. A POST that is redirected with 302 or 303, typically to a login
+/// page, fails.
 pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Response> {
     for _ in 0..REDIRECTS {
         let Some(mut again) = request.try_clone() else { break };
@@ -40,7 +42,7 @@ pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Resp
         };
         let source = std::error::Error::source(&error);
         match source.and_then(|source| source.downcast_ref::<Moved>()) {
-            Some(moved) if moved.takes(again.method()) => *again.url_mut() = moved.to.clone(),
+            Some(moved) if moved.allows(again.method()) => *again.url_mut() = moved.to.clone(),
             _ => return Err(error),
         }
         request = again;
@@ -49,8 +51,8 @@ pub async fn send(client: &Client, mut request: Request) -> reqwest::Result<Resp
 }
 
 impl Moved {
-    /// Whether the same request may be made there.
-    fn takes(&self, method: &Method) -> bool {
+    /// True if the request may be repeated at the new address.
+    fn allows(&self, method: &Method) -> bool {
         let (from, to) = (&self.from, &self.to);
         let port = |url: &Url| url.port_or_known_default();
         let same = from.scheme() == to.scheme() && port(from) == port(to);
@@ -59,7 +61,8 @@ impl Moved {
         stays && from.host() == to.host() && (same || upgraded)
     }
 
-    /// The new address. What the old one has as well is left out, as it may be a token; so is the query.
+    /// The new address, without its query and without the path segments that the old address also has: either may
+    /// contain a token.
     fn shown(&self) -> String {
         let old: Vec<&str> = self.from.path_segments().into_iter().flatten().collect();
         let mut shown = self.to.origin().ascii_serialization();
@@ -79,8 +82,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_request_goes_on_and_only_to_the_same_host() {
-        for (status, from, to, takes, shown) in [
+    fn only_unchanged_requests_to_the_same_host_are_redirected() {
+        for (status, from, to, allows, shown) in [
             (301, "http://a/old/x1", "http://a/new/x1", "GET POST", "http://a/new/…"),
             (307, "http://a:80/x", "http://a/y?z", "GET POST", "http://a/y"),
             (308, "http://a/x/y/x1", "https://a/x/y/x1", "GET POST", "https://a/…"),
@@ -95,8 +98,8 @@ mod tests {
             let moved = Moved { status, from: url(from), to: url(to) };
             let methods = [Method::GET, Method::POST];
             let taken: Vec<&str> =
-                methods.iter().filter(|method| moved.takes(method)).map(Method::as_str).collect();
-            assert_eq!(taken.join(" "), takes, "{status} from {from} to {to}");
+                methods.iter().filter(|method| moved.allows(method)).map(Method::as_str).collect();
+            assert_eq!(taken.join(" "), allows, "{status} from {from} to {to}");
             assert_eq!(moved.to_string(), format!("moved to {shown}"));
         }
     }

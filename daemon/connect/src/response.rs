@@ -1,8 +1,9 @@
-//! Responses of other servers, read within limits. Every client reads them here.
+//! Reads HTTP responses within memory limits. All clients use this module.
 //!
-//! What counts is the memory that a response becomes: six bytes, `[1,1],`, are a row of 200. Small responses are read at
-//! once. Of the large ones, one at a time is read and used while the others wait. So all responses of a process together
-//! take little more than [`LARGEST`], and none fails only because others came at the same time.
+//! The limits apply to the memory that a response needs once it is parsed: the six bytes `[1,1],` become a row of 200
+//! bytes. Small responses are read immediately. Large ones are read and used one at a time, while the others wait. So
+//! all responses in a process together need little more than [`LARGEST`], and none fails just because others arrived at
+//! the same time.
 
 use std::time::Duration;
 
@@ -11,47 +12,46 @@ use reqwest::Response;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Most memory that any response may take.
+/// Memory limit for any response, in bytes.
 pub const LARGEST: usize = 512 << 20;
 
-/// Memory that a response may take without waiting for others.
+/// Responses that need at most this many bytes do not wait for others.
 const SMALL: usize = 4 << 20;
 
-/// Longest wait of a large response for its turn, and then for its end.
+/// How long a large response may wait for its turn, and how long it may then take to arrive.
 const WAIT_LIMIT: Duration = Duration::from_mins(5);
 const TURN_LIMIT: Duration = Duration::from_mins(1);
 
 /// Held by the large response that is being read or used.
 static TURN: Semaphore = Semaphore::const_new(1);
 
-/// Memory that a value of JSON may take, and an object more, however short it is written.
+/// Estimated bytes of memory for each JSON value, and the extra bytes for each object.
 const VALUE: usize = 64;
 const OBJECT: usize = 700;
 
-/// Why a response was not read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The server or the network failed. Without the address, which may hold a token.
+    /// The server or the network failed. The error omits the URL, which may contain a token.
     #[error(transparent)]
     Connection(reqwest::Error),
-    /// It is longer than the caller takes, or has too many values.
+    /// The response is too long, or has too many values.
     #[error("the response would take more than {} MiB of memory", .0 >> 20)]
     TooLarge(usize),
-    /// It, or the ones before it, did not end in this time.
+    /// This response, or the ones ahead of it, did not finish in time.
     #[error("reading large responses took longer than {0:?}")]
     TooSlow(Duration),
 }
 
-/// The memory of a response. Keep it as long as what was made of the response.
+/// The memory reservation of a response. Keep it for as long as the parsed data is in use.
 #[derive(Debug, Default)]
 pub struct Room {
     taken: usize,
-    /// Of a large response, with the time when it must have ended.
+    /// For a large response: its turn, and the deadline for reading it.
     turn: Option<(SemaphorePermit<'static>, Instant)>,
 }
 
 impl Room {
-    /// Takes room for more of the response; waits if it has become a large one.
+    /// Reserves more memory. Waits for its turn once the response has become large.
     async fn take(&mut self, bytes: usize, limit: usize) -> Result<(), ReadError> {
         self.taken += bytes;
         if self.taken > limit {
@@ -67,21 +67,20 @@ impl Room {
     }
 }
 
-/// The text of a response.
+/// A response body and its memory reservation.
 #[derive(Debug, Default)]
 pub struct Body {
-    /// The text.
     pub text: Vec<u8>,
     room: Room,
 }
 
 impl Body {
-    /// Bytes of memory that it may become.
+    /// Estimated size of the parsed body, in bytes.
     pub fn memory(&self) -> usize {
         self.room.taken
     }
 
-    /// What `parse` makes of the text. That of a large one may take seconds, in which this thread does other work.
+    /// Parses the body. A large body may take seconds, so it is parsed on a blocking thread.
     pub async fn parse<T: Send + 'static>(
         self,
         parse: impl FnOnce(&[u8]) -> T + Send + 'static,
@@ -95,12 +94,12 @@ impl Body {
     }
 }
 
-/// Reads a response that becomes at most `limit` bytes of memory.
+/// Reads a whole response. Fails if it would need more than `limit` bytes once parsed.
 pub async fn read(response: Response, limit: usize) -> Result<Body, ReadError> {
     Lines::from(response).read(limit, None).await
 }
 
-/// The first bytes of a response, for people to read.
+/// Reads the first `limit` bytes of a response, for error messages.
 pub async fn head(response: &mut Response, limit: usize) -> Vec<u8> {
     let mut text = Vec::new();
     while text.len() < limit
@@ -116,7 +115,7 @@ pub async fn head(response: &mut Response, limit: usize) -> Vec<u8> {
 #[derive(Debug)]
 pub struct Lines {
     response: Response,
-    /// What came after the last line.
+    /// Data received after the last complete line.
     rest: Bytes,
 }
 
@@ -127,13 +126,13 @@ impl From<Response> for Lines {
 }
 
 impl Lines {
-    /// The next line, which becomes at most `limit` bytes of memory; `None` at the end.
+    /// Returns the next line, or `None` at the end. Fails if the line would need more than `limit` bytes once parsed.
     pub async fn next(&mut self, limit: usize) -> Result<Option<Body>, ReadError> {
         let line = self.read(limit, Some(b'\n')).await?;
         Ok(Some(line).filter(|line| !line.text.is_empty()))
     }
 
-    /// Reads until this byte, or to the end.
+    /// Reads up to and including the byte `end`, or to the end of the response.
     async fn read(&mut self, limit: usize, end: Option<u8>) -> Result<Body, ReadError> {
         let mut body = Body::default();
         loop {
@@ -155,7 +154,7 @@ impl Lines {
             if let Some(end) = end {
                 self.rest = chunk.split_off(end + 1);
             }
-            // What grows is copied, and so is what is parsed.
+            // Both growing the buffer and parsing it make copies.
             if body.text.len() + chunk.len() > limit / 4 {
                 return Err(ReadError::TooLarge(limit));
             }
@@ -168,7 +167,7 @@ impl Lines {
     }
 }
 
-/// The memory that a part of a JSON text takes, and what is made of it.
+/// Estimates the memory that a piece of JSON text needs, including its parsed form.
 pub fn json_memory(text: &[u8]) -> usize {
     let taken = text.iter().map(|byte| match byte {
         b',' | b'[' => VALUE,

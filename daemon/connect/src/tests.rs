@@ -1,4 +1,4 @@
-//! Options that cannot be used, each with the words that say why.
+//! Error messages for invalid TLS options.
 
 use std::io;
 
@@ -7,14 +7,14 @@ use crate::{Tls, TlsError, Trust, causes, http_client};
 const GARBLED: &str = "-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n";
 const HOLLOW: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
 
-/// A certificate that signs itself, and its key.
+/// A self-signed certificate and its key.
 fn certificate() -> (String, String) {
     let made = rcgen::generate_simple_self_signed(["kapacitor".to_owned()]).expect("a certificate");
     (made.cert.pem(), made.signing_key.serialize_pem())
 }
 
 #[test]
-fn what_cannot_be_used_is_named() {
+fn errors_name_the_invalid_file() {
     let (good, key) = certificate();
     let (_, key_of_another) = certificate();
     let trusts = |pem: &str| Tls::from(Trust::Only(pem.as_bytes().to_vec()));
@@ -23,12 +23,12 @@ fn what_cannot_be_used_is_named() {
         identity: Some((chain.as_bytes().to_vec(), key.as_bytes().to_vec())),
     };
     for (tls, expect) in [
-        (trusts(""), "the authority holds no certificate"),
-        (trusts(GARBLED), "the authority is no PEM"),
-        (trusts(HOLLOW), "the authority cannot be used"),
-        (shows(&key, &key), "the certificate holds no certificate"),
-        (shows(&good, &good), "the key is no PEM"),
-        (shows(&good, &key_of_another), "the certificate with its key cannot be used"),
+        (trusts(""), "the CA file contains no certificate"),
+        (trusts(GARBLED), "the CA file is not valid PEM"),
+        (trusts(HOLLOW), "the CA file cannot be used"),
+        (shows(&key, &key), "the certificate file contains no certificate"),
+        (shows(&good, &good), "the key file is not valid PEM"),
+        (shows(&good, &key_of_another), "the certificate and key pair cannot be used"),
     ] {
         let error = http_client(&tls, "test", None).expect_err(expect).to_string();
         assert!(error.starts_with(expect), "{error}");
@@ -39,7 +39,7 @@ fn what_cannot_be_used_is_named() {
 }
 
 #[test]
-fn every_cause_is_told_and_none_twice() {
+fn every_cause_is_shown_once() {
     #[derive(Debug, thiserror::Error)]
     #[error("{0}")]
     struct Says(&'static str, #[source] Box<dyn std::error::Error + Send + Sync>);

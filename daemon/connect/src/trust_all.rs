@@ -7,7 +7,7 @@ use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signat
 use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// Accepts every certificate, and checks what is signed with it.
+/// Accepts any certificate, but still verifies the handshake signatures.
 #[derive(Debug)]
 pub struct TrustAll(pub Arc<CryptoProvider>);
 

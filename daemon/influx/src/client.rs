@@ -1,122 +1,91 @@
-//! The client: ping, query, write; servers used round robin.
+//! The client: ping, query and write. Requests go to the configured servers in turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use connect::response::{LARGEST, Lines, ReadError, Room, head, read};
 use connect::{Guard, Tls, TlsError, causes, http_client_builder};
+use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Memory that the answer to a statement other than a `SELECT` may take.
+/// Memory limit for the response to a statement other than `SELECT`, in bytes.
 const STATEMENT_MEMORY: usize = 64 << 20;
 
-/// Bytes of an error that are read.
+/// Maximum number of bytes read from an error response.
 const ERROR_BYTES: usize = 64 << 10;
 
-/// How the client names itself.
 const USER_AGENT: &str = "KapacitorInfluxDBClient";
 
-/// Limit of a request where the settings have none: a server that hangs counts as away.
+/// Default request timeout, so that a hung server counts as down.
 const REQUEST_LIMIT: Duration = Duration::from_secs(30);
 
-/// The same of a ping.
 const PING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The same of [`Client::select`], which may have much to read.
+/// Default timeout of [`Client::select`], which may read a lot of data.
 const SELECT_LIMIT: Duration = Duration::from_mins(5);
 
-/// The same of all parts of an answer together.
+/// Timeout for all chunks of a chunked response together.
 const PARTS_LIMIT: Duration = Duration::from_hours(24);
 
-/// Where InfluxDB is and how to log in.
+/// Connection settings for one InfluxDB.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// Base addresses, `http://host:8086`.
+    /// Base URLs such as `http://host:8086`.
     pub urls: Vec<String>,
-    /// Credentials.
     pub login: Login,
-    /// TLS options.
     pub tls: Tls,
-    /// Limit of one request; `None`: 30 s, and 5 min for [`Client::select`].
+    /// Request timeout. The default is 30 s, or 5 min for [`Client::select`].
     pub timeout: Option<Duration>,
     /// Compress written bodies with gzip.
     pub gzip: bool,
-    /// Where it must not connect to.
+    /// Networks that the client must not connect to.
     pub guard: Guard,
 }
 
-/// Credentials; never printed.
+/// Credentials. `Debug` hides them.
 #[derive(Clone, Default)]
 pub enum Login {
-    /// None.
+    /// No authentication.
     #[default]
     Open,
     /// `Authorization: Basic`.
-    Basic {
-        /// User name.
-        user: String,
-        /// Password.
-        password: String,
-    },
+    Basic { user: String, password: String },
     /// `Authorization: Token …`.
     Token(String),
 }
 
-impl Login {
-    /// The header `Authorization`.
-    fn header(&self) -> Option<String> {
-        match self {
-            Self::Open => None,
-            Self::Basic { user, password } => {
-                Some(format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}"))))
-            }
-            Self::Token(token) => Some(format!("Token {token}")),
-        }
-    }
-}
-
 impl std::fmt::Debug for Login {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Open => "Open",
-            Self::Basic { .. } => "Basic",
-            Self::Token(_) => "Token",
-        })
+        f.write_str("[REDACTED]")
     }
 }
 
-/// What went wrong with a request.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// TLS options are unusable.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// No address was given.
     #[error("must specify at least one InfluxDB URL")]
     NoUrl,
-    /// The server could not be reached, or broke off.
+    /// The connection failed or was interrupted.
     #[error("failed to reach InfluxDB at {url}: {text}")]
     Unreachable {
-        /// Address, without credentials.
+        /// Without credentials.
         url: String,
         /// The chain of causes.
         text: String,
     },
-    /// The server answered with an error.
-    #[error("InfluxDB answered {status}: {text}")]
+    #[error("InfluxDB returned {status}: {text}")]
     Refused {
-        /// HTTP status; 200 when the error stood in a result.
+        /// 200 if the error was inside a query result.
         status: u16,
-        /// Its words.
         text: String,
     },
-    /// The answer is not what InfluxDB 1.x sends, or too much.
-    #[error("failed to read the answer of InfluxDB: {0}")]
+    /// The response is too large, or not in the format of InfluxDB 1.x.
+    #[error("failed to read the response from InfluxDB: {0}")]
     Malformed(String),
 }
 
@@ -127,66 +96,58 @@ impl From<ReadError> for Error {
 }
 
 impl Error {
-    /// Whether the same request may succeed later: the server is away, busy or not itself, or does
-    /// not know the login (which can be mended).
+    /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials that an admin can still
+    /// fix.
     pub fn is_passing(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
             Self::Refused { status: 401 | 403 | 408 | 429, .. } => true,
-            // Some versions answer so when a retention policy does not exist.
+            // Some versions return 500 for a retention policy that does not exist.
             Self::Refused { status, text } => *status >= 500 && !text.contains("not found"),
             Self::Tls(_) | Self::NoUrl | Self::Malformed(_) => false,
         }
     }
 
-    /// How many points of a write InfluxDB has dropped, if it has written the others.
+    /// For a partial write, the number of points that InfluxDB dropped.
     pub fn dropped(&self) -> Option<u64> {
         let Self::Refused { text, .. } = self else { return None };
         text.strip_prefix("partial write:")?.rsplit_once("dropped=")?.1.trim().parse().ok()
     }
 }
 
-/// Where points are written to, and how.
+/// The target and parameters of a write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Destination<'a> {
-    /// Database.
     pub database: &'a str,
-    /// Retention policy; empty for the database's default.
+    /// Empty for the database's default.
     pub retention_policy: &'a str,
-    /// How many nodes of an InfluxDB cluster must have the points: `any`, `one`, `quorum`, `all`, or
-    /// empty for its default.
+    /// `any`, `one`, `quorum` or `all` nodes of an InfluxDB cluster. Empty for the server's default.
     pub consistency: &'a str,
     /// Unit of the times: `ns`, `u`, `ms`, `s`, `m`, `h`.
     pub precision: &'a str,
 }
 
-/// A series of a query's result.
+/// One series of a query result.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
+#[serde(default)]
 pub struct Series {
-    /// Name; empty for `SHOW DATABASES` on some versions.
-    #[serde(default)]
+    /// Empty for `SHOW DATABASES` on some versions.
     pub name: String,
-    /// Group tags.
-    #[serde(default)]
     pub tags: BTreeMap<String, String>,
-    /// Column names.
-    #[serde(default)]
     pub columns: Vec<String>,
-    /// Rows.
-    #[serde(default)]
     pub values: Vec<Vec<Value>>,
 }
 
-/// `S` is what becomes of a list of series.
+/// The response to a query. `S` is the type that a list of series is decoded into.
 #[derive(Deserialize)]
-struct Answer<S> {
+struct QueryResponse<S> {
     #[serde(default = "Vec::new")]
-    results: Vec<Outcome<S>>,
+    results: Vec<StatementResult<S>>,
     error: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Outcome<S> {
+struct StatementResult<S> {
     series: Option<S>,
     error: Option<String>,
 }
@@ -200,43 +161,38 @@ pub struct Client {
 }
 
 impl Client {
-    /// Builds the client; nothing is contacted yet.
+    /// Does not connect yet.
     pub fn new(settings: Settings) -> Result<Self, Error> {
         if settings.urls.is_empty() {
             return Err(Error::NoUrl);
         }
         let limit = settings.timeout.unwrap_or(REQUEST_LIMIT);
         let http = http_client_builder(&settings.tls, USER_AGENT, &settings.guard)?.timeout(limit);
-        // Packing and unpacking costs both sides more than the network.
+        // Compressing responses costs both sides more than it saves on the network.
         let http = http.no_gzip().build().map_err(TlsError::from)?;
         Ok(Self { http, settings, next: AtomicUsize::new(0) })
     }
 
-    /// Asks whether any of the servers answers; gives its version.
+    /// Returns the version of the first server that responds.
     pub async fn ping(&self) -> Result<String, Error> {
-        let mut answer = Err(Error::NoUrl);
+        let mut error = Error::NoUrl;
         for _ in &self.settings.urls {
-            answer = self.ping_next().await;
-            if answer.is_ok() {
-                break;
+            let url = self.next_url();
+            match self.send(url, self.http.get(format!("{url}/ping")).timeout(PING_LIMIT)).await {
+                Ok(response) => {
+                    let version = response.headers().get("x-influxdb-version");
+                    return Ok(version
+                        .and_then(|v| v.to_str().ok())
+                        .unwrap_or("unknown")
+                        .to_owned());
+                }
+                Err(last) => error = last,
             }
         }
-        answer
+        Err(error)
     }
 
-    async fn ping_next(&self) -> Result<String, Error> {
-        let url = self.url();
-        let request = self.http.get(format!("{url}/ping")).timeout(PING_LIMIT);
-        let response = self.send(url, request).await?;
-        let version = response.headers().get("x-influxdb-version");
-        let version = version.and_then(|v| v.to_str().ok()).unwrap_or("unknown").to_owned();
-        if !response.status().is_success() {
-            return Err(refused(response).await);
-        }
-        Ok(version)
-    }
-
-    /// Runs one or more statements; the series of all results in order. `database` may be empty.
+    /// Runs one or more statements and returns the series of all results, in order. `database` may be empty.
     pub async fn query(&self, database: &str, statement: &str) -> Result<Vec<Series>, Error> {
         let mut query = vec![("q", statement)];
         if !database.is_empty() {
@@ -248,14 +204,14 @@ impl Client {
         Ok(results?.into_iter().flat_map(|series: Vec<Series>| series).collect())
     }
 
-    /// The names that a `SHOW` statement lists, which are its first column.
+    /// Runs a `SHOW` statement and returns its first column.
     pub async fn names(&self, statement: &str) -> Result<BTreeSet<String>, Error> {
         let rows = self.query("", statement).await?.into_iter().flat_map(|series| series.values);
         Ok(rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect())
     }
 
-    /// Runs one statement that reads, and gives its series, read as `S` has them, with the memory that they take. Times
-    /// come as nanoseconds since 1970.
+    /// Runs one read-only statement. Returns its series decoded as `S`, and their memory reservation. Times are
+    /// nanoseconds since 1970.
     pub async fn select<S>(&self, statement: &str) -> Result<(S, Room), Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
@@ -267,7 +223,7 @@ impl Client {
         Ok((series?, room))
     }
 
-    /// Like [`Self::select`], for an answer of any size, which is read part by part.
+    /// Like [`Self::select`], but reads a response of any size in chunks.
     pub async fn select_in_parts(&self, statement: &str) -> Result<Parts, Error> {
         let query = [("q", statement), ("epoch", "ns"), ("chunked", "true")];
         Ok(Parts(self.start_query(&query, PARTS_LIMIT).await?.into()))
@@ -277,19 +233,14 @@ impl Client {
         &self,
         query: &[(&str, &str)],
         limit: Duration,
-    ) -> Result<reqwest::Response, Error> {
-        let url = self.url();
-        let request = self.http.post(format!("{url}/query")).form(query).timeout(limit);
-        let response = self.send(url, request).await?;
-        if response.status() != reqwest::StatusCode::OK {
-            return Err(refused(response).await);
-        }
-        Ok(response)
+    ) -> Result<Response, Error> {
+        let url = self.next_url();
+        self.send(url, self.http.post(format!("{url}/query")).form(query).timeout(limit)).await
     }
 
     /// Writes line protocol.
     pub async fn write(&self, to: &Destination<'_>, lines: &[u8]) -> Result<(), Error> {
-        let url = self.url();
+        let url = self.next_url();
         let query = [
             ("consistency", to.consistency),
             ("db", to.database),
@@ -306,39 +257,37 @@ impl Client {
         } else {
             request = request.body(lines.to_vec());
         }
-        let response = self.send(url, request).await?;
-        if response.status().is_success() { Ok(()) } else { Err(refused(response).await) }
+        self.send(url, request).await.map(drop)
     }
 
-    fn url(&self) -> &str {
+    fn next_url(&self) -> &str {
         let n = self.next.fetch_add(1, Ordering::Relaxed);
         self.settings.urls[n % self.settings.urls.len()].trim_end_matches('/')
     }
 
-    async fn send(
-        &self,
-        url: &str,
-        request: reqwest::RequestBuilder,
-    ) -> Result<reqwest::Response, Error> {
-        if let Err(text) = self.settings.guard.check_url(url).await {
-            return Err(Error::Unreachable { url: without_login(url), text });
-        }
-        let request = match self.settings.login.header() {
-            None => request,
-            Some(text) => request.header("Authorization", text),
+    /// Any status other than 2xx is an error.
+    async fn send(&self, url: &str, request: RequestBuilder) -> Result<Response, Error> {
+        let unreachable = |text| Error::Unreachable { url: without_login(url), text };
+        self.settings.guard.check_url(url).await.map_err(unreachable)?;
+        let request = match &self.settings.login {
+            Login::Open => request,
+            Login::Basic { user, password } => request.basic_auth(user, Some(password)),
+            Login::Token(token) => request.header("Authorization", format!("Token {token}")),
         };
         let (client, request) = request.build_split();
         let sent = async { connect::send(&client, request?).await };
-        sent.await.map_err(|e| unreachable(url, e))
+        let response = sent.await.map_err(|e| unreachable(causes(&e.without_url())))?;
+        if response.status().is_success() { Ok(response) } else { Err(refused(response).await) }
     }
 }
 
-/// An answer that is read part by part.
+/// A query response that is read chunk by chunk.
 #[derive(Debug)]
 pub struct Parts(Lines);
 
 impl Parts {
-    /// The next series, or more of the last one: at most 10 000 rows, with the memory that they take. `None` at the end.
+    /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the end. A series may
+    /// span several chunks.
     pub async fn next<S>(&mut self) -> Result<Option<(S, Room)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
@@ -354,28 +303,24 @@ fn first_result<S: DeserializeOwned + Default>(body: &[u8]) -> Result<S, Error> 
 }
 
 fn read_results<S: DeserializeOwned>(body: &[u8]) -> Result<Vec<S>, Error> {
-    // Checked at once, not text by text.
+    // Validating the whole body once is faster than validating each string.
     let text = std::str::from_utf8(body).map_err(|e| Error::Malformed(e.to_string()))?;
-    let answer: Answer<S> =
+    let response: QueryResponse<S> =
         serde_json::from_str(text).map_err(|e| Error::Malformed(e.to_string()))?;
     let mut all = Vec::new();
-    for outcome in answer.results {
-        if let Some(text) = outcome.error {
+    for result in response.results {
+        if let Some(text) = result.error {
             return Err(Error::Refused { status: 200, text });
         }
-        all.extend(outcome.series);
+        all.extend(result.series);
     }
-    match answer.error {
+    match response.error {
         Some(text) => Err(Error::Refused { status: 200, text }),
         None => Ok(all),
     }
 }
 
-fn unreachable(url: &str, error: reqwest::Error) -> Error {
-    Error::Unreachable { url: without_login(url), text: causes(&error.without_url()) }
-}
-
-/// The address without user and password.
+/// Removes the user name and password from a URL.
 fn without_login(url: &str) -> String {
     match (url.find("://"), url.rfind('@')) {
         (Some(scheme), Some(at)) if at > scheme => {
@@ -385,13 +330,11 @@ fn without_login(url: &str) -> String {
     }
 }
 
-async fn refused(mut response: reqwest::Response) -> Error {
+async fn refused(mut response: Response) -> Error {
     let status = response.status().as_u16();
     let body = head(&mut response, ERROR_BYTES).await;
-    let text = serde_json::from_slice::<Value>(&body)
-        .ok()
-        .and_then(|v| v.get("error").and_then(Value::as_str).map(str::to_owned))
-        .unwrap_or_else(|| String::from_utf8_lossy(&body).trim().to_owned());
+    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let text = json["error"].as_str().unwrap_or(String::from_utf8_lossy(&body).trim()).to_owned();
     Error::Refused { status, text }
 }
 
@@ -425,7 +368,7 @@ mod tests {
     fn numbers_are_read_to_the_last_digit() {
         for number in ["90.99999999998545", "91.06416290101595", "95.98484848485191"] {
             let body = format!(r#"{{"results":[{{"series":[{{"values":[[{number}]]}}]}}]}}"#);
-            let all = read_results::<Vec<Series>>(body.as_bytes()).expect("an answer");
+            let all = read_results::<Vec<Series>>(body.as_bytes()).expect("a response");
             assert_eq!(all[0][0].values[0][0].to_string(), number);
         }
     }

@@ -1,31 +1,18 @@
 //! InfluxQL quoting.
 
-/// A name in double quotes: `a"b` becomes `"a\"b"`.
+/// Quotes an identifier: `a"b` becomes `"a\"b"`.
 pub fn ident(name: &str) -> String {
     quoted(name, '"')
 }
 
-/// A text in single quotes: `it's` becomes `'it\'s'`.
-pub fn literal(text: &str) -> String {
+/// Quotes a string literal: `it's` becomes `'it\'s'`.
+pub(crate) fn literal(text: &str) -> String {
     quoted(text, '\'')
 }
 
 fn quoted(text: &str, mark: char) -> String {
-    let mut out = String::with_capacity(text.len() + 2);
-    out.push(mark);
-    for c in text.chars() {
-        match c {
-            '\n' => out.push_str("\\n"),
-            '\\' => out.push_str("\\\\"),
-            c if c == mark => {
-                out.push('\\');
-                out.push(c);
-            }
-            c => out.push(c),
-        }
-    }
-    out.push(mark);
-    out
+    let text = text.replace('\\', r"\\").replace('\n', r"\n").replace(mark, &format!(r"\{mark}"));
+    format!("{mark}{text}{mark}")
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Subscriptions: those that a member needs, those that InfluxDB has, and the statements that make them equal.
+//! Compares the subscriptions that a member needs with those in InfluxDB, and plans the changes.
 //!
-//! The rules are those of Kapacitor's `services/influxdb`. A subscription with the member's name that is wrong or
-//! not needed is dropped, a missing one is created, and all others stay. Subscriptions with names of very old
-//! releases (`kapacitor`, the bare cluster id) are replaced by ones with the present name.
+//! The rules follow Kapacitor's `services/influxdb`. A subscription with the member's name is dropped if it is wrong or
+//! not needed, a missing one is created, and all others are left alone. Subscriptions named by very old releases
+//! (`kapacitor`, or the bare cluster id) are replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,38 +18,31 @@ pub const SUBSCRIBER: &str = "~subscriber";
 /// A database and one of its retention policies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Source {
-    /// Database.
     pub database: String,
-    /// Retention policy.
     pub policy: String,
 }
 
-/// A subscription as `SHOW SUBSCRIPTIONS` lists it. Destinations may hold tokens: never log them.
+/// A row of `SHOW SUBSCRIPTIONS`. Destinations may contain tokens: never log them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Subscription {
-    /// What it forwards.
     pub source: Source,
-    /// Its name.
     pub name: String,
-    /// `ANY` or `ALL`.
-    pub mode: String,
-    /// Addresses it forwards to.
     pub destinations: Vec<Url>,
 }
 
 impl Subscription {
-    /// Whether its only destination has a login.
+    /// True if there is exactly one destination, and it has credentials.
     pub fn has_login(&self) -> bool {
         matches!(&self.destinations[..], [to] if !to.username().is_empty())
     }
 
-    /// The port that it sends to, if it has one destination.
+    /// The destination port, if there is exactly one destination.
     pub fn port(&self) -> Option<u16> {
         let [destination] = &self.destinations[..] else { return None };
         destination.port_or_known_default()
     }
 
-    /// The token in its only destination. A secret.
+    /// The secret token, if there is exactly one destination.
     pub fn token(&self) -> Option<&str> {
         let [destination] = &self.destinations[..] else { return None };
         destination.password().filter(|_| destination.username() == SUBSCRIBER)
@@ -59,63 +52,50 @@ impl Subscription {
 /// The subscriptions that a member should have in one InfluxDB.
 #[derive(Clone, Debug)]
 pub struct DesiredSubscriptions {
-    /// Our name: `kapacitor-` and the cluster id or the server id, by `subscription-mode`.
+    /// `kapacitor-` followed by the cluster id or the server id, depending on `subscription-mode`.
     pub name: String,
-    /// Names of old releases that stand for the present one.
+    /// Names that old releases used for the same subscription.
     pub legacy_names: Vec<String>,
-    /// `http://host:port` and the path, where points are to be sent. Port 0 means any: the caller judges
-    /// which.
+    /// Where InfluxDB should send points: `http://host:port` and a path. Port 0 matches any port and leaves the check
+    /// to the caller.
     pub destination: String,
-    /// `subscriptions`: database to policies (empty list: all of them); empty map: everything.
+    /// `subscriptions`: retention policies by database. An empty list means all policies, an empty map all databases.
     pub only: BTreeMap<String, Vec<String>>,
     /// `excluded-subscriptions`.
     pub except: BTreeMap<String, Vec<String>>,
-    /// `disable-subscriptions`: there should be none.
+    /// `disable-subscriptions`.
     pub disabled: bool,
 }
 
-/// One change of subscriptions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SubscriptionChange {
-    /// Create ours for a source.
-    Create {
-        /// For what.
-        source: Source,
-    },
-    /// Drop one.
-    Drop {
-        /// Of what.
-        source: Source,
-        /// Its name.
-        name: String,
-        /// Why, for the log.
-        reason: Reason,
-    },
+    Create { source: Source },
+    Drop { source: Source, name: String, reason: DropReason },
 }
 
-/// Why a subscription is dropped.
+/// The reason for dropping a subscription, for the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reason {
-    /// Subscriptions are disabled, or the source is not subscribed to any more.
+pub enum DropReason {
+    /// Subscriptions are disabled, or the source is no longer selected.
     Unwanted,
     /// It sends to another address, or to none.
     WrongDestination,
-    /// What it sends is not taken: its login is wrong or missing, or no member listens at its port.
-    NotTaken,
-    /// It has the name an old release used.
+    /// The member would reject its writes: the credentials are wrong or missing, or the port is not open.
+    Rejected,
+    /// It has a name from an old release.
     LegacyName,
-    /// It sends here what another one sends, under the id of an earlier cluster or member at this address.
-    Twice,
+    /// It sends the same points to this member, under the id of an earlier cluster or member at this address.
+    Duplicate,
 }
 
-/// The steps to take, in order of source. What sends here under another name is dropped last, so that no point is
-/// missed. `takes` says whether what a subscription sends is taken: by its login or the lack of one, and by its port if any
-/// will do.
+/// Returns the changes in the order in which to apply them. Subscriptions that send here under another name are dropped
+/// last, so that no point is missed. `accepts` returns true if the member would accept a subscription's writes, judging
+/// by its credentials and, if the desired port is 0, by its port.
 pub fn plan(
     desired: &DesiredSubscriptions,
     sources: &BTreeSet<Source>,
     present: &[Subscription],
-    takes: impl Fn(&Subscription) -> bool,
+    accepts: impl Fn(&Subscription) -> bool,
 ) -> Vec<SubscriptionChange> {
     let needed: BTreeSet<&Source> = sources.iter().filter(|s| desired.includes(s)).collect();
     let (mut first, mut last) = (Vec::new(), Vec::new());
@@ -124,23 +104,23 @@ pub fn plan(
         let is_ours = subscription.name == desired.name;
         let reason = if is_ours {
             if !needed.contains(&subscription.source) {
-                Reason::Unwanted
+                DropReason::Unwanted
             } else if !same_destination(&subscription.destinations, &desired.destination) {
-                Reason::WrongDestination
-            } else if !takes(subscription) {
-                Reason::NotTaken
+                DropReason::WrongDestination
+            } else if !accepts(subscription) {
+                DropReason::Rejected
             } else {
                 in_place.insert(&subscription.source);
                 continue;
             }
         } else if desired.legacy_names.contains(&subscription.name) {
-            Reason::LegacyName
+            DropReason::LegacyName
         } else if is_named_by_id(&subscription.name)
             && same_destination(&subscription.destinations, &desired.destination)
-            // Any port of this host may be another member's.
-            && (!desired.destination.ends_with(":0") || takes(subscription))
+            // Another port on this host may belong to another member.
+            && (!desired.destination.ends_with(":0") || accepts(subscription))
         {
-            Reason::Twice
+            DropReason::Duplicate
         } else {
             continue;
         };
@@ -159,18 +139,15 @@ pub fn plan(
 
 impl DesiredSubscriptions {
     fn includes(&self, source: &Source) -> bool {
-        let listed = |map: &BTreeMap<String, Vec<String>>, empty_means_all: bool| {
-            map.get(&source.database).is_some_and(|policies| {
-                (empty_means_all && policies.is_empty()) || policies.contains(&source.policy)
-            })
+        let lists = |map: &BTreeMap<String, Vec<String>>| {
+            let policies = map.get(&source.database);
+            policies.is_some_and(|all| all.is_empty() || all.contains(&source.policy))
         };
-        !self.disabled
-            && (self.only.is_empty() || listed(&self.only, true))
-            && !listed(&self.except, true)
+        !self.disabled && (self.only.is_empty() || lists(&self.only)) && !lists(&self.except)
     }
 
-    /// Subscribes to a source; InfluxDB posts with `token` if there is one, which makes the statement a
-    /// secret.
+    /// The statement that subscribes to a source. If there is a `token`, the statement contains it and must not be
+    /// logged.
     pub fn create_statement(&self, source: &Source, token: Option<&str>) -> String {
         let destination = match (token, self.destination.split_once("://")) {
             (Some(token), Some((scheme, rest))) => {
@@ -178,34 +155,27 @@ impl DesiredSubscriptions {
             }
             _ => &self.destination,
         };
-        format!(
-            "CREATE SUBSCRIPTION {} ON {}.{} DESTINATIONS ANY {}",
-            ident(&self.name),
-            ident(&source.database),
-            ident(&source.policy),
-            literal(destination)
-        )
+        let (target, destination) = (name_on(&self.name, source), literal(destination));
+        format!("CREATE SUBSCRIPTION {target} DESTINATIONS ANY {destination}")
     }
 }
 
 /// `DROP SUBSCRIPTION "name" ON "db"."rp"`.
 pub fn drop_statement(source: &Source, name: &str) -> String {
-    format!(
-        "DROP SUBSCRIPTION {} ON {}.{}",
-        ident(name),
-        ident(&source.database),
-        ident(&source.policy)
-    )
+    format!("DROP SUBSCRIPTION {}", name_on(name, source))
 }
 
-/// `kapacitor-` and the id of a cluster or member.
+fn name_on(name: &str, source: &Source) -> String {
+    format!("{} ON {}.{}", ident(name), ident(&source.database), ident(&source.policy))
+}
+
+/// True for `kapacitor-` followed by the id of a cluster or member.
 fn is_named_by_id(name: &str) -> bool {
     let is_id = |id: &str| id.len() == 36 && id.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
     name.strip_prefix("kapacitor-").is_some_and(is_id)
 }
 
-/// True when the only destination has the same protocol, host and port, or host alone where any port will
-/// do; a path is not compared.
+/// True if the only destination has the same scheme, host and port. Port 0 matches any port. Paths are ignored.
 fn same_destination(present: &[Url], needed: &str) -> bool {
     let ([present], Ok(needed)) = (present, Url::parse(needed)) else { return false };
     let host = |url: &Url| url.host_str().map(str::to_ascii_lowercase);
@@ -215,7 +185,7 @@ fn same_destination(present: &[Url], needed: &str) -> bool {
         && (needed.port() == Some(0) || port(present) == port(&needed))
 }
 
-/// Databases and policies, and the subscriptions on them, as the server shows them now.
+/// Reads all retention policies and all subscriptions from the server.
 pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscription>), Error> {
     let mut sources = BTreeSet::new();
     for database in client.names("SHOW DATABASES").await? {
@@ -225,7 +195,7 @@ pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscript
                 let source = |policy| Source { database: database.clone(), policy };
                 sources.extend(policies.into_iter().map(source));
             }
-            // Dropped in between: it simply has no policy now.
+            // The database was dropped in the meantime.
             Err(Error::Refused { text, .. }) if text.contains("database not found") => {}
             Err(e) => return Err(e),
         }
@@ -233,33 +203,23 @@ pub async fn observe(client: &Client) -> Result<(BTreeSet<Source>, Vec<Subscript
     Ok((sources, list(client).await?))
 }
 
-/// All subscriptions that the server shows, whoever made them.
+/// All subscriptions on the server, including those of other programs.
 pub async fn list(client: &Client) -> Result<Vec<Subscription>, Error> {
     Ok(parse(&client.query("", "SHOW SUBSCRIPTIONS").await?))
 }
 
-/// Reads `SHOW SUBSCRIPTIONS`: one series per database.
+/// Parses the result of `SHOW SUBSCRIPTIONS`, which has one series per database.
 fn parse(series: &[Series]) -> Vec<Subscription> {
     let mut all = Vec::new();
     for s in series {
-        let column = |name: &str| s.columns.iter().position(|c| c == name);
-        let text = |row: &[Value], at: Option<usize>| -> String {
-            at.and_then(|at| row.get(at)?.as_str()).unwrap_or_default().to_owned()
-        };
         for row in &s.values {
-            let destinations = column("destinations").and_then(|at| row.get(at)?.as_array());
+            let cell = |name: &str| row.get(s.columns.iter().position(|column| column == name)?);
+            let text = |name| cell(name).and_then(Value::as_str).unwrap_or_default().to_owned();
+            let urls = cell("destinations").and_then(Value::as_array).into_iter().flatten();
             all.push(Subscription {
-                source: Source {
-                    database: s.name.clone(),
-                    policy: text(row, column("retention_policy")),
-                },
-                name: text(row, column("name")),
-                mode: text(row, column("mode")),
-                destinations: destinations
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|destination| destination.as_str()?.parse().ok())
-                    .collect(),
+                source: Source { database: s.name.clone(), policy: text("retention_policy") },
+                name: text("name"),
+                destinations: urls.filter_map(|url| url.as_str()?.parse().ok()).collect(),
             });
         }
     }
@@ -278,7 +238,6 @@ mod tests {
         Subscription {
             source: source(database, policy),
             name: name.into(),
-            mode: "ANY".into(),
             destinations: destinations.iter().map(|d| d.parse().expect("a URL")).collect(),
         }
     }
@@ -351,12 +310,12 @@ mod tests {
         ];
         let done = statements(&desired(), &[source("d", "r")], &now);
         assert_eq!(done, [format!(r#"DROP SUBSCRIPTION "{old}" ON "d"."r""#)]);
-        // Over UDP the port tells whether it is ours or that of another member on this host.
+        // With UDP, the port shows which member on this host the subscription belongs to.
         let udp = DesiredSubscriptions { destination: "udp://me:0".into(), ..desired() };
         let now = [present("d", "r", old, &["udp://me:4000"])];
         for (port, changes) in [(4000, 1), (4001, 0)] {
-            let takes = |s: &Subscription| s.port() == Some(port);
-            assert_eq!(plan(&udp, &BTreeSet::new(), &now, takes).len(), changes, "{port}");
+            let accepts = |s: &Subscription| s.port() == Some(port);
+            assert_eq!(plan(&udp, &BTreeSet::new(), &now, accepts).len(), changes, "{port}");
         }
     }
 
@@ -375,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subscription_stays_only_with_a_login_that_is_taken() {
+    fn a_subscription_stays_only_with_accepted_credentials() {
         let sources = BTreeSet::from([source("d", "r")]);
         for (destination, token, stays_without, stays_with) in [
             ("http://me:9092", None, true, false),
