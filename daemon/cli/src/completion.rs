@@ -1,93 +1,81 @@
-//! `completion SHELL`: completes commands, options, and ids that the member knows.
+//! `completion SHELL`: completes commands, flags, and the ids that the member knows.
 //!
-//! The scripts for the shells ask this program at each press of the key: `completion words LINE`, up to the cursor.
+//! Each time the user presses Tab, the shell script runs `completion words LINE` with the line up to the cursor.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::environment::Environment;
-use crate::flags::Given;
-use crate::tool::{Call, Command, Failure, Running, Text, Tool};
+use crate::command::{Call, Command, CommandResult, Failure};
+use crate::connection::GLOBAL_FLAGS;
+use crate::flags::CommandLine;
 
-/// How long the member may take to list ids.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Time limit for fetching ids from the member.
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(crate) const OF_KAPACITOR: Command = command(|call| Box::pin(run(call, &crate::KAPACITOR)));
-pub(crate) const OF_KAPACITORCTL: Command =
-    command(|call| Box::pin(run(call, &crate::KAPACITORCTL)));
+pub(crate) const COMMAND: Command = Command {
+    name: "completion",
+    arguments: "(bash|zsh|fish)",
+    about: "Prints a shell completion script.\n\
+            It completes commands, options and IDs. Load it from your shell's startup file.",
+    flags: &[],
+    run: |call| Box::pin(run(call)),
+};
 
-const fn command(run: fn(Call) -> Running) -> Command {
-    Command {
-        name: "completion",
-        arguments: "(bash|zsh|fish)",
-        about: "Prints a script with which the shell completes commands, options and IDs.",
-        flags: &[],
-        run,
-    }
-}
-
-async fn run(call: Call, tool: &'static Tool) -> Result<Text, Failure> {
-    let arguments: Vec<&str> = call.given.arguments.iter().map(String::as_str).collect();
-    let script = match arguments[..] {
+async fn run(call: Call) -> CommandResult {
+    let script = match call.arguments()[..] {
         ["bash"] => include_str!("completion/bash"),
         ["zsh"] => include_str!("completion/zsh"),
         ["fish"] => include_str!("completion/fish"),
         ["words", line] => {
-            let words = words(tool, line, call.environment).await;
-            // Without any, the shell completes the names of files.
-            let text = words.iter().map(|word| format!("{word}\n")).collect::<String>();
-            return if words.is_empty() { Err(Failure::Found(text)) } else { Ok(text.into()) };
+            let text: String =
+                complete(&call, line).await.into_iter().map(|word| word + "\n").collect();
+            // On failure, the shell completes file names instead.
+            return if text.is_empty() { Err(Failure::Report(text)) } else { Ok(text.into()) };
         }
-        _ => return Err(Failure::Usage("Must specify 'bash', 'zsh' or 'fish'".to_owned())),
+        _ => return Err(Failure::usage("Must specify 'bash', 'zsh' or 'fish'")),
     };
-    Ok(script.replace("NAME", tool.name).into())
+    Ok(script.replace("NAME", call.tool.name).into())
 }
 
-/// What the last word of a line may become.
-async fn words(tool: &Tool, line: &str, environment: Environment) -> Vec<String> {
-    let (before, last) = line.rsplit_once(char::is_whitespace).unwrap_or_default();
+/// Returns the possible completions of the last word of a line.
+async fn complete(call: &Call, text: &str) -> Vec<String> {
+    let (before, last) = text.rsplit_once(char::is_whitespace).unwrap_or_default();
     let before: Vec<String> = before.split_whitespace().skip(1).map(str::to_owned).collect();
     let flag = before.last().and_then(|word| word.strip_prefix('-')).unwrap_or_default().to_owned();
-    let mut given = Given::default();
-    let is_complete = given.read(before, tool.all_flags()).is_ok();
-    let command = tool.find(&given.arguments);
+    let mut line = CommandLine::default();
+    let lacks_value = line.parse(before, call.tool.all_flags()).is_err();
+    let command = call.tool.take_command(&mut line.arguments);
     let mut found: Vec<String> = match command {
-        // The value of an option such as `-task`.
-        _ if !is_complete => ids(tool, given, environment, flag + "s").await,
+        // The value of a flag such as `-task`.
+        _ if lacks_value => ids(call, &line, &format!("{flag}s")).await,
         _ if last.starts_with('-') => {
-            let flags = command.map_or(&[][..], |(command, _)| command.flags).iter();
-            flags.chain(tool.flags).map(|flag| format!("-{}", flag.name)).collect()
+            let flags = command.map_or(&[][..], |command| command.flags).iter();
+            flags.chain(GLOBAL_FLAGS).map(|flag| format!("-{}", flag.name)).collect()
         }
         None => {
-            let next = |command: &&Command| {
+            let next_word = |command: &Command| {
                 let mut words = command.name.split(' ');
-                let begins = given.arguments.iter().all(|word| words.next() == Some(word));
-                words.next().filter(|_| begins).map(str::to_owned)
+                let matches = line.arguments.iter().all(|word| words.next() == Some(word));
+                words.next().filter(|_| matches).map(str::to_owned)
             };
-            tool.commands.iter().filter_map(next).collect()
+            call.tool.commands.iter().filter_map(next_word).collect()
         }
-        Some((command, words)) => {
-            given.arguments.drain(..words);
-            let choices = command.arguments.strip_prefix('(').and_then(|rest| rest.split_once(')'));
-            match (choices, given.arguments.first()) {
-                (Some((choices, _)), None) => choices.split('|').map(str::to_owned).collect(),
-                (Some(_), Some(kind)) => {
-                    let kind = kind.clone();
-                    ids(tool, given, environment, kind).await
-                }
-                // `<task ID>`
-                (None, first) if first.is_none() || command.arguments.ends_with("...") => {
-                    let named = command.arguments.split_once('<');
-                    let kind = named.and_then(|(_, rest)| rest.split_once(" ID"));
-                    let kind = kind.map_or("", |(kind, _)| kind).to_owned();
-                    ids(tool, given, environment, kind + "s").await
+        Some(Command { arguments, .. }) => {
+            // `(tasks|templates) …`, or `<task ID>`.
+            let choices = arguments.strip_prefix('(').and_then(|rest| rest.split_once(')'));
+            let kind = arguments.strip_prefix('<').and_then(|rest| rest.split_once(" ID"));
+            match (choices, kind, line.arguments.first()) {
+                (Some((choices, _)), _, None) => choices.split('|').map(str::to_owned).collect(),
+                (Some(_), _, Some(choice)) => ids(call, &line, choice).await,
+                (_, Some((kind, _)), first) if first.is_none() || arguments.ends_with("...") => {
+                    ids(call, &line, &format!("{kind}s")).await
                 }
                 _ => Vec::new(),
             }
         }
     };
-    // Nothing that a shell would take for more than a word.
+    // Ids come from the server, so drop those that the shell would interpret.
     let is_word = |word: &str| word.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
     found.retain(|word| word.starts_with(last) && is_word(word));
     found.sort();
@@ -95,15 +83,14 @@ async fn words(tool: &Tool, line: &str, environment: Environment) -> Vec<String>
     found
 }
 
-/// The first column of `kapacitor list KIND`; nothing if there is no such list.
-async fn ids(tool: &Tool, mut given: Given, environment: Environment, kind: String) -> Vec<String> {
-    given.arguments = vec!["list".to_owned(), kind];
-    let Some((list, _)) = tool.find(&given.arguments) else { return Vec::new() };
-    given.arguments.remove(0);
-    let listed = timeout(PATIENCE, (list.run)(Call { given, environment })).await;
-    let table = listed.ok().and_then(Result::ok).unwrap_or_default().out;
-    let first = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
-    table.lines().skip(1).map(first).collect()
+/// The first column of `kapacitor list KIND`. Empty if there is no such list.
+async fn ids(call: &Call, line: &CommandLine, kind: &str) -> Vec<String> {
+    let mut line =
+        CommandLine { arguments: vec!["list".to_owned(), kind.to_owned()], ..line.clone() };
+    let Some(list) = call.tool.take_command(&mut line.arguments) else { return Vec::new() };
+    let call = Call { tool: call.tool, line, environment: call.environment.clone() };
+    let Ok(Ok(table)) = timeout(LIST_TIMEOUT, (list.run)(call)).await else { return Vec::new() };
+    table.out.lines().skip(1).filter_map(|row| row.split(' ').next()).map(str::to_owned).collect()
 }
 
 #[cfg(test)]

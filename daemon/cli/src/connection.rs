@@ -1,97 +1,74 @@
-//! Which member to ask: the flags and variables that every command shares.
+//! The global flags and environment variables, which select the member to connect to.
 
 use std::time::Duration;
 
 use client::{Client, Options, Trust};
 
+use crate::command::{Call, Failure};
 use crate::flags::{Flag, parse_bool};
 use crate::token;
-use crate::tool::{Call, Failure};
 
-/// Flags of every command of both tools.
-pub(crate) const FLAGS: [Flag; 4] = [
-    Flag::value(
-        "url",
-        "URL",
-        "HTTP API of the member to ask, with a login if one is needed \
-         (KAPACITOR_URL, else where -config says, else http://localhost:9092)",
-    ),
-    Flag::value(
-        "caCert",
-        "FILE",
-        "certificate of the authority to trust, PEM; that one only (KAPACITOR_CA_CERT)",
-    ),
-    token::CONFIG,
-    Flag::switch("skipVerify", "accept any TLS certificate (KAPACITOR_UNSAFE_SSL)"),
+pub(crate) const GLOBAL_FLAGS: &[Flag] = &[
+    Flag::value("url", "URL", URL_HELP),
+    Flag::value("config", "FILE", CONFIG_HELP),
+    Flag::value("caCert", "FILE", "trust only this CA certificate (default: $KAPACITOR_CA_CERT)"),
+    Flag::switch("skipVerify", "accept any TLS certificate (default: $KAPACITOR_UNSAFE_SSL)"),
 ];
 
+const URL_HELP: &str = "the member's HTTP API: http://[USER:PASSWORD@]HOST:PORT\n\
+    (default: $KAPACITOR_URL, the address in -config, or http://localhost:9092)";
+const CONFIG_HELP: &str = "the local member's kapacitor.conf, to find its address and admin token\n\
+    (default: $KAPACITOR_CONFIG_PATH, or the file that kapacitord would use)";
+
+/// Timeout for requests to other members, which should respond within seconds.
+const PEER_TIMEOUT: Duration = Duration::from_secs(20);
+
 impl Call {
-    /// A client of the member that flags and environment name, with what this host knows of a login.
+    /// A client for the selected member, with the credentials that are available on this host.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
-        let url = self.given.flag("url").or_else(|| self.environment.var("KAPACITOR_URL"));
+        let url = self.line.flag("url").or_else(|| self.environment.var("KAPACITOR_URL"));
         let url = url.filter(|url| !url.is_empty()).map(str::to_owned);
-        let url = url.or_else(|| token::url(self.given.flag("config"), &self.environment));
+        let url = url.or_else(|| token::local_url(self.value("config"), &self.environment));
         let url = url.unwrap_or_else(|| Options::default().url);
-        token::log_in(self, self.client_with(Options { url, ..Options::default() })?)
+        token::log_in(self, self.connect(Options { url, ..Options::default() })?)
     }
 
-    /// A client of another member, for questions that are answered within seconds. It logs in as `login` does, but for
-    /// the token of this host, which only this host's member knows.
-    pub(crate) fn client_of(&self, url: &str, login: Option<&Client>) -> Result<Client, Failure> {
-        let (url, timeout) = (url.to_owned(), Duration::from_secs(20));
-        let client = self.client_with(Options { url, timeout, ..Options::default() })?;
+    /// A client for another member, optionally with the credentials of `login`. The local `admin.token` is never sent,
+    /// as only the local member knows it.
+    pub(crate) fn peer_client(
+        &self,
+        url: String,
+        login: Option<&Client>,
+    ) -> Result<Client, Failure> {
+        let client = self.connect(Options { url, timeout: PEER_TIMEOUT, ..Options::default() })?;
         let Some(login) = login else { return Ok(client) };
-        Ok(client.with_login_of(login).with_token(token::given(&self.environment)?))
+        Ok(client.with_login_of(login).with_token(token::from_variable(&self.environment)?))
     }
 
-    /// A client of a Kapacitor that is none of ours: it gets no login but the one in its URL.
-    pub(crate) fn client_of_other(&self, url: &str) -> Result<Client, Failure> {
-        self.client_with(Options { url: url.to_owned(), ..Options::default() })
-    }
-
-    fn client_with(&self, mut options: Options) -> Result<Client, Failure> {
-        options.trust = self.trust()?;
-        Client::new(options).map_err(|error| match (error, self.authority()) {
-            (client::Error::Setup(why), Some(file)) => {
-                Failure::Usage(format!("cannot use -caCert {file}: {why}"))
+    /// A client that sends no credentials except those in its URL.
+    pub(crate) fn connect(&self, options: Options) -> Result<Client, Failure> {
+        match (Client::new(Options { trust: self.trust()?, ..options }), self.ca_file()) {
+            (Err(client::Error::Setup(why)), Some(file)) => {
+                Err(Failure::Usage(format!("cannot use -caCert {file}: {why}")))
             }
-            (error, _) => error.into(),
-        })
-    }
-
-    /// The file with the one authority to trust.
-    fn authority(&self) -> Option<&str> {
-        let file = self.given.flag("caCert").or_else(|| self.environment.var("KAPACITOR_CA_CERT"));
-        file.filter(|file| !file.is_empty())
-    }
-
-    /// Whose certificates are accepted.
-    pub(crate) fn trust(&self) -> Result<Trust, Failure> {
-        let all = match self.given.flag("skipVerify") {
-            Some(given) => given == "true",
-            None => self.skip_verify_by_environment()?,
-        };
-        match self.authority() {
-            _ if all => Ok(Trust::All),
-            None => Ok(Trust::System),
-            Some(file) => match std::fs::read(file) {
-                Ok(authority) => Ok(Trust::Only(authority)),
-                Err(why) => Err(Failure::Usage(format!("cannot read -caCert {file}: {why}"))),
-            },
+            (client, _) => Ok(client?),
         }
     }
 
-    fn skip_verify_by_environment(&self) -> Result<bool, Failure> {
-        let Some(text) = self.environment.var("KAPACITOR_UNSAFE_SSL") else { return Ok(false) };
-        parse_bool(text).ok_or_else(|| {
-            Failure::Usage(format!("KAPACITOR_UNSAFE_SSL is neither true nor false: {text:?}"))
-        })
+    fn ca_file(&self) -> Option<&str> {
+        let file = self.line.flag("caCert").or_else(|| self.environment.var("KAPACITOR_CA_CERT"));
+        file.filter(|file| !file.is_empty())
     }
 
-    /// The arguments, if there are exactly `N`; else the usage under `text`.
-    pub(crate) fn exactly<const N: usize>(&self, text: &str) -> Result<[&str; N], Failure> {
-        let arguments: Vec<&str> = self.given.arguments.iter().map(String::as_str).collect();
-        let given: Result<[&str; N], _> = arguments.try_into();
-        given.ok().filter(|all| !all.contains(&"")).ok_or_else(|| Failure::Usage(text.to_owned()))
+    pub(crate) fn trust(&self) -> Result<Trust, Failure> {
+        let skip =
+            self.value("skipVerify").or_else(|| self.environment.var("KAPACITOR_UNSAFE_SSL"));
+        let invalid = || Failure::usage("invalid KAPACITOR_UNSAFE_SSL: expected true or false");
+        if skip.map_or(Some(false), parse_bool).ok_or_else(invalid)? {
+            return Ok(Trust::All);
+        }
+        let Some(file) = self.ca_file() else { return Ok(Trust::System) };
+        let unreadable = |why| Failure::Usage(format!("cannot read -caCert {file}: {why}"));
+        std::fs::read(file).map(Trust::Only).map_err(unreadable)
     }
 }

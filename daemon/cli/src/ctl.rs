@@ -1,42 +1,34 @@
-//! `kapacitorctl`: who is in the cluster, and which alerts are silenced. Exit codes: 0 done, 1 failed, 2 wrong words.
+//! `kapacitorctl`: cluster members and silences. Exit codes: 0 success, 1 failure, 2 invalid command line.
 
 mod cluster_status;
 mod doctor;
 mod keys_generate;
-mod member_add;
-mod member_invite;
-mod member_list;
-mod member_remove;
-mod silence_add;
-mod silence_end;
-mod silence_list;
-mod version;
+mod member;
+mod silence;
 
 #[cfg(test)]
 mod tests;
 
-use crate::completion;
-use crate::connection::FLAGS;
-use crate::tool::{Codes, Tool};
+use crate::tool::{ExitCodes, Tool};
+use crate::{completion, version};
 
-/// The tool.
 pub static KAPACITORCTL: Tool = Tool {
     name: "kapacitorctl",
-    about: "Shows and changes the members of a Kapacitor cluster.",
+    product: "kapacitorctl",
+    about: "Manages the members and silences of a Kapacitor cluster.",
     commands: &[
-        &member_list::COMMAND,
-        &member_add::COMMAND,
-        &member_invite::COMMAND,
-        &member_remove::COMMAND,
-        &cluster_status::COMMAND,
-        &silence_add::COMMAND,
-        &silence_list::COMMAND,
-        &silence_end::COMMAND,
-        &doctor::COMMAND,
-        &keys_generate::COMMAND,
-        &completion::OF_KAPACITORCTL,
-        &version::COMMAND,
+        member::LIST,
+        member::ADD,
+        member::INVITE,
+        member::REMOVE,
+        cluster_status::COMMAND,
+        silence::ADD,
+        silence::LIST,
+        silence::END,
+        doctor::COMMAND,
+        keys_generate::COMMAND,
+        completion::COMMAND,
+        version::COMMAND,
     ],
-    flags: &FLAGS,
-    codes: Codes { unknown: 2, failed: 1, address: 2 },
+    codes: ExitCodes { unknown_command: 2, failed: 1, invalid_url: 2 },
 };

@@ -1,4 +1,4 @@
-//! A stage for tests: a fake member that answers from a script, and a run of a tool against it.
+//! Test support: a fake member with canned responses, and a way to run a tool against it.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -10,7 +10,6 @@ use jiff::tz::TimeZone;
 use crate::environment::Environment;
 use crate::tool::{Outcome, Tool};
 
-/// A request as the fake member got it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReceivedRequest {
     /// `GET /kapacitor/v1/tasks?…`
@@ -20,24 +19,24 @@ pub(crate) struct ReceivedRequest {
     pub(crate) body: String,
 }
 
-/// Status, further header lines and body for a request.
+/// Returns the status, extra header lines and body of the response. Status 0 closes the connection instead.
 pub(crate) type Responder = fn(&ReceivedRequest) -> (u16, &'static str, String);
 
-/// A member that answers from a script on a port of its own, until the test ends.
+/// An HTTP server on a free port that runs until the test process ends.
 pub(crate) struct FakeMember {
     pub(crate) address: SocketAddr,
     request: Arc<Mutex<Vec<ReceivedRequest>>>,
 }
 
 impl FakeMember {
-    pub(crate) fn start(script: Responder) -> Self {
+    pub(crate) fn start(responder: Responder) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("bound");
         let request = Arc::new(Mutex::new(Vec::new()));
         let log = request.clone();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                answer(stream, script, &log);
+                respond(stream, responder, &log);
             }
         });
         Self { address, request }
@@ -47,7 +46,7 @@ impl FakeMember {
         format!("http://{}", self.address)
     }
 
-    /// Request lines and bodies so far, one a line.
+    /// The requests so far, one per line, with their bodies.
     pub(crate) fn transcript(&self) -> String {
         let request = self.request.lock().expect("no panic");
         request
@@ -57,16 +56,16 @@ impl FakeMember {
     }
 
     pub(crate) fn last(&self) -> ReceivedRequest {
-        self.request.lock().expect("no panic").last().expect("something was request").clone()
+        self.request.lock().expect("no panic").last().expect("at least one request").clone()
     }
 
     /// Runs a tool against this member.
-    pub(crate) fn run(&self, tool: &Tool, words: &[&str]) -> Outcome {
+    pub(crate) fn run(&self, tool: &'static Tool, words: &[&str]) -> Outcome {
         run(tool, words, &[("KAPACITOR_URL", &self.url())])
     }
 }
 
-fn answer(stream: TcpStream, script: Responder, log: &Mutex<Vec<ReceivedRequest>>) {
+fn respond(stream: TcpStream, responder: Responder, log: &Mutex<Vec<ReceivedRequest>>) {
     let mut reader = BufReader::new(stream);
     let mut request = ReceivedRequest::default();
     let mut length = 0;
@@ -89,7 +88,7 @@ fn answer(stream: TcpStream, script: Responder, log: &Mutex<Vec<ReceivedRequest>
         return;
     }
     request.body = String::from_utf8_lossy(&body).into_owned();
-    let (status, headers, body) = script(&request);
+    let (status, headers, body) = responder(&request);
     log.lock().expect("no panic").push(request);
     if status == 0 {
         return;
@@ -101,11 +100,10 @@ fn answer(stream: TcpStream, script: Responder, log: &Mutex<Vec<ReceivedRequest>
     let _ = reader.into_inner().write_all(text.as_bytes());
 }
 
-/// Runs a tool with these variables only.
-pub(crate) fn run(tool: &Tool, words: &[&str], vars: &[(&str, &str)]) -> Outcome {
+/// Runs a tool with only these environment variables.
+pub(crate) fn run(tool: &'static Tool, words: &[&str], vars: &[(&str, &str)]) -> Outcome {
     let vars = vars.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let environment = Environment { vars, zone: TimeZone::UTC, config_places: Vec::new() };
     let words = words.iter().map(|w| (*w).to_owned()).collect();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime").block_on(tool.run(words, environment))
+    tool.run(words, environment)
 }

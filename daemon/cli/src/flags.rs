@@ -1,11 +1,10 @@
-//! Go's flags, in any position: from words to flags and arguments.
+//! Splits a command line into flags and arguments. The syntax and the errors are Go's, but flags may appear anywhere.
 
-/// A flag that a command takes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flag {
-    /// Without dash.
+    /// Without the dash.
     pub(crate) name: &'static str,
-    /// What its value is called in help; `None` for a switch.
+    /// The placeholder for its value in the help. `None` for a switch.
     pub(crate) value: Option<&'static str>,
     pub(crate) help: &'static str,
 }
@@ -20,20 +19,18 @@ impl Flag {
     }
 }
 
-/// The flags and arguments of one command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Given {
-    /// What is no flag, in order.
+pub(crate) struct CommandLine {
     pub(crate) arguments: Vec<String>,
-    /// Flags in order; a switch has the value `true` or `false`.
+    /// In the order given. A switch has the value `true` or `false`.
     pub(crate) flags: Vec<(&'static str, String)>,
-    /// `-h`, `-help`.
+    /// `-h` or `-help`.
     pub(crate) help: bool,
 }
 
-impl Given {
-    /// Reads `words`, up to the first mistake; `known` are all flags that any command takes.
-    pub(crate) fn read<'a>(
+impl CommandLine {
+    /// Parses `words` up to the first error. `known` has the flags of all commands.
+    pub(crate) fn parse<'a>(
         &mut self,
         words: impl IntoIterator<Item = String>,
         known: impl Iterator<Item = &'a Flag> + Clone,
@@ -49,31 +46,21 @@ impl Given {
                 continue;
             };
             let flag = flag.strip_prefix('-').unwrap_or(flag);
-            let (name, value) = match flag.split_once('=') {
-                Some((name, value)) => (name, Some(value.to_owned())),
-                None => (flag, None),
-            };
-            let Some(flag) = known.clone().find(|f| f.name == name) else {
-                if matches!(name, "h" | "help") {
-                    self.help = true;
-                    continue;
-                }
-                return Err(format!("flag provided but not defined: -{name}"));
-            };
+            let (name, value) = flag.split_once('=').map_or((flag, None), |(n, v)| (n, Some(v)));
+            if matches!(name, "h" | "help") {
+                self.help = true;
+                continue;
+            }
+            let flag = known.clone().find(|flag| flag.name == name);
+            let flag = flag.ok_or_else(|| format!("flag provided but not defined: -{name}"))?;
+            let invalid =
+                |value| format!("invalid boolean value {value:?} for -{name}: parse error");
+            let missing = || format!("flag needs an argument: -{name}");
             let value = match (flag.value, value) {
-                (Some(_), Some(value)) => value,
-                (Some(_), None) => {
-                    words.next().ok_or_else(|| format!("flag needs an argument: -{name}"))?
-                }
-                (None, None) => "true".to_owned(),
-                (None, Some(value)) => match parse_bool(&value) {
-                    Some(value) => value.to_string(),
-                    None => {
-                        return Err(format!(
-                            "invalid boolean value {value:?} for -{name}: parse error"
-                        ));
-                    }
-                },
+                (Some(_), Some(value)) => value.to_owned(),
+                (Some(_), None) => words.next().ok_or_else(missing)?,
+                (None, None) => true.to_string(),
+                (None, Some(value)) => parse_bool(value).ok_or_else(|| invalid(value))?.to_string(),
             };
             self.flags.push((flag.name, value));
         }
@@ -90,9 +77,8 @@ impl Given {
         self.flags.iter().filter(move |(flag, _)| *flag == name).map(|(_, value)| value.as_str())
     }
 
-    /// Whether a switch is on.
-    pub(crate) fn is_on(&self, name: &'static str) -> bool {
-        self.flag(name) == Some("true")
+    pub(crate) fn is_on(&self, switch: &'static str) -> bool {
+        self.flag(switch) == Some("true")
     }
 }
 
@@ -115,14 +101,14 @@ mod tests {
         Flag::switch("skipVerify", ""),
     ];
 
-    fn read(line: &str) -> Result<Given, String> {
-        let mut given = Given::default();
-        given.read(line.split_whitespace().map(str::to_owned), KNOWN.iter())?;
+    fn read(line: &str) -> Result<CommandLine, String> {
+        let mut given = CommandLine::default();
+        given.parse(line.split_whitespace().map(str::to_owned), KNOWN.iter())?;
         Ok(given)
     }
 
     #[test]
-    fn flags_stand_anywhere_with_one_dash_or_two() {
+    fn flags_may_appear_anywhere_with_one_dash_or_two() {
         for line in [
             "-url http://h -skipVerify member add a:1",
             "--url http://h member --skipVerify add a:1",

@@ -1,80 +1,67 @@
-//! `kapacitor`: tasks, templates, topics and handlers of a member. Flags, texts, tables and exit codes
-//! (0 done, 1 no such command, 2 wrong words, 3 failed, 4 wrong address) are the original's.
+//! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are those of the original:
+//! 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4 invalid URL.
 
 mod backup;
 mod define;
-mod define_template;
-mod define_topic_handler;
 mod delete;
-mod disable;
 mod enable;
+mod flux;
 mod history;
 mod import;
 mod level;
 mod list;
 mod logs;
 mod record;
-mod reload;
 mod replay;
-mod replay_live;
 mod service_tests;
 mod show;
-mod show_template;
 mod show_topic;
-mod show_topic_handler;
 mod stats;
 mod test;
-mod unbuilt;
-mod vars;
-mod version;
 
-mod background;
 mod dbrp;
-mod file;
-mod matching;
+mod job;
 mod value;
 
 #[cfg(test)]
 mod tests;
 
-use crate::completion;
-use crate::connection::FLAGS;
-use crate::tool::{Codes, Tool};
+use crate::tool::{ExitCodes, Tool};
+use crate::{completion, version};
 
-/// The tool.
 pub static KAPACITOR: Tool = Tool {
     name: "kapacitor",
-    about: "Defines and shows tasks, templates, topics and handlers of a Kapacitor member.",
+    product: "Kapacitor OSS",
+    about: "Manages the tasks, templates, topics and handlers of Kapacitor.",
     commands: &[
-        &define::COMMAND,
-        &define_template::COMMAND,
-        &define_topic_handler::COMMAND,
-        &enable::COMMAND,
-        &disable::COMMAND,
-        &reload::COMMAND,
-        &list::COMMAND,
-        &delete::COMMAND,
-        &show::COMMAND,
-        &show_template::COMMAND,
-        &show_topic::COMMAND,
-        &show_topic_handler::COMMAND,
-        &history::COMMAND,
-        &level::COMMAND,
-        &stats::COMMAND,
-        &import::COMMAND,
-        &test::COMMAND,
-        &vars::COMMAND,
-        &version::COMMAND,
-        &service_tests::COMMAND,
-        &backup::COMMAND,
-        &record::COMMAND,
-        &replay::COMMAND,
-        &replay_live::COMMAND,
-        &logs::WATCH,
-        &logs::LOGS,
-        &completion::OF_KAPACITOR,
-        &unbuilt::FLUX,
+        define::TASK,
+        define::TEMPLATE,
+        define::HANDLER,
+        enable::ENABLE,
+        enable::DISABLE,
+        enable::RELOAD,
+        list::COMMAND,
+        delete::COMMAND,
+        show::TASK,
+        show::TEMPLATE,
+        show_topic::TOPIC,
+        show_topic::HANDLER,
+        history::COMMAND,
+        test::COMMAND,
+        record::COMMAND,
+        replay::RECORDING,
+        replay::LIVE,
+        service_tests::COMMAND,
+        logs::WATCH,
+        logs::LOGS,
+        level::COMMAND,
+        stats::STATS,
+        stats::VARS,
+        backup::COMMAND,
+        import::COMMAND,
+        flux::COMMAND,
+        completion::COMMAND,
+        version::COMMAND,
     ],
-    flags: &FLAGS,
-    codes: Codes { unknown: 1, failed: 3, address: 4 },
+    codes: ExitCodes { unknown_command: 1, failed: 3, invalid_url: 4 },
 };

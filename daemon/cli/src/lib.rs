@@ -1,21 +1,24 @@
-//! The command lines of a cluster: `kapacitorctl` for its members, `kapacitor` for tasks and alerts.
+//! The command-line tools: `kapacitorctl` manages the cluster, `kapacitor` manages tasks and alerts.
 //!
-//! Both are a list of commands, one command in one file, under [`Tool`],
-//! which reads the words, runs the command and turns its result into text and exit code. Nothing is
-//! printed and no environment is read below [`Tool::main`], so tests run whole commands in-process.
+//! Each is a [`Tool`]: a list of commands. The tool parses the command line, runs one command, and turns its result into
+//! output and an exit code. Commands return their output instead of printing it (unless they run until interrupted),
+//! and get the environment as a value, so tests can run them in-process.
 //!
-//! Flags are Go's: one dash or two, `-name value` or `-name=value`, in any position; a command line
-//! written for the original tools means the same here.
+//! Flags follow Go's syntax: one dash or two, `-name value` or `-name=value`. They are accepted in any position. A
+//! command line written for the original tools means the same here.
 
+mod command;
 mod completion;
 mod connection;
 mod dates;
 mod environment;
+mod file;
 mod flags;
 mod table;
 mod terminal;
 mod token;
 mod tool;
+mod version;
 
 mod ctl;
 mod kapacitor;
@@ -24,6 +27,5 @@ mod kapacitor;
 mod fake_member;
 
 pub use ctl::KAPACITORCTL;
-pub use environment::Environment;
 pub use kapacitor::KAPACITOR;
-pub use tool::{Outcome, Tool};
+pub use tool::Tool;

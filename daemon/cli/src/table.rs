@@ -1,75 +1,57 @@
-//! Tables as Go's `%-*s` prints them: left-aligned columns, the last one not padded.
+//! Text tables in the layout of the original.
 
-use crate::terminal::plain;
+use std::array;
 
-/// A column's title and width.
+use crate::terminal::escape;
+
 #[derive(Clone, Copy)]
 pub(crate) struct Column {
     title: &'static str,
-    /// Least width in characters, the gap to the next column included; the title always fits.
+    /// Minimum width in characters, including the gap to the next column. The title always fits.
     min: usize,
-    /// Blanks after the longest value.
+    /// Spaces after the longest value.
     gap: usize,
-    right: bool,
+    is_right_aligned: bool,
+}
+
+/// A left-aligned column.
+pub(crate) const fn left(title: &'static str, min: usize) -> Column {
+    Column { title, min, gap: 1, is_right_aligned: false }
+}
+
+/// A right-aligned column.
+pub(crate) const fn right(title: &'static str, min: usize) -> Column {
+    Column { is_right_aligned: true, ..left(title, min) }
 }
 
 impl Column {
-    /// At least `min` wide, and one more than its longest value.
-    pub(crate) const fn new(title: &'static str, min: usize) -> Self {
-        Self { title, min, gap: 1, right: false }
-    }
-
-    pub(crate) const fn right(self) -> Self {
-        Self { right: true, ..self }
-    }
-
     pub(crate) const fn gap(self, gap: usize) -> Self {
         Self { gap, ..self }
     }
 }
 
-/// The header and a line for each row, each with its newline.
-pub(crate) fn render(columns: &[Column], rows: &[Vec<String>]) -> String {
-    // A row is one line, whatever others have put into it.
-    let cell = |value: &String| plain(&value.replace(['\n', '\t'], " "));
-    let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(cell).collect()).collect();
-    let widths: Vec<usize> = columns
-        .iter()
-        .enumerate()
-        .map(|(at, column)| {
-            let title = column.title.chars().count() + usize::from(!column.right);
-            let longest =
-                rows.iter().filter_map(|row| row.get(at)).map(|v| v.chars().count()).max();
-            column.min.max(title).max(longest.map_or(0, |longest| longest + column.gap))
-        })
-        .collect();
-    let mut out = String::new();
-    line(&mut out, columns, &widths, columns.iter().map(|c| c.title));
-    for row in rows {
-        line(&mut out, columns, &widths, row.iter().map(String::as_str));
-    }
-    out
-}
-
-fn line<'a>(
-    out: &mut String,
-    columns: &[Column],
-    widths: &[usize],
-    values: impl Iterator<Item = &'a str>,
-) {
-    let start = out.len();
-    for ((column, width), value) in columns.iter().zip(widths).zip(values) {
-        let blanks = width.saturating_sub(value.chars().count());
-        if column.right {
-            out.extend(std::iter::repeat_n(' ', blanks));
-        }
-        out.push_str(value);
-        if !column.right {
-            out.extend(std::iter::repeat_n(' ', blanks));
-        }
-    }
-    out.truncate(start + out[start..].trim_end_matches(' ').len());
-    out.push('\n');
+/// Renders the header and one line for each row, without trailing spaces.
+pub(crate) fn render<const N: usize>(
+    columns: [Column; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+) -> String {
+    // Values are untrusted, and must not be able to forge a row.
+    let cell = |value: String| escape(&value.replace(['\n', '\t'], " "));
+    let rows: Vec<[String; N]> = rows.into_iter().map(|row| row.map(cell)).collect();
+    let widths: [usize; N] = array::from_fn(|at| {
+        let Column { title, min, gap, is_right_aligned } = columns[at];
+        let least = min.max(title.len() + usize::from(!is_right_aligned));
+        rows.iter().map(|row| row[at].chars().count() + gap).fold(least, usize::max)
+    });
+    let line = |row: &[String; N]| {
+        let padded = |at: usize| {
+            // Not `{:width$}`, which panics if a value is longer than 65 535 characters.
+            let spaces = " ".repeat(widths[at] - row[at].chars().count());
+            if columns[at].is_right_aligned { spaces + &row[at] } else { row[at].clone() + &spaces }
+        };
+        (0..N).map(padded).collect::<String>().trim_end_matches(' ').to_owned() + "\n"
+    };
+    [columns.map(|column| column.title.to_owned())].iter().chain(&rows).map(line).collect()
 }
 
 #[cfg(test)]
@@ -77,17 +59,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_column_is_as_wide_as_its_longest_value_and_one() {
-        let columns = [Column::new("ID", 0), Column::new("Level", 9), Column::new("N", 4).right()];
-        assert_eq!(render(&columns, &[]), "ID Level       N\n");
-        let rows = [["längst", "OK", "7"], ["b", "CRITICAL", "12345"]];
-        let rows: Vec<Vec<String>> =
-            rows.iter().map(|r| r.iter().map(|v| (*v).to_owned()).collect()).collect();
+    fn a_column_is_one_wider_than_its_longest_value() {
+        let columns = [left("ID", 0), left("Level", 9), right("N", 4)];
+        let table = |rows: &[[&str; 3]]| render(columns, rows.iter().map(|r| r.map(str::to_owned)));
+        assert_eq!(table(&[]), "ID Level       N\n");
         assert_eq!(
-            render(&columns, &rows),
+            table(&[["längst", "OK", "7"], ["b", "CRITICAL", "12345"]]),
             "ID     Level         N\nlängst OK            7\nb      CRITICAL  12345\n"
         );
-        let forged = [vec!["a\nb".to_owned(), "OK\t".to_owned(), "1".to_owned()]];
-        assert_eq!(render(&columns, &forged), "ID  Level       N\na b OK          1\n");
+        assert_eq!(table(&[["a\nb", "OK\t", "1"]]), "ID  Level       N\na b OK          1\n");
     }
 }

@@ -1,16 +1,28 @@
-//! Where all commands print. Texts hold what points and other servers say, and none of it may clear a terminal, write
-//! to its clipboard, or hide what stands before it.
+//! All output goes through this module. It may contain text from points and from other servers, so control characters
+//! are escaped: they could clear the terminal, write to the clipboard, or hide earlier output.
 
 use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
 
-/// Words that stand out on a terminal, and the codes of their colours.
+/// Words that are highlighted on a terminal, with their ANSI colours.
 const COLOURS: [(&str, u8); 4] = [("CRITICAL", 31), ("FAILED", 31), ("✗", 31), ("WARNING", 33)];
 
-/// Prints on standard output.
+/// Commands that finish sooner show no progress.
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Returns to the start of the line and erases it.
+const CLEAR_LINE: &str = "\r\x1b[K";
+
+/// The text of the progress line. `None` if progress is not shown.
+static PROGRESS: Mutex<Option<String>> = Mutex::new(None);
+
 pub(crate) fn print(text: &str) -> io::Result<()> {
     let mut out = io::stdout();
     let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let text = plain(text);
+    let text = escape(text);
     let text = if out.is_terminal() && !no_colour { coloured(text) } else { text };
     out.write_all(text.as_bytes())?;
     out.flush()
@@ -22,20 +34,51 @@ fn coloured(text: String) -> String {
     COLOURS.into_iter().fold(text, colour)
 }
 
-/// Prints on standard error.
-pub(crate) fn remark(text: &str) {
-    let _ = io::stderr().write_all(plain(text).as_bytes());
+pub(crate) fn print_error(text: &str) {
+    let _ = io::stderr().write_all(escape(text).as_bytes());
 }
 
-/// Replaces what a terminal showed last by how something goes now. Only people see it.
+/// If standard error is a terminal, shows a progress line there while the command runs. It has its own thread, so it
+/// also works for commands that block.
+pub(crate) fn start_progress() {
+    if !io::stderr().is_terminal() {
+        return;
+    }
+    *progress_text() = Some("working".to_owned());
+    let start = Instant::now();
+    thread::spawn(move || {
+        thread::sleep(PROGRESS_DELAY);
+        loop {
+            // The lock is held while writing, so nothing is written after `stop_progress`.
+            if let Some(text) = &*progress_text() {
+                let _ =
+                    write!(io::stderr(), "{CLEAR_LINE}{text} ({} s)", start.elapsed().as_secs());
+            }
+            thread::sleep(PROGRESS_INTERVAL);
+        }
+    });
+}
+
+/// Sets the text of the progress line.
 pub(crate) fn progress(text: &str) {
-    if io::stderr().is_terminal() {
-        let _ = write!(io::stderr(), "\r\x1b[K{}", plain(text));
+    if let Some(current) = &mut *progress_text() {
+        *current = escape(text);
     }
 }
 
-/// The text with control characters as JSON writes them, so that JSON stays what it is. Line ends and tabs are kept.
-pub(crate) fn plain(text: &str) -> String {
+/// Removes the progress line for good. Commands that print as they run call this first.
+pub(crate) fn stop_progress() {
+    if progress_text().take().is_some() {
+        let _ = write!(io::stderr(), "{CLEAR_LINE}");
+    }
+}
+
+fn progress_text() -> MutexGuard<'static, Option<String>> {
+    PROGRESS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Escapes control characters other than newlines and tabs. The escapes are those of JSON, so JSON output stays valid.
+pub(crate) fn escape(text: &str) -> String {
     let escaped = |c: char| match c {
         c if c.is_control() && !matches!(c, '\n' | '\t') => format!("\\u{:04x}", u32::from(c)),
         c => c.into(),
@@ -48,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_has_a_colour() {
+    fn failures_are_coloured() {
         let text = "a OK\nb CRITICAL\n✗ c\n".to_owned();
         assert_eq!(coloured(text), "a OK\nb \x1b[31mCRITICAL\x1b[0m\n\x1b[31m✗\x1b[0m c\n");
     }
@@ -63,8 +106,8 @@ mod tests {
             ("\u{9b}2J", r"\u009b2J"),
             ("längst ✗", "längst ✗"),
         ] {
-            assert_eq!(plain(text), expect);
-            let json = plain(&serde_json::to_string(text).expect("JSON"));
+            assert_eq!(escape(text), expect);
+            let json = escape(&serde_json::to_string(text).expect("JSON"));
             assert_eq!(serde_json::from_str::<String>(&json).expect("JSON"), text);
         }
     }

@@ -1,176 +1,140 @@
-//! The token that lets its holder do everything: where it is found and to whom it is sent.
+//! Finds the admin token, and decides which members may receive it.
 //!
-//! `KAPACITOR_ADMIN_TOKEN` is sent to whatever member is asked. Without it the token of the daemon on
-//! this host is read from its data directory, which its configuration names; that one is sent to this
-//! host only. The same file tells where that daemon listens.
+//! `KAPACITOR_ADMIN_TOKEN` is sent to any member. If it is not set, the token of the local daemon is read from the data
+//! directory in its configuration, and is sent only to this host. The configuration also has the daemon's address.
 
 use std::fs;
 use std::net::{ToSocketAddrs as _, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use client::{Address, Client};
 
+use crate::command::{Call, Failure};
 use crate::environment::Environment;
-use crate::flags::Flag;
-use crate::tool::{Call, Failure};
+use crate::file;
 
-/// Where the daemon's configuration is.
-pub(crate) const CONFIG: Flag = Flag::value(
-    "config",
-    "F",
-    "the daemon's kapacitor.conf, to find its address, and the token in its data directory \
-     (KAPACITOR_CONFIG_PATH, else the daemon's usual places)",
-);
+const DEFAULT_DATA_DIR: &str = "/var/lib/kapacitor";
+const TOKEN_FILE: &str = "admin.token";
 
-/// The data directory of a file that names none.
-const DATA_DIR: &str = "/var/lib/kapacitor";
-
-/// The token's file in the data directory.
-const FILE: &str = "admin.token";
-
-/// Largest configuration or token file that is read, in bytes.
+/// Maximum size of a configuration or token file, in bytes.
 const FILE_LIMIT: u64 = 4 << 20;
 
-/// The client with all that this host knows of a login; one in the URL is used alone.
+/// Adds a token to the client. The local token is not sent if the URL has credentials.
 pub(crate) fn log_in(call: &Call, client: Client) -> Result<Client, Failure> {
-    if let Some(token) = given(&call.environment)? {
-        return Ok(client.with_token(Some(token)));
+    let token = from_variable(&call.environment)?;
+    if token.is_some() || client.has_login() {
+        return Ok(client.with_token(token));
     }
-    if client.has_login() {
-        return Ok(client);
-    }
-    Ok(match of_this_host(call.given.flag("config"), &call.environment, client.address()) {
+    Ok(match local_token(call.value("config"), &call.environment, client.address()) {
         Ok(token) => client.with_token(Some(token)),
-        Err(why) => client.without_login(why),
+        Err(why) => client.with_login_hint(format!("No token was sent: {why}")),
     })
 }
 
-/// The token of `KAPACITOR_ADMIN_TOKEN`.
-pub(crate) fn given(environment: &Environment) -> Result<Option<String>, Failure> {
+pub(crate) fn from_variable(environment: &Environment) -> Result<Option<String>, Failure> {
     let Some(text) = environment.var("KAPACITOR_ADMIN_TOKEN") else { return Ok(None) };
-    let none = || Failure::Usage("KAPACITOR_ADMIN_TOKEN holds no token".to_owned());
-    usable(text).map(Some).ok_or_else(none)
+    parse(text)
+        .map(Some)
+        .ok_or_else(|| Failure::usage("KAPACITOR_ADMIN_TOKEN is not a valid token"))
 }
 
-fn of_this_host(
+/// Returns the local daemon's token if it is safe to send to `to`, and otherwise the reason.
+fn local_token(
     config: Option<&str>,
     environment: &Environment,
-    address: &Address,
+    to: &Address,
 ) -> Result<String, String> {
-    if !is_this_host(address) {
+    if !is_this_host(to) {
         return Err(format!(
-            "No token was sent: {address} is not this host, so set KAPACITOR_ADMIN_TOKEN, \
-             or name a user: -url http://USER:PASSWORD@HOST:PORT"
+            "{to} is not this host. Set KAPACITOR_ADMIN_TOKEN, or use -url http://USER:PASSWORD@HOST:PORT"
         ));
     }
-    let file = data_dir(config, environment)?.join(FILE);
-    if let Ok(of_file) = fs::metadata(&file)
-        && let Some(stranger) = stranger_at(address.port(), of_file.uid(), &listeners())
+    let path = data_dir(config, environment)?.join(TOKEN_FILE);
+    let name = path.display();
+    if let Ok(metadata) = fs::metadata(&path)
+        && let Some(uid) = other_listener(to.port(), metadata.uid(), &tcp_sockets())
     {
         return Err(format!(
-            "No token was sent: {address} is a program of another user ({stranger}), not the daemon that {} \
-             belongs to",
-            file.display()
+            "{to} belongs to another user (uid {uid}), not to the owner of {name}"
         ));
     }
-    let text = read(&file).map_err(|why| {
-        format!(
-            "No token was sent: {why} (run as the daemon's user, name its configuration with \
-             -config, or set KAPACITOR_ADMIN_TOKEN)"
-        )
-    })?;
-    usable(&text).ok_or_else(|| format!("No token was sent: {} holds none", file.display()))
+    let hint = "run as the daemon's user, pass its configuration with -config, or set KAPACITOR_ADMIN_TOKEN";
+    let text = file::read_at_most(&path, FILE_LIMIT).map_err(|why| format!("{why} ({hint})"))?;
+    parse(&text).ok_or_else(|| format!("{name} does not contain a valid token"))
 }
 
-/// Where the daemon on this host serves its API, if its configuration tells.
-pub(crate) fn url(config: Option<&str>, environment: &Environment) -> Option<String> {
-    let table = daemon(config, environment).ok()??;
+/// The URL of the local daemon's API, if its configuration has an `[http]` section.
+pub(crate) fn local_url(config: Option<&str>, environment: &Environment) -> Option<String> {
+    let table = read_config(config, environment).ok()??;
     let http = table.get("http")?.as_table()?;
     let bind = http.get("bind-address").map_or(Some(":9092"), toml::Value::as_str)?;
     let (host, port) = bind.rsplit_once(':')?;
     let host = if ["", "0.0.0.0", "[::]"].contains(&host) { "localhost" } else { host };
     let is_https = http.get("https-enabled").and_then(toml::Value::as_bool) == Some(true);
-    let scheme = if is_https { "https" } else { "http" };
-    Some(format!("{scheme}://{host}:{port}"))
+    Some(format!("{}://{host}:{port}", if is_https { "https" } else { "http" }))
 }
 
-/// The data directory of the daemon on this host.
 fn data_dir(config: Option<&str>, environment: &Environment) -> Result<PathBuf, String> {
     if let Some(dir) = environment.var("KAPACITOR_DATA_DIR") {
         return Ok(dir.into());
     }
-    let Some(table) = daemon(config, environment)? else {
-        return Ok(environment.home().unwrap_or_else(|| DATA_DIR.into()));
+    let Some(table) = read_config(config, environment)? else {
+        return Ok(environment.home().unwrap_or_else(|| DEFAULT_DATA_DIR.into()));
     };
-    match table.get("data_dir") {
-        None => Ok(DATA_DIR.into()),
-        Some(toml::Value::String(dir)) => Ok(dir.into()),
-        Some(_) => Err("No token was sent: data_dir of the configuration is no text".to_owned()),
-    }
+    let dir = table.get("data_dir").map_or(Some(DEFAULT_DATA_DIR), toml::Value::as_str);
+    Ok(dir.ok_or("data_dir in the configuration is not a string")?.into())
 }
 
-/// The configuration of the daemon on this host; `None` when it runs without a file.
-fn daemon(config: Option<&str>, environment: &Environment) -> Result<Option<toml::Table>, String> {
-    let named =
-        config.filter(|c| !c.is_empty()).or_else(|| environment.var("KAPACITOR_CONFIG_PATH"));
-    let file = match named {
+/// The local daemon's configuration. `None` if it runs without a file.
+fn read_config(
+    flag: Option<&str>,
+    environment: &Environment,
+) -> Result<Option<toml::Table>, String> {
+    let has_content =
+        |path: &&PathBuf| fs::metadata(path).is_ok_and(|m| m.is_file() && m.len() > 0);
+    let path = match flag.or_else(|| environment.var("KAPACITOR_CONFIG_PATH")) {
         Some("/dev/null") => None,
         Some(named) => Some(PathBuf::from(named)),
-        None => environment
-            .config_places
-            .iter()
-            .find(|p| fs::metadata(p).is_ok_and(|m| m.is_file() && m.len() > 0))
-            .cloned(),
+        None => environment.config_places.iter().find(has_content).cloned(),
     };
-    let Some(file) = file else { return Ok(None) };
-    let text = read(&file).map_err(|why| format!("No token was sent: {why}"))?;
-    let table = text.parse().map_err(|e: toml::de::Error| {
-        format!("No token was sent: {} is not valid TOML: {}", file.display(), e.message())
-    })?;
-    Ok(Some(table))
+    let Some(path) = path else { return Ok(None) };
+    let invalid =
+        |e: toml::de::Error| format!("{} is not valid TOML: {}", path.display(), e.message());
+    file::read_at_most(&path, FILE_LIMIT)?.parse().map(Some).map_err(invalid)
 }
 
-fn read(file: &Path) -> Result<String, String> {
-    let fail = |why: std::io::Error| format!("cannot read {}: {why}", file.display());
-    let size = fs::metadata(file).map_err(fail)?.len();
-    if size > FILE_LIMIT {
-        return Err(format!("{} is too large ({size} bytes)", file.display()));
-    }
-    fs::read_to_string(file).map_err(fail)
-}
-
-/// A token that fits into a header.
-fn usable(text: &str) -> Option<String> {
+/// A token must be valid in an HTTP header.
+fn parse(text: &str) -> Option<String> {
     let token = text.trim();
-    let fits = !token.is_empty() && token.bytes().all(|b| b.is_ascii_graphic());
-    fits.then(|| token.to_owned())
+    (!token.is_empty() && token.bytes().all(|b| b.is_ascii_graphic())).then(|| token.to_owned())
 }
 
-/// What Linux tells of the TCP sockets of this host; nothing where it tells nothing.
-fn listeners() -> String {
-    let of = |file| fs::read_to_string(file).unwrap_or_default();
-    of("/proc/net/tcp") + &of("/proc/net/tcp6")
+/// Linux's table of TCP sockets. Empty on other systems.
+fn tcp_sockets() -> String {
+    ["/proc/net/tcp", "/proc/net/tcp6"]
+        .map(|file| fs::read_to_string(file).unwrap_or_default())
+        .concat()
 }
 
-/// The user, neither `owner` nor root, who listens at the port: any user of a host may while the daemon is down.
-fn stranger_at(port: u16, owner: u32, sockets: &str) -> Option<u32> {
-    const LISTENS: &str = "0A";
+/// Returns the uid of a user other than `owner` and root who listens on the port. While the daemon is down, any local
+/// user can take its port.
+fn other_listener(port: u16, owner: u32, sockets: &str) -> Option<u32> {
+    const LISTEN: &str = "0A";
     sockets.lines().find_map(|line| {
-        // Number, address, other address, state, queues, timer, repeats, user.
+        // Columns: number, local address, remote address, state, queues, timer, retransmits, uid.
         let mut fields = line.split_whitespace().skip(1);
         let at = fields.next()?.rsplit_once(':')?.1;
-        let listens = fields.nth(1)? == LISTENS && u16::from_str_radix(at, 16) == Ok(port);
+        let listens = fields.nth(1)? == LISTEN && u16::from_str_radix(at, 16) == Ok(port);
         let user = fields.nth(3)?.parse().ok()?;
         (listens && user != owner && user != 0).then_some(user)
     })
 }
 
-/// Whether all that the name stands for are addresses of this host: only those can be bound.
+/// True if the name resolves only to addresses of this host. Only those can be bound.
 fn is_this_host(address: &Address) -> bool {
-    let Ok(all) = (address.host(), address.port()).to_socket_addrs() else { return false };
-    let mut all = all.peekable();
-    all.peek().is_some() && all.all(|a| UdpSocket::bind((a.ip(), 0)).is_ok())
+    let Ok(mut all) = (address.host(), address.port()).to_socket_addrs() else { return false };
+    all.len() > 0 && all.all(|a| UdpSocket::bind((a.ip(), 0)).is_ok())
 }
 
 #[cfg(test)]
@@ -212,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn the_daemon_is_asked_where_its_configuration_says() {
+    fn the_url_comes_from_the_daemons_configuration() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         for (text, expect) in [
             ("hostname = \"h\"", None),
@@ -223,7 +187,7 @@ mod tests {
             ("[http", None),
         ] {
             fs::write(file.path(), text).expect("written");
-            assert_eq!(url(file.path().to_str(), &environment(&[], &[])).as_deref(), expect);
+            assert_eq!(local_url(file.path().to_str(), &environment(&[], &[])).as_deref(), expect);
         }
     }
 
@@ -234,17 +198,18 @@ mod tests {
         let environment = environment(&[("KAPACITOR_DATA_DIR", &path)], &[]);
         let of = |url: &str| {
             let (address, _) = Address::parse(url).expect("valid");
-            of_this_host(None, &environment, &address)
+            local_token(None, &environment, &address)
         };
         let missing = of("http://127.0.0.1:9092").expect_err("no file");
         assert!(missing.contains("admin.token") && missing.contains("-config"), "{missing}");
-        fs::write(dir.path().join(FILE), "sesame\n").expect("written");
+        fs::write(dir.path().join(TOKEN_FILE), "sesame\n").expect("written");
         assert_eq!(of("http://127.0.0.1:9092"), Ok("sesame".to_owned()));
         let foreign = of("http://192.0.2.1:9092").expect_err("another host");
         assert!(foreign.contains("not this host"), "{foreign}");
-        fs::write(dir.path().join(FILE), " \n").expect("written");
-        assert!(of("http://127.0.0.1:9092").expect_err("empty").contains("holds none"));
+        fs::write(dir.path().join(TOKEN_FILE), " \n").expect("written");
+        assert!(of("http://127.0.0.1:9092").expect_err("empty").contains("valid token"));
     }
+
     #[test]
     fn a_program_of_another_user_at_the_daemons_port_is_noticed() {
         let sockets = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   \
@@ -253,13 +218,13 @@ mod tests {
         for (port, owner, stranger) in
             [(0x2384, 999, Some(1000)), (0x2384, 1000, None), (0x2385, 999, None), (1, 999, None)]
         {
-            assert_eq!(stranger_at(port, owner, sockets), stranger, "{port:x} {owner}");
+            assert_eq!(other_listener(port, owner, sockets), stranger, "{port:x} {owner}");
         }
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = listener.local_addr().expect("bound").port();
         let dir = tempfile::tempdir().expect("a directory");
         let me = fs::metadata(dir.path()).expect("there").uid();
-        assert_eq!(stranger_at(port, me, &listeners()), None);
-        assert!(me == 0 || stranger_at(port, me + 1, &listeners()) == Some(me));
+        assert_eq!(other_listener(port, me, &tcp_sockets()), None);
+        assert!(me == 0 || other_listener(port, me + 1, &tcp_sockets()) == Some(me));
     }
 }

@@ -1,43 +1,36 @@
-//! Where a member's HTTP API is, and who asks: what users write after `-url`.
+//! Parses the value of `-url` into the address of a member's HTTP API and optional credentials.
 
 use std::fmt;
 
 use percent_encoding::percent_decode_str;
 use reqwest::Url;
 
-/// The base address of a member's HTTP API, without login, query and final slash.
+/// The base URL of a member's HTTP API, without credentials, query or trailing slash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address(pub(crate) Url);
 
-/// User and password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// Name.
     pub user: String,
-    /// Password, never shown.
     pub password: String,
 }
 
-/// Why a text is no address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidAddress {
-    /// Neither `http` nor `https`.
     #[error("Unsupported protocol scheme: {0}, your address must start with http:// or https://")]
     Scheme(String),
-    /// Not a URL, or one without a host.
     #[error("invalid address {text:?}: {why}")]
     Malformed {
-        /// As it was given, without login.
+        /// The input, without credentials.
         text: String,
-        /// What is wrong.
         why: String,
     },
 }
 
 impl Address {
-    /// Reads `http://host:9092`, `https://user:password@host`, `http://host?u=user&p=password`.
+    /// Parses `http://host:9092`, `https://user:password@host` or `http://host?u=user&p=password`.
     ///
-    /// A login in front of the host wins over one in the query; other parameters are ignored.
+    /// Credentials in front of the host take precedence over those in the query. Other parameters are ignored.
     pub fn parse(text: &str) -> Result<(Self, Option<Login>), InvalidAddress> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
         if !matches!(scheme.to_ascii_lowercase().as_str(), "http" | "https") {
@@ -55,7 +48,7 @@ impl Address {
         Ok((Self(url), login))
     }
 
-    /// The host: a name or an IP address, IPv6 without brackets.
+    /// A name or an IP address. IPv6 addresses have no brackets.
     pub fn host(&self) -> &str {
         self.0.host_str().unwrap_or("").trim_start_matches('[').trim_end_matches(']')
     }
@@ -65,7 +58,7 @@ impl Address {
         self.0.scheme()
     }
 
-    /// The port; that of the scheme when none is written.
+    /// Defaults to the port of the scheme.
     pub fn port(&self) -> u16 {
         self.0.port_or_known_default().unwrap_or(0)
     }
@@ -77,14 +70,14 @@ impl fmt::Display for Address {
     }
 }
 
-/// The password stays hidden.
+/// Hides the password.
 impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Login").field("user", &self.user).finish_non_exhaustive()
     }
 }
 
-/// Undoes percent-encoding; what is not valid UTF-8 becomes U+FFFD.
+/// Decodes percent-encoding. Invalid UTF-8 becomes U+FFFD.
 fn decoded(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
@@ -100,7 +93,7 @@ fn login_of(url: &Url) -> Option<Login> {
     find("u").map(|user| Login { user, password: find("p").unwrap_or_default() })
 }
 
-/// The text without what may be a password.
+/// Removes the parts of an invalid URL that may contain a password.
 fn without_login(text: &str) -> String {
     let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
     let rest = rest.rsplit_once('@').map_or(rest, |(_, host)| host);
@@ -113,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_taken_out_of_the_address() {
+    fn credentials_are_split_from_the_address() {
         for (text, address, login) in [
             ("http://localhost:9092", "http://localhost:9092", None),
             ("http://localhost:9092/", "http://localhost:9092", None),
@@ -134,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_says_why_without_the_password() {
+    fn an_invalid_address_is_reported_without_its_password() {
         for (text, expect) in [
             (
                 "nonsense://x",

@@ -1,4 +1,4 @@
-//! `/cluster`: who is in it, add a member, remove one.
+//! `/cluster`: the member list, health checks, and adding and removing members.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,181 +8,143 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::error::Error;
-use crate::request::{Client, Path};
+use crate::{Client, Error};
 
-/// The cluster as the asked member sees it.
+/// The cluster as one member sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Cluster {
-    /// Whether the member belongs to a cluster.
     pub state: ClusterState,
-    /// The cluster's identity; a member alone has one, too.
+    /// A standalone member has a cluster id, too.
     pub cluster_id: ClusterId,
-    /// The member that was asked.
+    /// The member that responded.
     pub member_id: MemberId,
-    /// Its release.
     #[serde(default)]
     pub version: String,
-    /// It takes its full part.
     #[serde(default)]
     pub ready: bool,
-    /// Files of its load directory that it did not take.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub load_errors: Vec<LoadError>,
-    /// All members, itself too, in an order that is the same on every member.
+    /// All members, including this one. The order is the same on every member.
     pub members: Vec<Member>,
-    /// The latest concurrent edits that lost, oldest first; normally none.
+    /// The most recent conflicts, oldest first. Normally empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<Conflict>,
-    /// How what is replicated stands on the asked member.
     #[serde(default)]
     pub replication: Replication,
-    /// Topics, those with pending events first; as many as the member shows.
+    /// Topics with pending events come first. The list may be truncated: see `topics_total`.
     #[serde(default)]
-    pub topics: Vec<Topic>,
-    /// How many topics there are.
+    pub topics: Vec<TopicOwners>,
     #[serde(default)]
     pub topics_total: usize,
-    /// Tasks that run on any member; as many as the member shows.
+    /// Tasks that run on any member. The list may be truncated: see `tasks_total`.
     #[serde(default)]
-    pub tasks: Vec<Task>,
-    /// How many tasks there are.
+    pub tasks: Vec<TaskPlacement>,
     #[serde(default)]
     pub tasks_total: usize,
 }
 
-/// How what is replicated stands on a member.
+/// Counts of the replicated data on one member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct Replication {
-    /// Topic handlers and deletions of topics.
+    /// Topic handlers and topic deletions.
     pub specs: u64,
     /// Event ids whose state is known.
     pub states: u64,
     /// Markers of delivered events.
     pub done: u64,
-    /// Pending events.
+    /// Events that await delivery.
     pub pending: u64,
-    /// Full syncs that ran to their end since the member's start.
+    /// Full syncs completed since the member started.
     pub syncs: u64,
-    /// Full syncs broken off.
     pub syncs_failed: u64,
-    /// Concurrent edits that came to light.
     pub conflicts: u64,
 }
 
-/// A topic: who delivers its events, and what waits on the asked member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub struct Topic {
-    /// Its name.
+pub struct TopicOwners {
     pub topic: String,
-    /// Its owners in their line.
-    #[serde(default)]
+    /// The members that deliver the topic's events, in delivery order.
     pub owners: Vec<MemberId>,
-    /// Events that are pending on the asked member.
-    #[serde(default)]
+    /// Events that await delivery on the member that responded.
     pub pending: u64,
 }
 
-/// A task and the members that run it.
+/// The members that run a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub struct Task {
-    /// Its id.
+pub struct TaskPlacement {
     pub id: String,
-    /// Who runs it.
-    #[serde(default)]
-    pub runs: Vec<Run>,
+    pub runs: Vec<TaskInstance>,
 }
 
-/// A task on a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub struct Run {
-    /// Where it runs.
+pub struct TaskInstance {
     pub member: MemberId,
-    /// Its windows have filled since it started.
+    /// True once the task's windows have filled on this member.
     pub warm: bool,
 }
 
-/// With what a member can be added.
+/// Lets another cluster add the member that issued it.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Invitation {
-    /// Where to reach it.
     pub rpc_address: String,
-    /// Proves that somebody who may have asked it to join.
+    /// Proves that an admin of the new member approved the join.
     pub code: String,
 }
 
-/// What a member finds when it looks around: `GET /cluster/check`.
+/// The result of one member's health check: `GET /cluster/check`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub struct Check {
-    /// Who looked.
+pub struct MemberCheck {
     pub member_id: MemberId,
-    /// Its clock, RFC 3339.
+    /// The member's clock, RFC 3339.
     pub time: String,
-    /// Names of the cluster keys it uses.
+    /// Names of its cluster keys.
     #[serde(default)]
     pub key_names: BTreeSet<String>,
-    /// The addresses of the other members.
     #[serde(default)]
-    pub ports: Vec<Port>,
+    pub ports: Vec<PortCheck>,
     /// `[cluster] share-definitions`
     #[serde(default)]
     pub share_definitions: bool,
 }
 
-/// An address of another member, dialled.
+/// The result of connecting to one port of another member.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub struct Port {
-    /// Whose.
+pub struct PortCheck {
     pub member: MemberId,
-    /// How gossip sees that one.
+    /// That member's status according to gossip.
     pub status: Status,
     /// `gossip`, `rpc` or `api`.
     pub service: String,
-    /// The address.
     pub address: String,
-    /// `name`: it does not resolve; `port`: the wrong one or nobody answers; `udp`: it answers, but its packets
-    /// do not arrive. None: all is well.
-    #[serde(default)]
+    /// `name`: the host does not resolve. `port`: the port is closed, or belongs to something else. `udp`: TCP works,
+    /// but the member's UDP packets do not arrive.
     pub problem: Option<String>,
-    /// In words.
-    #[serde(default)]
     pub error: Option<String>,
 }
 
-/// A file of the load directory that a member did not take; what it defined before goes on.
+/// A file of the load directory that was rejected. Its previous definition stays in effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LoadError {
-    /// Its path on the member.
     pub file: String,
-    /// What is wrong with it, in words.
     pub error: String,
 }
 
-/// An edit that lost against a concurrent one.
+/// An edit that was overridden by a concurrent one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
 pub struct Conflict {
-    /// What was edited: `handler`, `topic-deletion`, `template`, `task`, `silence` or `settings`.
+    /// `handler`, `topic-deletion`, `template`, `task`, `silence` or `settings`.
     pub kind: String,
-    /// The topic, if it has one.
+    /// Empty if the edit is not about a topic.
     pub topic: String,
-    /// The id of the handler, template, task or silence, or the element whose settings these are.
-    #[serde(default)]
+    /// The id of the handler, template, task, silence or configuration element.
     pub id: Option<String>,
-    /// The member that wrote what holds.
     pub winner: MemberId,
-    /// The member that wrote what does not.
     pub loser: MemberId,
-    /// What the loser wanted, when the asked member knows it. Settings may hold secrets and are not shown.
-    #[serde(default)]
+    /// The overridden content, if known. Never set for settings, which may contain secrets.
     pub lost: Option<String>,
 }
 
@@ -194,120 +156,98 @@ impl fmt::Display for Conflict {
             Some(id) => write!(f, "{kind} {id} of topic {topic}")?,
             None => write!(f, "deletion of topic {topic}")?,
         }
-        write!(f, ": the edit of member {winner} holds, that of {loser} does not")
+        write!(f, ": the edit on member {winner} overrode the edit on member {loser}")
     }
 }
 
-/// Whether a member belongs to a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClusterState {
-    /// A cluster of one: nothing was added to it, or it was removed.
+    /// The member is standalone: it has not joined a cluster, or it was removed.
     Uninitialized,
-    /// Part of a cluster.
     Initialized,
 }
 
-/// One member as another one sees it.
+/// One member as another member sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Member {
-    /// Its identity.
     pub id: MemberId,
-    /// `host:port` of gossip.
+    /// `host:port`, like the other addresses.
     pub gossip_address: String,
-    /// `host:port` of RPC.
     pub rpc_address: String,
-    /// `host:port` of the HTTP API.
     pub api_address: String,
-    /// Its roles, `worker` so far.
+    /// Always `worker` so far.
     #[serde(default)]
     pub roles: Vec<String>,
-    /// Whether it is there.
     pub status: Status,
-    /// Since when it has this status, RFC 3339.
+    /// Time of the last status change, RFC 3339.
     #[serde(default)]
     pub since: String,
-    /// Its release, once known.
-    #[serde(default)]
     pub version: Option<String>,
-    /// It takes its full part; unknown while it is away.
-    #[serde(default)]
+    /// `None` while the member is down.
     pub ready: Option<bool>,
-    /// Its boot generation, once known.
-    #[serde(default)]
+    /// Boot generation.
     pub boot: Option<u64>,
-    /// When the two last compared what they know, RFC 3339.
-    #[serde(default)]
+    /// Time of the last full sync between the two members, RFC 3339.
     pub last_sync: Option<String>,
-    /// Whether they knew the same then.
-    #[serde(default)]
+    /// True if both had the same data at that time.
     pub digest_equal: Option<bool>,
 }
 
-/// Whether a member is there, in Serf's words.
+/// The status of a member, in Serf's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// It answers, or is only suspected not to.
+    /// Responding, or only suspected of having failed.
     Alive,
-    /// It is stopping.
+    /// Shutting down.
     Leaving,
-    /// It stopped and said so.
+    /// Shut down cleanly.
     Left,
-    /// It does not answer.
+    /// Not responding.
     Failed,
 }
 
 impl fmt::Display for ClusterState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Uninitialized => "uninitialized",
-            Self::Initialized => "initialized",
-        })
+        self.serialize(f)
     }
 }
 
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Alive => "alive",
-            Self::Leaving => "leaving",
-            Self::Left => "left",
-            Self::Failed => "failed",
-        })
+        self.serialize(f)
     }
 }
 
 impl Client {
-    /// The cluster as the member sees it.
     pub async fn cluster(&self) -> Result<Cluster, Error> {
-        self.get(Path::of(&["cluster"])).await
+        self.get(&["cluster"], &[]).await
     }
 
-    /// What the member finds when it looks around; it dials every other member.
-    pub async fn check(&self) -> Result<Check, Error> {
-        self.get(Path::of(&["cluster", "check"])).await
+    /// Makes the member connect to every port of every other member.
+    pub async fn check(&self) -> Result<MemberCheck, Error> {
+        self.get(&["cluster", "check"], &[]).await
     }
 
-    /// Has the member take the one whose RPC is at `rpc_address` (`host:port`) into its cluster, with the
-    /// code of its invitation if it needs one. Adding a member again is a success. Needs permission.
+    /// Adds the member at `rpc_address` (`host:port`) to this member's cluster. `code` is from the new member's
+    /// invitation, if one is needed. Safe to repeat. For admins.
     pub async fn add_member(&self, rpc_address: &str, code: Option<&str>) -> Result<(), Error> {
         let mut body = json!({"rpc-address": rpc_address});
         if let Some(code) = code {
             body["code"] = code.into();
         }
-        self.call(Method::POST, Path::of(&["cluster", "members"]), Some(&body)).await.map(drop)
+        self.post(&["cluster", "members"], body).await.map(drop)
     }
 
-    /// Has the member make a code with which it can be added. Needs permission.
+    /// For admins.
     pub async fn invite(&self) -> Result<Invitation, Error> {
-        self.call(Method::POST, Path::of(&["cluster", "invitation"]), None).await?.decode()
+        self.call(Method::POST, &["cluster", "invitation"], &[], None).await?.decode()
     }
 
-    /// Has the member remove another one, or itself. Needs permission.
+    /// Removes any member, including this one. For admins.
     pub async fn remove_member(&self, id: MemberId) -> Result<(), Error> {
-        let id = id.to_string();
-        self.call(Method::DELETE, Path::of(&["cluster", "members", &id]), None).await.map(drop)
+        self.delete(&["cluster", "members", &id.to_string()]).await
     }
 }

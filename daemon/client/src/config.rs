@@ -1,21 +1,20 @@
-//! `/config`: the options that the API may change.
+//! `/config`: the options that can be changed through the API.
 
 use std::collections::BTreeMap;
 
-use reqwest::Method;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use crate::error::Error;
-use crate::request::{Client, Path};
+use crate::{Client, Error};
 
-/// A section, or one element of it.
+/// A section of the configuration, or one element of a section that can be repeated.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Element {
+pub struct ConfigElement {
     link: Link,
-    /// Values in effect; of a secret whether it is set.
+    /// The values in effect. A secret is `true` if it is set, else `false`.
     pub options: Map<String, Json>,
-    redacted: Option<Vec<String>>,
+    /// Names of the options that are secrets.
+    pub redacted: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -25,7 +24,7 @@ struct Link {
 
 #[derive(Deserialize)]
 struct Section {
-    elements: Option<Vec<Element>>,
+    elements: Option<Vec<ConfigElement>>,
 }
 
 #[derive(Deserialize)]
@@ -33,46 +32,39 @@ struct Sections {
     sections: BTreeMap<String, Section>,
 }
 
-impl Element {
-    /// `SECTION/ELEMENT`, or `SECTION/` where there is but one.
+impl ConfigElement {
+    /// `SECTION/ELEMENT`, or `SECTION/` for a section that cannot be repeated.
     pub fn path(&self) -> &str {
         self.link.href.split_once("/config/").map_or("", |(_, path)| path)
     }
 
-    /// Names of its secrets.
-    pub fn redacted(&self) -> &[String] {
-        self.redacted.as_deref().unwrap_or_default()
-    }
-
-    /// Its service is switched on.
     pub fn is_enabled(&self) -> bool {
-        self.options.get("enabled").is_none_or(|enabled| *enabled == Json::Bool(true))
+        self.options.get("enabled").is_none_or(|enabled| *enabled == true)
     }
 }
 
 impl Client {
-    /// The elements of all sections by name.
-    pub async fn config(&self) -> Result<BTreeMap<String, Vec<Element>>, Error> {
-        let all: Sections = self.get(Path::of(&["config"])).await?;
-        let elements = |section: Section| section.elements.unwrap_or_default();
-        Ok(all.sections.into_iter().map(|(name, section)| (name, elements(section))).collect())
+    /// The elements of every section, by section name.
+    pub async fn config(&self) -> Result<BTreeMap<String, Vec<ConfigElement>>, Error> {
+        let Sections { sections } = self.get(&["config"], &[]).await?;
+        Ok(sections.into_iter().map(|(name, s)| (name, s.elements.unwrap_or_default())).collect())
     }
 
-    /// Sets options of an element, which [`Element::path`] names; they win over the member's file.
-    pub async fn set_options(&self, path: &str, options: Map<String, Json>) -> Result<(), Error> {
+    /// Overrides options of the element at [`ConfigElement::path`].
+    pub async fn set_options(&self, path: &str, options: Json) -> Result<(), Error> {
         let (section, element) = path.split_once('/').unwrap_or((path, ""));
-        let body = json!({"set": options});
-        let segments = ["config", section, element];
-        self.call(Method::POST, Path::of(&segments), Some(&body)).await.map(drop)
+        self.post(&["config", section, element], json!({"set": options})).await.map(drop)
     }
 
-    /// Adds an element to a section.
-    pub async fn add_element(
-        &self,
-        section: &str,
-        options: Map<String, Json>,
-    ) -> Result<(), Error> {
-        let body = json!({"add": options});
-        self.call(Method::POST, Path::of(&["config", section]), Some(&body)).await.map(drop)
+    pub async fn add_element(&self, section: &str, options: Json) -> Result<(), Error> {
+        self.post(&["config", section], json!({"add": options})).await.map(drop)
+    }
+
+    /// Makes the member drop its subscriptions in one InfluxDB, or (`false`) follow its configuration file again.
+    pub async fn disable_subscriptions(&self, influxdb: &str, disable: bool) -> Result<(), Error> {
+        let option = "disable-subscriptions";
+        let body =
+            if disable { json!({"set": {option: true}}) } else { json!({"delete": [option]}) };
+        self.post(&["config", "influxdb", influxdb], body).await.map(drop)
     }
 }

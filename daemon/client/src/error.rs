@@ -1,165 +1,86 @@
-//! What can go wrong between asking and an answer, in words for whoever typed the command.
+//! Errors of the client, worded for the person who typed the command.
 
 use std::error::Error as StdError;
-use std::io;
+use std::{io, iter};
 
 use crate::address::{Address, InvalidAddress};
 
-/// Why a call gave no answer that can be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The address cannot be used.
     #[error(transparent)]
     Address(#[from] InvalidAddress),
-    /// The HTTP client could not be set up.
     #[error("failed to set up the HTTP client: {0}")]
     Setup(String),
-    /// No connection, or no answer in time.
+    /// The connection failed, or the request timed out.
     #[error("cannot reach {address}: {why}")]
-    Unreachable {
-        /// Whom it asked.
-        address: String,
-        /// What the system said.
-        why: String,
-    },
-    /// It shows a certificate that is not trusted.
+    Unreachable { address: String, why: String },
     #[error("cannot reach {address}: its certificate is not trusted ({why})")]
-    Untrusted {
-        /// Whom it asked.
-        address: String,
-        /// What is wrong with it.
-        why: String,
-    },
-    /// Somebody answered, but not as a member's HTTP API does.
+    Untrusted { address: String, why: String },
+    /// A server responded, but not the way a member's HTTP API does.
     #[error(
         "{address} {why}; is it the address of a member's HTTP API (port 9092 by default; \
          9091 is RPC, 9090 gossip)?"
     )]
-    NotTheApi {
-        /// Whom it asked.
-        address: String,
-        /// What came instead.
-        why: String,
-    },
-    /// The member refused; the text is its own.
+    NotTheApi { address: String, why: String },
+    /// The member returned an error status. `text` is its error message, or else the response body.
     #[error("{text}")]
-    Refused {
-        /// HTTP status.
-        status: u16,
-        /// The server's `error`, else the answer's body.
-        text: String,
-    },
+    Refused { status: u16, text: String },
 }
 
 impl Error {
-    /// The HTTP status, if the member refused.
+    /// The HTTP status, if the member returned an error.
     pub fn status(&self) -> Option<u16> {
-        match self {
-            Self::Refused { status, .. } => Some(*status),
-            _ => None,
-        }
+        if let Self::Refused { status, .. } = self { Some(*status) } else { None }
     }
 
-    /// There is no such thing (404).
     pub fn is_missing(&self) -> bool {
         self.status() == Some(404)
     }
 
-    /// The caller may not do this (401, 403).
-    pub fn is_forbidden(&self) -> bool {
-        matches!(self.status(), Some(401 | 403))
+    pub(crate) fn not_the_api(address: &Address, why: impl Into<String>) -> Self {
+        Self::NotTheApi { address: address.to_string(), why: why.into() }
     }
 
     pub(crate) fn of_transport(address: &Address, error: &reqwest::Error) -> Self {
-        let (address, https) = (address.to_string(), address.0.scheme() == "https");
-        if error.is_redirect() {
-            return Self::Unreachable { address, why: innermost(error) };
-        }
-        let cause = Cause::of(error);
-        if error.is_timeout() && !matches!(cause, Cause::Tls(_)) {
-            return Self::Unreachable { address, why: "no answer in time".to_owned() };
-        }
-        match cause {
-            Cause::Tls(rustls::Error::InvalidMessage(_)) if https => {
-                Self::NotTheApi { address, why: "does not speak TLS, try http://".to_owned() }
+        let causes: Vec<Cause<'_>> = iter::successors(Some(error as _), next_cause).collect();
+        let root = causes.last().map(|cause| plain(*cause)).unwrap_or_default();
+        let is_closed = causes.iter().any(|cause| cause.is::<io::Error>())
+            || root.contains("connection closed before message completed");
+        let unreachable = |why| Self::Unreachable { address: address.to_string(), why };
+        match causes.iter().find_map(|cause| cause.downcast_ref()) {
+            Some(rustls::Error::InvalidMessage(_)) if address.scheme() == "https" => {
+                Self::not_the_api(address, "does not use TLS, try http://")
             }
-            Cause::Tls(rustls::Error::InvalidCertificate(why)) => {
-                Self::Untrusted { address, why: why.to_string() }
+            Some(rustls::Error::InvalidCertificate(why)) => {
+                Self::Untrusted { address: address.to_string(), why: why.to_string() }
             }
-            Cause::Tls(why) => Self::Unreachable { address, why: why.to_string() },
-            Cause::Io(why) if error.is_connect() => Self::Unreachable { address, why },
-            _ if error.is_connect() => Self::Unreachable { address, why: innermost(error) },
-            Cause::Io(_) | Cause::Closed => Self::NotTheApi {
-                address,
-                why: "closed the connection without an answer".to_owned(),
-            },
-            Cause::Other => {
-                let why = format!("does not speak HTTP ({})", innermost(error));
-                Self::NotTheApi { address, why }
+            Some(other) => unreachable(other.to_string()),
+            None if error.is_timeout() => unreachable("the request timed out".to_owned()),
+            None if error.is_connect() || error.is_redirect() => unreachable(root),
+            None if is_closed => {
+                Self::not_the_api(address, "closed the connection without responding")
             }
+            None => Self::not_the_api(address, format!("is not an HTTP server ({root})")),
         }
     }
 }
 
-/// What lies at the bottom of a transport error.
-enum Cause<'a> {
-    Tls(&'a rustls::Error),
-    Io(String),
-    Closed,
-    Other,
+type Cause<'a> = &'a (dyn StdError + 'static);
+
+/// Like `source`, but does not skip the error that an `io::Error` wraps. TLS errors arrive that way.
+fn next_cause<'a>(error: &Cause<'a>) -> Option<Cause<'a>> {
+    let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
+    wrapped.map(|inner| inner as _).or_else(|| (*error).source())
 }
 
-impl<'a> Cause<'a> {
-    fn of(error: &'a reqwest::Error) -> Self {
-        let mut found = Cause::Other;
-        let mut next: Option<&(dyn StdError + 'static)> = error.source();
-        while let Some(cause) = next {
-            if let Some(tls) = cause.downcast_ref::<rustls::Error>() {
-                return Cause::Tls(tls);
-            }
-            if let Some(io) = cause.downcast_ref::<io::Error>() {
-                if let Some(tls) = tls_within(io) {
-                    return Cause::Tls(tls);
-                }
-                found = Cause::Io(plain(io));
-            }
-            if cause.to_string().contains("connection closed before message completed") {
-                found = Cause::Closed;
-            }
-            next = cause.source();
-        }
-        found
-    }
-}
-
-/// The TLS error that an I/O error wraps, maybe more than once: `source` passes over the wrapped one.
-fn tls_within(error: &io::Error) -> Option<&rustls::Error> {
-    let inner = error.get_ref()?;
-    if let Some(tls) = inner.downcast_ref() {
-        return Some(tls);
-    }
-    tls_within(inner.downcast_ref::<io::Error>()?)
-}
-
-fn innermost(error: &dyn StdError) -> String {
-    let mut last = error;
-    while let Some(source) = last.source() {
-        last = source;
-    }
-    last.to_string()
-}
-
-/// An operating system's text without Rust's decoration: `connection refused`.
-fn plain(error: &io::Error) -> String {
+/// The message in lower case and without the error number: `connection refused`.
+fn plain(error: Cause<'_>) -> String {
     let text = error.to_string();
-    let text = text.split(" (os error").next().unwrap_or("");
     if text.starts_with("failed to lookup address information") {
-        // The reason may be as little as "Try again".
+        // The system's reason may be as unhelpful as "Try again".
         return "its name cannot be resolved".to_owned();
     }
-    let mut chars = text.chars();
-    let first = chars.next().map(|c| c.to_ascii_lowercase());
-    first.into_iter().chain(chars).collect()
+    text.split_once(" (os error").map_or_else(|| text.clone(), |(text, _)| text.to_lowercase())
 }
 
 #[cfg(test)]

@@ -1,31 +1,26 @@
-//! The HTTP API of a member as types, and a small client of it.
+//! Types of a member's HTTP API, and a small client for it.
 //!
-//! A client library. Imports `model` and `alert`. It asks one member and shows what that member answered: it keeps
-//! no state, follows no cluster and retries nothing. Everything it sends and reads is bounded
-//! ([`Options::memory`], [`Options::timeout`]).
+//! The client talks to one member. It keeps no state, does not fail over to other members, and does not retry. Every
+//! request is limited in time and memory ([`Options::timeout`], [`Options::memory`]).
 //!
-//! Start with [`Client::new`]. Each resource adds its calls to [`Client`] in a file of its own:
-//! [`cluster`], [`task`], [`template`], [`topic`],
-//! [`config`], [`server`], [`recording`], [`stream`].
-#![deny(missing_docs)]
+//! Start with [`Client::new`]. Calls that work alike for all resources, such as [`Client::list`] and
+//! [`Client::delete`], take a path. Each module adds the calls that are specific to its resource.
 
 mod address;
 mod error;
 mod request;
+mod resource;
 
 pub mod cluster;
 pub mod config;
-mod history;
+pub mod download;
 pub mod problem;
 pub mod recording;
 pub mod server;
 pub mod service_test;
 pub mod silence;
-pub mod stream;
 pub mod task;
-pub mod template;
 pub mod topic;
-pub mod vars;
 
 #[cfg(test)]
 mod tests;

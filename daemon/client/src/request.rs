@@ -1,44 +1,39 @@
-//! Asking one member: URL, login, body, and the answer's status turned into a result.
+//! Sends requests to one member: builds the URL, adds credentials, and turns error statuses into [`Error`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use connect::response::{Body, LARGEST, ReadError, read};
 use connect::{Trust, causes, http_client};
 use reqwest::header::HeaderMap;
-use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
-use serde::Deserialize;
+use reqwest::{Method, RequestBuilder, Response};
 use serde::de::DeserializeOwned;
+use serde_json::{Map, Value as Json};
 
 use crate::address::{Address, Login};
 use crate::error::Error;
 
-/// Where the API begins on a member.
-const BASE: &str = "kapacitor/v1";
+/// Maximum length of a response body that is quoted in an error.
+const QUOTED_BODY_CHARS: usize = 200;
 
-/// Tasks, templates or recordings asked for at once.
-const PAGE: usize = 100;
+/// Segments of a URL path below `/kapacitor/v1`. The client percent-encodes them.
+pub(crate) type ApiPath<'a> = &'a [&'a str];
 
-/// Longest foreign body that is repeated in an error.
-const SHOWN_BODY_CHARS: usize = 200;
+pub(crate) type UrlQuery<'a> = &'a [(&'a str, &'a str)];
 
-/// How to ask.
+/// Connection options of a [`Client`].
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// `http://host:9092`, with a login in front of the host or as `?u=…&p=…` if one is needed.
+    /// `http://host:9092`. Credentials go in front of the host, or in the query as `?u=…&p=…`.
     pub url: String,
-    /// Whose certificates are accepted at an `https` address.
     pub trust: Trust,
-    /// Sent as `Authorization: Bearer …`; a login then travels in the query.
+    /// Sent as `Authorization: Bearer …`. Credentials from the URL are then sent in the query.
     pub token: Option<String>,
-    /// Longest time from asking to the end of the answer. Too small: adding a member, which waits for
-    /// both clusters, is reported as failed although it goes on. Too large: a hanging member holds the
-    /// caller that long.
+    /// Limit for a whole request. If too small, adding a member (which waits for both clusters) is reported as failed
+    /// while it is still in progress. If too large, a hung member blocks the caller for that long.
     pub timeout: Duration,
-    /// Bytes of memory that an answer may take. Too small: long lists are refused. Too large: whoever answers at the
-    /// address ends a caller that has less.
+    /// Memory limit for a response, in bytes. If too small, long lists fail. If too large, a malicious server can make
+    /// the caller run out of memory.
     pub memory: usize,
-    /// Sent as `User-Agent`.
     pub user_agent: String,
 }
 
@@ -55,160 +50,91 @@ impl Default for Options {
     }
 }
 
-/// A client of one member. Cheap to clone; clones share connections.
+/// A client for one member. Cheap to clone; clones share connections.
 #[derive(Clone)]
 pub struct Client {
     http: reqwest::Client,
-    memory: usize,
+    pub(crate) memory: usize,
     address: Address,
     login: Option<Login>,
     token: Option<String>,
-    /// Why it has neither, to be said when the member asks for one.
-    without: Option<String>,
+    login_hint: Option<String>,
     declines_exec: bool,
 }
 
-/// A body and its headers, after the status was found to be a success.
-pub(crate) struct Answer {
-    address: Address,
+/// A response that has been read to its end.
+pub(crate) struct ApiResponse<'a> {
+    address: &'a Address,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Body,
 }
 
-/// The part of a URL after `/kapacitor/v1`: segments, which are percent-encoded, and a query.
-pub(crate) struct Path<'a> {
-    pub(crate) segments: &'a [&'a str],
-    pub(crate) query: &'a [(&'a str, &'a str)],
-}
-
-impl<'a> Path<'a> {
-    pub(crate) fn of(segments: &'a [&'a str]) -> Self {
-        Self { segments, query: &[] }
-    }
-}
-
-/// Of a request that shall be checked, and change nothing.
-pub(crate) const DRY_RUN: [(&str, &str); 1] = [("dry-run", "true")];
-
-#[derive(Deserialize)]
-struct ErrorBody {
-    error: String,
-}
-
 impl Client {
-    /// Checks the address; connects to nobody yet.
+    /// Validates the options. Does not connect yet.
     pub fn new(options: Options) -> Result<Self, Error> {
-        let (address, login) = Address::parse(&options.url)?;
-        let http = http_client(&options.trust.into(), &options.user_agent, Some(options.timeout))
-            .map_err(|e| Error::Setup(causes(&e)))?;
-        let Options { memory, token, .. } = options;
-        Ok(Self { http, memory, address, login, token, without: None, declines_exec: false })
+        let Options { url, trust, token, timeout, memory, user_agent } = options;
+        let (address, login) = Address::parse(&url)?;
+        let http = http_client(&trust.into(), &user_agent, Some(timeout));
+        let http = http.map_err(|e| Error::Setup(causes(&e)))?;
+        Ok(Self { http, memory, address, login, token, login_hint: None, declines_exec: false })
     }
 
-    /// Whom it asks.
     pub fn address(&self) -> &Address {
         &self.address
     }
 
-    /// The address named a user.
+    /// True if the URL contained a user name.
     pub fn has_login(&self) -> bool {
         self.login.is_some()
     }
 
-    /// The same client with another token.
-    pub fn with_token(mut self, token: Option<String>) -> Self {
-        self.token = token;
-        self
+    pub fn with_token(self, token: Option<String>) -> Self {
+        Self { token, ..self }
     }
 
-    /// The same client with the user and password of another one.
-    pub fn with_login_of(mut self, other: &Self) -> Self {
-        self.login.clone_from(&other.login);
-        self
+    /// Copies the user name and password, but not the token, from another client.
+    pub fn with_login_of(self, other: &Self) -> Self {
+        Self { login: other.login.clone(), ..self }
     }
 
-    /// The same client, which adds `why` when a member refuses it for want of a login or permission.
-    pub fn without_login(mut self, why: String) -> Self {
-        self.without = Some(why);
-        self
+    /// Appends `hint` to 401 and 403 errors, to explain why no credentials were sent.
+    pub fn with_login_hint(self, hint: String) -> Self {
+        Self { login_hint: Some(hint), ..self }
     }
 
-    /// The same client without the permission `exec`, whoever logs in: definitions that need it are refused.
-    pub fn without_exec(mut self) -> Self {
-        self.declines_exec = true;
-        self
+    /// Gives up the `exec` permission, even for admins: the member rejects definitions that need it.
+    pub fn without_exec(self) -> Self {
+        Self { declines_exec: true, ..self }
     }
 
-    /// `GET /cluster` and the like, decoded.
-    pub(crate) async fn get<T: DeserializeOwned>(&self, path: Path<'_>) -> Result<T, Error> {
-        self.call(Method::GET, path, None).await?.decode()
-    }
-
-    /// All tasks, templates or the like whose id matches the glob (empty: all), with the given fields only.
-    pub(crate) async fn list<T: DeserializeOwned>(
-        &self,
-        kind: &str,
-        pattern: &str,
-        fields: &[&str],
-    ) -> Result<Vec<T>, Error> {
-        let (mut all, mut memory) = (Vec::new(), 0);
-        loop {
-            let (offset, limit) = (all.len().to_string(), PAGE.to_string());
-            let mut query = vec![("pattern", pattern), ("offset", &offset), ("limit", &limit)];
-            query.extend(fields.iter().map(|field| ("fields", *field)));
-            let path = Path { segments: &[kind], query: &query };
-            let answer = self.call(Method::GET, path, None).await?;
-            memory += answer.body.memory();
-            if memory > self.memory {
-                return Err(self.unread(ReadError::TooLarge(self.memory)));
-            }
-            let mut page: BTreeMap<String, Option<Vec<T>>> = answer.decode()?;
-            let page = page.remove(kind).flatten().unwrap_or_default();
-            let last = page.len() < PAGE;
-            all.extend(page);
-            if last {
-                return Ok(all);
-            }
-        }
-    }
-
-    /// Sends `body` as JSON; any 2xx is a success.
+    /// Sends a request with an optional JSON body, and reads the response.
     pub(crate) async fn call(
         &self,
         method: Method,
-        path: Path<'_>,
-        body: Option<&serde_json::Value>,
-    ) -> Result<Answer, Error> {
-        let name = path.segments.last().copied().unwrap_or_default();
-        let mut request = self.request(method, path);
+        path: ApiPath<'_>,
+        query: UrlQuery<'_>,
+        body: Option<Json>,
+    ) -> Result<ApiResponse<'_>, Error> {
+        let mut request = self.request(method, path).query(query);
         if let Some(body) = body {
-            request = request.json(body);
+            request = request.json(&body);
         }
-        let response = self.send(request).await?;
-        let (status, headers) = (response.status(), response.headers().clone());
-        let body = self.body(response).await?;
-        if status.is_success() {
-            return Ok(Answer { address: self.address.clone(), headers, body });
-        }
-        Err(match self.refusal(status, &headers, &body.text) {
-            // A name with a slash leads to a place that the API does not have.
-            Error::Refused { status: 404, text } if text == "Not Found" => {
-                Error::Refused { status: 404, text: format!("there is no {name:?}") }
+        match self.send(request).await {
+            Ok(response) => self.read(response).await,
+            // An id that contains a slash matches no route, and the router's error does not name it.
+            Err(Error::Refused { status: 404, text }) if text == "Not Found" => {
+                let text = format!("{:?} does not exist", path.last().unwrap_or(&""));
+                Err(Error::Refused { status: 404, text })
             }
-            refusal => refusal,
-        })
+            Err(error) => Err(error),
+        }
     }
 
-    /// Status and body as they are, also for statuses that are no success.
-    pub(crate) async fn look(&self, path: Path<'_>) -> Result<(StatusCode, Answer), Error> {
-        let response = self.send(self.request(Method::GET, path)).await?;
-        let (status, headers) = (response.status(), response.headers().clone());
-        let body = self.body(response).await?;
-        Ok((status, Answer { address: self.address.clone(), headers, body }))
-    }
-
-    pub(crate) fn request(&self, method: Method, path: Path<'_>) -> RequestBuilder {
-        let url = self.url(path);
+    pub(crate) fn request(&self, method: Method, path: ApiPath<'_>) -> RequestBuilder {
+        let mut url = self.address.0.clone();
+        let mut segments = url.path_segments_mut().expect("an http URL has a path");
+        segments.pop_if_empty().extend(["kapacitor", "v1"]).extend(path);
+        drop(segments);
         let mut request = self.http.request(method, url);
         if self.declines_exec {
             request = request.header("X-Kapacitor-Without-Exec", "true");
@@ -223,79 +149,70 @@ impl Client {
         }
     }
 
+    /// Sends a request. Any status other than 2xx is an error.
     pub(crate) async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
-        let sent = async {
-            let (client, request) = request.build_split();
-            connect::send(&client, request?).await
-        };
-        sent.await.map_err(|e| Error::of_transport(&self.address, &e))
-    }
-
-    fn url(&self, path: Path<'_>) -> Url {
-        let mut url = self.address.0.clone();
-        url.path_segments_mut()
-            .expect("an http URL has a path")
-            .pop_if_empty()
-            .extend(BASE.split('/'))
-            .extend(path.segments);
-        if !path.query.is_empty() {
-            url.query_pairs_mut().extend_pairs(path.query);
+        let (http, request) = request.build_split();
+        let sent = async { connect::send(&http, request?).await };
+        let response = sent.await.map_err(|e| Error::of_transport(&self.address, &e))?;
+        let (status, code) = (response.status(), response.status().as_u16());
+        if status.is_success() {
+            return Ok(response);
         }
-        url
-    }
-
-    pub(crate) async fn body(&self, response: Response) -> Result<Body, Error> {
-        read(response, self.memory).await.map_err(|error| self.unread(error))
-    }
-
-    fn unread(&self, error: ReadError) -> Error {
-        if let ReadError::Connection(error) = error {
-            return Error::of_transport(&self.address, &error);
-        }
-        let why = format!("sent an answer that cannot be read ({error})");
-        Error::NotTheApi { address: self.address.to_string(), why }
-    }
-
-    pub(crate) fn refusal(&self, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Error {
-        let code = status.as_u16();
-        if let Ok(ErrorBody { error }) = serde_json::from_slice(body)
-            && !error.is_empty()
-        {
-            let text = match &self.without {
-                Some(why) if matches!(code, 401 | 403) => format!("{error}\n{why}"),
-                _ => error,
+        let response = self.read(response).await?;
+        let json: Json = response.decode().unwrap_or_default();
+        if let Some(error) = json["error"].as_str().filter(|error| !error.is_empty()) {
+            let text = match &self.login_hint {
+                Some(hint) if matches!(code, 401 | 403) => format!("{error}\n{hint}"),
+                _ => error.to_owned(),
             };
-            return Error::Refused { status: code, text };
+            return Err(Error::Refused { status: code, text });
         }
-        let body = String::from_utf8_lossy(body);
-        let body: String = body.trim().chars().take(SHOWN_BODY_CHARS).collect();
-        // Proxies answer 5xx, 401 and 403 in the name of a member: those are passed on as they are.
-        let foreign = !headers.contains_key("x-kapacitor-version")
+        let body = String::from_utf8_lossy(&response.body.text);
+        let body: String = body.trim().chars().take(QUOTED_BODY_CHARS).collect();
+        // A proxy in front of a member may send 5xx and these statuses, so they do not mean that the address is wrong.
+        let is_other_server = !response.headers.contains_key("x-kapacitor-version")
             && status.is_client_error()
             && !matches!(code, 401 | 403 | 407 | 408 | 429);
-        if foreign || status.is_redirection() {
-            let why = format!("answered {status} ({body})");
-            return Error::NotTheApi { address: self.address.to_string(), why };
+        if is_other_server || status.is_redirection() {
+            return Err(Error::not_the_api(&self.address, format!("returned {status} ({body})")));
         }
-        Error::Refused {
-            status: code,
-            text: format!("invalid response: code {code}: body: {body}"),
+        let text = format!("invalid response: code {code}: body: {body}");
+        Err(Error::Refused { status: code, text })
+    }
+
+    async fn read(&self, response: Response) -> Result<ApiResponse<'_>, Error> {
+        let headers = response.headers().clone();
+        let body = read(response, self.memory).await.map_err(|error| self.read_error(error))?;
+        Ok(ApiResponse { address: &self.address, headers, body })
+    }
+
+    pub(crate) fn read_error(&self, error: ReadError) -> Error {
+        match error {
+            ReadError::Connection(error) => Error::of_transport(&self.address, &error),
+            _ => Error::not_the_api(&self.address, format!("sent too much data ({error})")),
         }
     }
 }
 
-impl Answer {
-    /// What the member has to say beside.
+impl ApiResponse<'_> {
+    /// Warnings about a definition that was accepted, such as a database that InfluxDB does not have.
     pub(crate) fn notes(&self) -> Vec<String> {
         let notes = self.headers.get_all("x-kapacitor-note").iter();
         notes.map(|note| String::from_utf8_lossy(note.as_bytes()).into_owned()).collect()
     }
 
     pub(crate) fn decode<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        serde_json::from_slice(&self.body.text).map_err(|e| Error::NotTheApi {
-            address: self.address.to_string(),
-            why: format!("sent an answer that is not understood ({e})"),
-        })
+        serde_json::from_slice(&self.body.text).map_err(|e| self.invalid(&e))
+    }
+
+    /// Decodes `{"KEY": [...]}`. The original sends `null` for an empty list.
+    pub(crate) fn decode_list<T: DeserializeOwned>(&self, key: &str) -> Result<Vec<T>, Error> {
+        let list = self.decode::<Map<String, Json>>()?.remove(key).unwrap_or_default();
+        serde_json::from_value(list).map(Option::unwrap_or_default).map_err(|e| self.invalid(&e))
+    }
+
+    fn invalid(&self, error: &serde_json::Error) -> Error {
+        Error::not_the_api(self.address, format!("sent an invalid response ({error})"))
     }
 }
 
@@ -307,9 +224,9 @@ mod tests {
     fn ids_are_encoded_and_a_path_before_the_api_is_kept() {
         let options = Options { url: "http://proxy/member/1/".to_owned(), ..Options::default() };
         let client = Client::new(options).expect("a client");
-        let path = Path { segments: &["tasks", "a/b ü"], query: &[("pattern", "x&*")] };
+        let request = client.request(Method::GET, &["tasks", "a/b ü"]).query(&[("pattern", "x&*")]);
         assert_eq!(
-            client.url(path).as_str(),
+            request.build().expect("a request").url().as_str(),
             "http://proxy/member/1/kapacitor/v1/tasks/a%2Fb%20%C3%BC?pattern=x%26*"
         );
     }

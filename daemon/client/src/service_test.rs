@@ -1,45 +1,35 @@
-//! `/service-tests`: one message to a service, and what came of it.
+//! `/service-tests`: sends a test message to a service such as Slack.
 
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::error::Error;
-use crate::request::{Client, Path};
+use crate::{Client, Error};
 
-/// What came of a test.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tested {
-    /// The service took the message.
-    pub success: bool,
-    /// Why it did not.
-    #[serde(default)]
-    pub message: String,
-}
-
-#[derive(Deserialize)]
-struct Services {
-    services: Option<Vec<Service>>,
-}
-
-/// A service that can be tested.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Service {
-    /// `slack`, `smtp`, ….
+    /// `slack`, `smtp`, …
     pub name: String,
 }
 
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceTest {
+    pub name: String,
+    pub success: bool,
+    /// The reason for a failure.
+    pub message: String,
+}
+
 impl Client {
-    /// The services whose names match the glob (empty: all).
-    pub async fn service_tests(&self, pattern: &str) -> Result<Vec<Service>, Error> {
-        let path = Path { segments: &["service-tests"], query: &[("pattern", pattern)] };
-        let list: Services = self.get(path).await?;
-        Ok(list.services.unwrap_or_default())
+    /// The services that can be tested and whose names match a glob pattern.
+    pub async fn services(&self, pattern: &str) -> Result<Vec<Service>, Error> {
+        let query = [("pattern", pattern)];
+        self.call(Method::GET, &["service-tests"], &query, None).await?.decode_list("services")
     }
 
-    /// Has the member send a service its test message.
-    pub async fn test_service(&self, name: &str) -> Result<Tested, Error> {
-        let path = ["service-tests", name];
-        self.call(Method::POST, Path::of(&path), Some(&json!({}))).await?.decode()
+    pub async fn test_service(&self, name: String) -> Result<ServiceTest, Error> {
+        let result = self.post(&["service-tests", &name], json!({})).await?.decode()?;
+        Ok(ServiceTest { name, ..result })
     }
 }

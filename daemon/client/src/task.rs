@@ -1,135 +1,113 @@
-//! `/tasks`: list, show, create, change, delete.
+//! `/tasks` and `/templates`.
 
-use reqwest::Method;
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
-use crate::error::Error;
-use crate::request::{Answer, Client, DRY_RUN, Path};
-use crate::vars::Vars;
+use crate::resource::Notes;
+use crate::{Client, Error};
 
-/// A task as the API shows it. Fields that were not asked for are empty.
+/// A task as the API returns it. Fields that were not requested are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Task {
-    /// Its name.
     pub id: String,
-    /// The template it was made from, or empty.
+    /// Empty for a task without a template.
     pub template_id: String,
     /// `stream` or `batch`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Databases and retention policies whose points it gets.
     pub dbrps: Vec<DbRp>,
-    /// Its TICKscript, formatted.
+    /// The TICKscript, formatted.
     pub script: String,
-    /// Its variables.
     pub vars: Vars,
-    /// Its graph in the DOT language.
+    /// The task's graph in the DOT language.
     pub dot: String,
     /// `enabled` or `disabled`.
     pub status: String,
-    /// It runs.
     pub executing: bool,
-    /// Why it stopped, or empty.
     pub error: String,
-    /// RFC 3339.
+    /// RFC 3339, like the other times.
     pub created: String,
-    /// RFC 3339.
     pub modified: String,
-    /// RFC 3339; the year 1 for never.
+    /// The year 1 if the task was never enabled.
     pub last_enabled: String,
-    /// Conditions on tags by which the member finds the task for a point, while it runs.
+    /// The tag conditions by which the member routes points to the running task.
     pub index: Vec<String>,
+}
+
+/// A template as the API returns it. The fields mean the same as in [`Task`].
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Template {
+    pub id: String,
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub script: String,
+    /// The variables with their default values.
+    pub vars: Vars,
+    pub dot: String,
+    pub error: String,
+    pub created: String,
+    pub modified: String,
 }
 
 /// A database and one of its retention policies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DbRp {
-    /// Database.
     pub db: String,
-    /// Retention policy.
     pub rp: String,
 }
 
-/// What to make of a task; what is `None` or empty stays as it is.
+pub type Vars = BTreeMap<String, Var>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Var {
+    /// One of `bool int float string regex duration lambda list star`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// `null` if a template has no default. A duration is nanoseconds or a string such as `"10s"`.
+    #[serde(default)]
+    pub value: Json,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub description: String,
+}
+
+/// Creates or updates a task or template. Fields that are `None` or empty are left unchanged. A template has only `id`,
+/// `kind` and `script`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub struct TaskChange {
-    /// Name, for a new one.
+pub struct DefinitionChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Template to make it from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template_id: Option<String>,
-    /// `stream` or `batch`.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Databases and retention policies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dbrps: Vec<DbRp>,
-    /// TICKscript.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
-    /// `enabled` or `disabled`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
-    /// Variables, all of them.
+    /// Replaces all variables.
     #[serde(skip_serializing_if = "Vars::is_empty")]
     pub vars: Vars,
 }
 
-/// A task that was created or changed, and what the member did with it beside.
-#[derive(Clone, Debug)]
-pub struct Saved {
-    /// As it is now.
-    pub task: Task,
-    /// Remarks, such as a database that InfluxDB does not have.
-    pub notes: Vec<String>,
-}
-
 impl Client {
-    /// All tasks whose id matches the glob (empty: all), with the given fields only, by id.
+    /// The tasks whose ids match a glob pattern, sorted by id. See [`Client::list`].
     pub async fn tasks(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Task>, Error> {
         self.list("tasks", pattern, fields).await
     }
 
-    /// A task; inside the running replay `replay` if one is named.
-    pub async fn task(&self, id: &str, replay: Option<&str>) -> Result<Task, Error> {
-        let query: Vec<_> = replay.iter().map(|replay| ("replay-id", *replay)).collect();
-        self.get(Path { segments: &["tasks", id], query: &query }).await
+    pub async fn task(&self, id: &str) -> Result<Task, Error> {
+        self.get(&["tasks", id], &[]).await
     }
 
-    /// Creates a task.
-    pub async fn create_task(&self, change: &TaskChange) -> Result<Saved, Error> {
-        Self::saved(&self.call(Method::POST, Path::of(&["tasks"]), Some(&json!(change))).await?)
-    }
-
-    /// Whether a task could be created and run; nothing changes.
-    pub async fn check_task(&self, change: &TaskChange) -> Result<(), Error> {
-        let path = Path { segments: &["tasks"], query: &DRY_RUN };
-        self.call(Method::POST, path, Some(&json!(change))).await.map(drop)
-    }
-
-    /// Changes a task. A running one goes on as it was until it is disabled and enabled.
-    pub async fn change_task(&self, id: &str, change: &TaskChange) -> Result<Saved, Error> {
-        let body = json!(change);
-        Self::saved(&self.call(Method::PATCH, Path::of(&["tasks", id]), Some(&body)).await?)
-    }
-
-    /// Starts or stops a task.
-    pub async fn set_task_enabled(&self, id: &str, enabled: bool) -> Result<Saved, Error> {
+    pub async fn set_task_enabled(&self, id: &str, enabled: bool) -> Result<Notes, Error> {
         let status = if enabled { "enabled" } else { "disabled" };
-        let change = TaskChange { status: Some(status.to_owned()), ..TaskChange::default() };
-        self.change_task(id, &change).await
-    }
-
-    /// Deletes a task; one that does not exist is deleted already.
-    pub async fn delete_task(&self, id: &str) -> Result<(), Error> {
-        self.call(Method::DELETE, Path::of(&["tasks", id]), None).await.map(drop)
-    }
-
-    fn saved(answer: &Answer) -> Result<Saved, Error> {
-        Ok(Saved { task: answer.decode()?, notes: answer.notes() })
+        self.update(&["tasks", id], &json!({"status": status})).await
     }
 }

@@ -1,5 +1,4 @@
-//! Calls against servers that are not what the address promises. What the commands make of answers is
-//! tested in `cli`.
+//! Calls to servers that are not members. The `cli` crate tests how commands use the responses.
 
 use std::sync::Arc;
 
@@ -16,18 +15,18 @@ fn client(url: &str, trust: Trust) -> Client {
     Client::new(options).expect("a client")
 }
 
-/// Answers every request with `answer`.
-async fn serve(answer: &'static str) -> String {
-    listen(answer, None).await
+/// Responds to every request with `response`.
+async fn serve(response: &'static str) -> String {
+    listen(response, None).await
 }
 
-/// The same over TLS, with a certificate that no system trusts; also the certificate, PEM.
-async fn serve_tls(answer: &'static str) -> (String, Vec<u8>) {
+/// Like `serve`, but over TLS with a self-signed certificate. Also returns the certificate as PEM.
+async fn serve_tls(response: &'static str) -> (String, Vec<u8>) {
     let (acceptor, certificate) = acceptor();
-    (listen(answer, Some(acceptor)).await, certificate)
+    (listen(response, Some(acceptor)).await, certificate)
 }
 
-async fn listen(answer: &'static str, acceptor: Option<TlsAcceptor>) -> String {
+async fn listen(response: &'static str, acceptor: Option<TlsAcceptor>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("bound").port();
     let scheme = if acceptor.is_some() { "https" } else { "http" };
@@ -38,12 +37,12 @@ async fn listen(answer: &'static str, acceptor: Option<TlsAcceptor>) -> String {
                 Some(acceptor) => {
                     let Ok(mut stream) = acceptor.accept(stream).await else { continue };
                     let _ = stream.read(&mut request).await;
-                    let _ = stream.write_all(answer.as_bytes()).await;
+                    let _ = stream.write_all(response.as_bytes()).await;
                     let _ = stream.shutdown().await;
                 }
                 None => {
                     let _ = stream.read(&mut request).await;
-                    let _ = stream.write_all(answer.as_bytes()).await;
+                    let _ = stream.write_all(response.as_bytes()).await;
                 }
             }
         }
@@ -82,35 +81,32 @@ async fn a_certificate_is_trusted_by_its_authority_or_blindly() {
 }
 
 #[test]
-fn an_authority_that_is_none_is_refused() {
+fn an_empty_ca_file_is_rejected() {
     let trust = Trust::Only(Vec::new());
     let error = Client::new(Options { trust, ..Options::default() }).err().expect("refused");
-    let expect = "the authority holds no certificate";
+    let expect = "the CA file contains no certificate";
     assert!(matches!(&error, Error::Setup(why) if why == expect), "{error}");
 }
 
 #[tokio::test]
-async fn what_is_no_member_is_told_from_a_member_that_refuses() {
-    for (answer, expect) in [
-        ("220 mail.example ESMTP\r\n", "does not speak HTTP"),
-        ("", "closed the connection without an answer"),
-        (
-            "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n<html>",
-            "sent an answer that is not understood",
-        ),
-        ("HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n", "answered 302 Found"),
+async fn other_servers_are_distinguished_from_a_member_that_returns_an_error() {
+    for (response, expect) in [
+        ("220 mail.example ESMTP\r\n", "is not an HTTP server"),
+        ("", "closed the connection without responding"),
+        ("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n<html>", "sent an invalid response"),
+        ("HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n", "returned 302 Found"),
         (
             "HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\nnginx",
-            "answered 404 Not Found (nginx)",
+            "returned 404 Not Found (nginx)",
         ),
     ] {
-        let url = serve(answer).await;
+        let url = serve(response).await;
         let error = client(&url, Trust::System).cluster().await.expect_err(expect);
         assert!(matches!(error, Error::NotTheApi { .. }), "{error:?}");
         assert!(error.to_string().starts_with(&format!("{url} {expect}")), "{error}");
         assert!(error.to_string().contains("9092 by default"), "{error}");
     }
-    for (answer, status, expect) in [
+    for (response, status, expect) in [
         ("HTTP/1.1 409 Conflict\r\nConnection: close\r\n\r\n{\"error\":\"busy\"}", 409, "busy"),
         (
             "HTTP/1.1 502 Bad Gateway\r\nConnection: close\r\n\r\nproxy",
@@ -118,25 +114,26 @@ async fn what_is_no_member_is_told_from_a_member_that_refuses() {
             "invalid response: code 502: body: proxy",
         ),
     ] {
-        let error = client(&serve(answer).await, Trust::System).cluster().await.expect_err(expect);
+        let error =
+            client(&serve(response).await, Trust::System).cluster().await.expect_err(expect);
         assert_eq!((error.status(), error.to_string().as_str()), (Some(status), expect));
     }
 }
 
 #[tokio::test]
 async fn a_member_that_has_moved_is_named_with_its_new_address() {
-    let answer = "HTTP/1.1 301 Moved Permanently\r\nLocation: https://new.example/kap\r\nContent-Length: 0\r\n\r\n";
-    let url = serve(answer).await;
-    let error = client(&url, Trust::System).ready().await.expect_err("nothing is asked there");
+    let response = "HTTP/1.1 301 Moved Permanently\r\nLocation: https://new.example/kap\r\nContent-Length: 0\r\n\r\n";
+    let url = serve(response).await;
+    let error = client(&url, Trust::System).ping().await.expect_err("the redirect is not followed");
     let expect = format!("cannot reach {url}: moved to https://new.example/kap");
     assert_eq!(error.to_string(), expect);
 }
 
 #[tokio::test]
-async fn a_member_that_is_away_is_named_with_the_reason() {
+async fn an_unreachable_member_is_reported_with_the_reason() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("bound"));
     drop(listener);
-    let error = client(&url, Trust::System).ready().await.expect_err("nobody listens");
+    let error = client(&url, Trust::System).ping().await.expect_err("the port is closed");
     assert_eq!(error.to_string(), format!("cannot reach {url}: connection refused"));
 }

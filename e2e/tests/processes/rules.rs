@@ -48,8 +48,7 @@ fn a_rule_is_run_over_the_past() {
     let said =
         run("kapacitor", &["test", &stream, "-since", "2h", "-from", &url, "-against", &other]);
     assert_eq!(said.code, Some(0), "{}{}", said.out, said.err);
-    for expect in
-        ["CRITICAL cpu:host=a b", "to: topic:cpu", "with 0 alerts: ", " are new, 0 are gone"]
+    for expect in ["CRITICAL cpu:host=a b", "to: topic:cpu", "(0 alerts): ", " are new, 0 are gone"]
     {
         assert!(said.out.contains(expect), "{expect}\n{}", said.out);
     }

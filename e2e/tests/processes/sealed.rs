@@ -199,7 +199,7 @@ fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
         if said.code == Some(0) { Ok(()) } else { Err(said.err) }
     });
     let said = list(&new);
-    assert!(said.code == Some(1) && said.err.contains("-caCert FILE names"), "{said:?}");
+    assert!(said.code == Some(1) && said.err.contains("use -caCert FILE"), "{said:?}");
     show(&new);
     until(SOON, "the renewed one is shown", || trusts(&new));
     assert_eq!(list(&old).code, Some(1), "it is not the old one");

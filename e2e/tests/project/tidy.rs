@@ -44,7 +44,7 @@ const CORE: &[&str] =
 
 /// Files that read responses of other servers themselves: there, each part is handed on, or each call has a limit.
 const READERS: [&str; 3] =
-    ["daemon/connect/src/response.rs", "daemon/client/src/stream.rs", "daemon/src/net/call.rs"];
+    ["daemon/connect/src/response.rs", "daemon/client/src/download.rs", "daemon/src/net/call.rs"];
 
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e lies in the root").to_owned()

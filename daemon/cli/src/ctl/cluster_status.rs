@@ -1,143 +1,103 @@
-//! `kapacitorctl cluster status`: the health of the cluster, for people and (`-o json`) for tools.
-
-use std::fmt::Write as _;
+//! `kapacitorctl cluster status`
 
 use client::MemberId;
-use client::cluster::{Cluster, Member, Run, Task, Topic};
+use client::cluster::{Cluster, Member, Replication, TaskInstance, TaskPlacement, TopicOwners};
+use jiff::tz::TimeZone;
 
-use crate::table::{self, Column};
-use crate::tool::{Call, Command, FORMAT, Failure, Text};
+use crate::command::{Call, Command, CommandResult, FORMAT};
+use crate::dates;
+use crate::table::{self, Column, left};
 
 pub(crate) const COMMAND: Command = Command {
     name: "cluster status",
     arguments: "",
-    about: "Shows how the cluster and each member are, as the asked member sees them.",
+    about: "Shows the state of the members, topics and tasks.",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
 
-/// Topics and tasks that the text form shows; `-o json` shows all that the member tells.
-const SHOWN: usize = 50;
+/// Maximum number of topics and of tasks in the text output. `-o json` shows all that the member sends.
+const MAX_ROWS: usize = 50;
 
-const TOPICS: [Column; 3] =
-    [Column::new("Topic", 20), Column::new("Pending", 8), Column::new("Owners", 0)];
-const TASKS: [Column; 2] = [Column::new("Task", 20), Column::new("Runs On", 0)];
-
-const COLUMNS: [Column; 8] = [
-    Column::new("Member ID", 38),
-    Column::new("API Address", 12),
-    Column::new("Status", 8),
-    Column::new("Since", 7),
-    Column::new("Ready", 8),
-    Column::new("Version", 8),
-    Column::new("Boot", 14),
-    Column::new("Last Sync", 10),
+const MEMBERS: [Column; 8] = [
+    left("Member ID", 38),
+    left("API Address", 12),
+    left("Status", 8),
+    left("Since", 7),
+    left("Ready", 8),
+    left("Version", 8),
+    left("Boot", 14),
+    left("Last Sync", 10),
 ];
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    call.exactly::<0>("cluster status takes no argument")?;
+async fn run(call: Call) -> CommandResult {
     let cluster = call.client()?.cluster().await?;
     Ok(call.show(&cluster, || render(&cluster)))
 }
 
-/// The text form.
-pub(crate) fn render(cluster: &Cluster) -> String {
-    let rows: Vec<Vec<String>> = cluster.members.iter().map(row).collect();
-    let mut text = format!(
-        "State: {}\nCluster ID: {}\nLocal Member ID: {}\nVersion: {}\nReady: {}\n",
-        cluster.state,
-        cluster.cluster_id,
-        cluster.member_id,
-        cluster.version,
-        yes_or_no(Some(cluster.ready)),
-    );
-    let known = &cluster.replication;
-    let _ = writeln!(
-        text,
-        "Replicated: {} definitions, {} event states, {} delivered, {} pending; {} syncs, {} failed; {} conflicts",
-        known.specs,
-        known.states,
-        known.done,
-        known.pending,
-        known.syncs,
-        known.syncs_failed,
-        known.conflicts,
-    );
-    for conflict in &cluster.conflicts {
-        let _ = writeln!(text, "Conflict: {conflict}");
-    }
-    text += &table::render(&COLUMNS, &rows);
-    text += &topics(cluster);
-    text + &tasks(cluster)
-}
+pub(super) fn render(cluster: &Cluster) -> String {
+    let Replication { specs, states, done, pending, syncs, syncs_failed, conflicts } =
+        cluster.replication;
+    let mut text = super::member::heading(cluster);
+    text.extend([
+        format!("Version: {}\nReady: {}\n", cluster.version, yes_or_no(cluster.ready)),
+        format!("Replicated: {specs} definitions, {states} event states, {done} delivered, "),
+        format!("{pending} pending; {syncs} syncs, {syncs_failed} failed; {conflicts} conflicts\n"),
+    ]);
+    text.extend(cluster.conflicts.iter().map(|conflict| format!("Conflict: {conflict}\n")));
+    text += &table::render(MEMBERS, cluster.members.iter().map(member_row));
 
-fn topics(cluster: &Cluster) -> String {
-    if cluster.topics.is_empty() {
-        return String::new();
-    }
-    let row = |topic: &Topic| {
-        let owners: Vec<String> = topic.owners.iter().map(|id| name(cluster, *id)).collect();
-        vec![topic.topic.clone(), topic.pending.to_string(), owners.join(" ")]
+    let topics = cluster.topics.iter().map(|TopicOwners { topic, owners, pending }| {
+        let owners: Vec<String> = owners.iter().map(|id| address_of(cluster, *id)).collect();
+        [topic.clone(), pending.to_string(), owners.join(" ")]
+    });
+    let columns = [left("Topic", 20), left("Pending", 8), left("Owners", 0)];
+    text += &short_table(columns, topics, cluster.topics_total);
+
+    let instance = |TaskInstance { member, warm }: &TaskInstance| {
+        address_of(cluster, *member) + if *warm { "" } else { " (warming up)" }
     };
-    let rows: Vec<Vec<String>> = cluster.topics.iter().take(SHOWN).map(row).collect();
-    format!("\n{}{}", table::render(&TOPICS, &rows), more(rows.len(), cluster.topics_total))
+    let tasks = cluster.tasks.iter().map(|TaskPlacement { id, runs }| {
+        [id.clone(), runs.iter().map(instance).collect::<Vec<_>>().join(", ")]
+    });
+    text + &short_table([left("Task", 20), left("Runs On", 0)], tasks, cluster.tasks_total)
 }
 
-fn tasks(cluster: &Cluster) -> String {
-    if cluster.tasks.is_empty() {
-        return String::new();
-    }
-    let run = |run: &Run| {
-        let note = if run.warm { "" } else { " (warming up)" };
-        format!("{}{note}", name(cluster, run.member))
-    };
-    let row = |task: &Task| {
-        vec![task.id.clone(), task.runs.iter().map(run).collect::<Vec<_>>().join(", ")]
-    };
-    let rows: Vec<Vec<String>> = cluster.tasks.iter().take(SHOWN).map(row).collect();
-    format!("\n{}{}", table::render(&TASKS, &rows), more(rows.len(), cluster.tasks_total))
+/// The first rows of a table with `total` rows, and the number of those left out.
+fn short_table<const N: usize>(
+    columns: [Column; N],
+    rows: impl ExactSizeIterator<Item = [String; N]>,
+    total: usize,
+) -> String {
+    let shown = rows.len().min(MAX_ROWS);
+    let more =
+        if total > shown { format!("… and {} more\n", total - shown) } else { String::new() };
+    let table = table::render(columns, rows.take(shown));
+    if shown == 0 { String::new() } else { format!("\n{table}{more}") }
 }
 
-fn more(shown: usize, total: usize) -> String {
-    if total > shown { format!("… and {} more\n", total - shown) } else { String::new() }
-}
-
-/// A member by the host people know it by.
-fn name(cluster: &Cluster, id: MemberId) -> String {
+/// People know a member by its API address. Falls back to the id.
+pub(super) fn address_of(cluster: &Cluster, id: MemberId) -> String {
     let found = cluster.members.iter().find(|member| member.id == id);
     found.map_or_else(|| id.to_string(), |member| member.api_address.clone())
 }
 
-fn row(member: &Member) -> Vec<String> {
-    let sync = match (&member.last_sync, member.digest_equal) {
-        (Some(at), Some(false)) => format!("{} (differing)", whole_seconds(at)),
-        (Some(at), _) => whole_seconds(at),
-        (None, _) => "-".to_owned(),
-    };
-    vec![
+fn member_row(member: &Member) -> [String; 8] {
+    let time = |text: &str| dates::reformat(text, "%Y-%m-%dT%H:%M:%SZ", &TimeZone::UTC);
+    let or_dash = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
+    let differs = if member.digest_equal == Some(false) { " (out of sync)" } else { "" };
+    [
         member.id.to_string(),
         member.api_address.clone(),
         member.status.to_string(),
-        whole_seconds(&member.since),
-        yes_or_no(member.ready).to_owned(),
-        member.version.clone().unwrap_or_else(|| "-".to_owned()),
-        member.boot.map_or_else(|| "-".to_owned(), |boot| boot.to_string()),
-        sync,
+        time(&member.since),
+        or_dash(member.ready.map(yes_or_no)),
+        or_dash(member.version.clone()),
+        or_dash(member.boot.map(|boot| boot.to_string())),
+        or_dash(member.last_sync.as_ref().map(|at| time(at) + differs)),
     ]
 }
 
-/// An RFC 3339 time in UTC without its fraction.
-fn whole_seconds(time: &str) -> String {
-    match time.split_once('.') {
-        Some((seconds, fraction)) if fraction.ends_with('Z') => format!("{seconds}Z"),
-        _ => time.to_owned(),
-    }
-}
-
-fn yes_or_no(known: Option<bool>) -> &'static str {
-    match known {
-        Some(true) => "yes",
-        Some(false) => "no",
-        None => "-",
-    }
+fn yes_or_no(value: bool) -> String {
+    if value { "yes" } else { "no" }.to_owned()
 }

@@ -1,248 +1,178 @@
-//! `kapacitorctl doctor`: shows the problems that members know, has each look around, compares what they say, and tells
-//! what to do.
-//!
-//! Exit code 1 when something is wrong.
+//! `kapacitorctl doctor`: shows the problems that the members report, runs the health check on each member, and compares
+//! the results.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 
-use client::MemberId;
-use client::cluster::{Check, Cluster, Member, Status};
+use client::cluster::{Cluster, Member, MemberCheck, PortCheck, Status};
 use client::problem::Problem;
 use jiff::{SignedDuration, Timestamp};
+use serde::Serialize;
+use serde_json::json;
 
-use crate::tool::{Call, Command, Failure, Text};
+use super::cluster_status::address_of;
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
+use crate::terminal;
 
-/// Clocks may differ by so much: far less than `delay-per-member`.
-const SKEW: SignedDuration = SignedDuration::from_secs(1);
+/// The largest acceptable difference between clocks. It is far below `delay-per-member`.
+const MAX_SKEW: SignedDuration = SignedDuration::from_secs(1);
 
-const OPEN_UDP: &str = "open the gossip port for UDP between the two, in both directions";
+const OPEN_UDP: &str = "open the gossip port for UDP between the two members, in both directions";
+const OPEN_GOSSIP: &str = "start the member, or open the gossip port (9090, TCP and UDP)";
+const OPEN_RPC: &str = "start the member, or open the RPC port (9091, TCP)";
+const OPEN_API: &str = "start the member, or open the API port (9092, TCP) and check its address";
+const FIX_NAME: &str = "give that member a `hostname` or `advertise-address` that all can resolve";
+const SAME_KEYS: &str = "use the same [cluster] keys and keys-file on all members";
 
 pub(crate) const COMMAND: Command = Command {
     name: "doctor",
     arguments: "[API address]...",
-    about: "Shows the problems of all members, such as receivers that refuse alerts, and checks names, ports both \
-            ways, clocks and keys; says what to do. Exit code 1 if something is wrong. Your login goes to the asked \
-            member, and to others whose address you name.",
-    flags: &[],
+    about: "Finds problems in the cluster and explains how to fix them.\n\
+            Shows the problems that members report, such as receivers that reject alerts, and checks host\n\
+            names, ports, clocks and keys. Exits with code 1 if anything is wrong. Your credentials are sent\n\
+            only to the member at -url and to the members whose API addresses you list.",
+    flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
 
-/// What one member said, and how far its clock is from ours.
-struct Said {
-    check: Check,
-    /// Its clock minus ours, and how wrong that may be.
-    skew: Option<(SignedDuration, SignedDuration)>,
+/// One member's health check.
+struct Checked {
+    check: MemberCheck,
+    /// The member's clock minus ours. It reads its clock last, so this is measured at the end of the request.
+    skew: Option<SignedDuration>,
+    /// The duration of the request, which is the margin of error of `skew`.
+    took: SignedDuration,
 }
 
-/// Something wrong, and what to do.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Serialize)]
 struct Finding {
-    what: String,
-    then: String,
+    text: String,
+    remedy: String,
 }
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let asked = call.client()?;
-    let named = &call.given.arguments;
-    let cluster = asked.cluster().await?;
-    let mut said = BTreeMap::new();
-    let mut findings: Vec<Finding> = known(asked.problems().await?).collect();
+impl Finding {
+    fn new(text: impl Into<String>, remedy: impl Into<String>) -> Self {
+        Self { text: text.into(), remedy: remedy.into() }
+    }
+}
+
+async fn run(call: Call) -> CommandResult {
+    let client = call.client()?;
+    let cluster = client.cluster().await?;
+    let mut findings = Vec::new();
+    for Problem { text, remedy, since, members } in client.problems().await? {
+        findings.push(Finding::new(
+            format!("{text} (on {}, since {since})", members.join(", ")),
+            remedy,
+        ));
+    }
+    let mut checked = Vec::new();
     for member in &cluster.members {
+        let address = &member.api_address;
+        terminal::progress(&format!("checking {address}"));
         let client = if member.id == cluster.member_id {
-            asked.clone()
+            client.clone()
         } else {
-            let url = format!("{}://{}", asked.address().scheme(), member.api_address);
-            call.client_of(&url, named.contains(&member.api_address).then_some(&asked))?
+            let url = format!("{}://{address}", client.address().scheme());
+            call.peer_client(url, call.line.arguments.contains(address).then_some(&client))?
         };
-        let before = Timestamp::now();
+        let start = Timestamp::now();
         match client.check().await {
             Ok(check) => {
-                let skew = skew(&check, before, Timestamp::now());
-                said.insert(member.id, Said { check, skew });
+                let end = Timestamp::now();
+                let skew = check.time.parse().ok().map(|time: Timestamp| time.duration_since(end));
+                checked.push(Checked { check, skew, took: end.duration_since(start) });
             }
-            Err(error) => findings.push(silent(member, &error)),
+            Err(error) => findings.push(not_checked(member, &error)),
         }
     }
-    findings.extend(ports(&cluster, &said));
-    findings.extend(clocks(&cluster, &said));
-    findings.extend(keys(&said));
-    findings.extend(sharing(&said));
-    let text = render(&cluster, said.len(), &findings);
-    if findings.is_empty() { Ok(text.into()) } else { Err(Failure::Found(text)) }
-}
-
-fn render(cluster: &Cluster, answered: usize, findings: &[Finding]) -> String {
-    let mut text = format!(
-        "{answered} of {} members answered; checked: known problems, names, ports, clocks, keys\n",
-        cluster.members.len()
-    );
-    for finding in findings {
-        let _ = write!(text, "\n✗ {}\n  → {}\n", finding.what, finding.then);
+    findings.extend(ports(&cluster, &checked));
+    findings.extend(clocks(&cluster, &checked));
+    let pairs = || checked.windows(2).map(|pair| (&pair[0].check, &pair[1].check));
+    if pairs().any(|(a, b)| a.key_names != b.key_names) {
+        findings.push(Finding::new("members have different cluster keys", SAME_KEYS));
     }
-    if findings.is_empty() {
-        text.push_str("nothing is wrong\n");
+    if pairs().any(|(a, b)| a.share_definitions != b.share_definitions) {
+        let remedy = "set [cluster] share-definitions to the same value on all members";
+        findings.push(Finding::new("some members share their tasks, and others do not", remedy));
     }
-    text
+    let (responded, members) = (checked.len(), cluster.members.len());
+    let data = json!({"members": members, "responded": responded, "findings": findings});
+    let output = call.show(&data, || {
+        let list = findings.iter().map(|f| format!("\n✗ {}\n  → {}\n", f.text, f.remedy));
+        let list =
+            if findings.is_empty() { "nothing is wrong\n".to_owned() } else { list.collect() };
+        let scope = "known problems, names, ports, clocks, keys";
+        format!("{responded} of {members} members responded; checked: {scope}\n{list}")
+    });
+    if findings.is_empty() { Ok(output) } else { Err(Failure::Report(output.out)) }
 }
 
-fn skew(
-    check: &Check,
-    before: Timestamp,
-    after: Timestamp,
-) -> Option<(SignedDuration, SignedDuration)> {
-    let theirs: Timestamp = check.time.parse().ok()?;
-    let half = after.duration_since(before) / 2;
-    // It looked at its clock after all dials: at the end of the call rather than in its middle.
-    Some((theirs.duration_since(after), half + half))
-}
-
-fn silent(member: &Member, error: &client::Error) -> Finding {
-    Finding {
-        what: format!("member {} ({}) cannot be asked: {error}", member.id, member.status),
-        then: match member.status {
-            _ if error.is_forbidden() => {
-                "log in as an admin whom all members know, and name the API addresses that may get this login: \
-                 kapacitorctl -url http://USER:PASSWORD@HOST:PORT doctor HOST:PORT…"
-                    .to_owned()
-            }
-            Status::Failed | Status::Left => format!(
-                "if it runs, see the findings about its ports; if it is gone for good: kapacitorctl member remove {}",
-                member.id
-            ),
-            _ => "run doctor where the members' API addresses can be reached".to_owned(),
-        },
-    }
-}
-
-/// What several members found alike is one finding.
-type Alike = BTreeMap<(String, String), Vec<String>>;
-
-fn ports(cluster: &Cluster, said: &BTreeMap<MemberId, Said>) -> Vec<Finding> {
-    let (mut names, mut dials, mut unheard) = (Alike::new(), Alike::new(), Alike::new());
-    let mut deaf = Vec::new();
-    // Who does not get in somewhere is not heard there by gossip either.
-    let mut locked_out = BTreeSet::new();
-    for said in said.values() {
-        let from = host(cluster, said.check.member_id);
-        for port in &said.check.ports {
-            let (address, service) = (&port.address, &port.service);
-            let error = port.error.as_deref().unwrap_or_default();
-            let about = format!("{address} ({service} of {}): {error}", port.member);
-            let (group, then) = match port.problem.as_deref() {
-                None => continue,
-                Some("name") => (
-                    &mut names,
-                    "give that member a `hostname` (or `advertise-address`) that all members resolve",
-                ),
-                Some("udp") => (&mut unheard, OPEN_UDP),
-                Some(_) => {
-                    let (is_lock, then) = reach(service, error);
-                    if is_lock {
-                        locked_out.insert((said.check.member_id, port.member));
-                    }
-                    (&mut dials, then)
-                }
-            };
-            group.entry((about, then.to_owned())).or_default().push(from.clone());
+fn not_checked(Member { id, status, .. }: &Member, error: &client::Error) -> Finding {
+    let remedy = match (error.status(), status) {
+        (Some(401 | 403), _) => {
+            "log in as an admin that exists on all members, and list the API addresses that may receive your \
+             credentials: kapacitorctl -url http://USER:PASSWORD@HOST:PORT doctor HOST:PORT…"
         }
-    }
-    for said in said.values() {
-        let me = said.check.member_id;
-        for port in said.check.ports.iter().filter(|port| port.service == "rpc") {
-            if port.status == Status::Failed
-                && port.problem.is_none()
-                && !locked_out.contains(&(port.member, me))
-            {
-                deaf.push(Finding {
-                    what: format!(
-                        "{} sees member {} as failed although its RPC answers",
-                        host(cluster, me),
-                        port.member
-                    ),
-                    then: OPEN_UDP.to_owned(),
-                });
-            }
-        }
-    }
-    let told = |alike: Alike, [one, several]: [&'static str; 2]| {
-        alike.into_iter().map(move |((about, then), from)| {
-            let verb = if from.len() == 1 { one } else { several };
-            Finding { what: format!("{} {verb} {about}", from.join(", ")), then }
-        })
-    };
-    told(names, ["cannot resolve", "cannot resolve"])
-        .chain(told(dials, ["does not reach", "do not reach"]))
-        .chain(told(unheard, ["does not hear", "do not hear"]))
-        .chain(deaf)
-        .collect()
-}
-
-/// What to do about a port that gave this error, and whether it is open and did not let us in.
-fn reach(service: &str, error: &str) -> (bool, &'static str) {
-    match service {
-        "rpc" if error.contains("cluster key") => {
-            (true, "bring [cluster] keys and keys-file to the same content on all members")
-        }
-        "gossip" => {
-            (false, "start the member, or open the gossip port (9090, TCP and UDP) between the two")
-        }
-        "rpc" => (false, "start the member, or open the RPC port (9091, TCP)"),
-        _ => (
-            false,
-            "start the member, or open the API port (9092, TCP); it must be the member's HTTP API",
+        (_, Status::Failed | Status::Left) => &format!(
+            "if it is running, see the findings about its ports; if it is gone for good: kapacitorctl member remove {id}"
         ),
-    }
+        _ => "run doctor on a host that can reach the API addresses of all members",
+    };
+    Finding::new(format!("member {id} ({status}) cannot be checked: {error}"), remedy)
 }
 
-fn clocks(cluster: &Cluster, said: &BTreeMap<MemberId, Said>) -> Vec<Finding> {
-    let known: Vec<(MemberId, SignedDuration, SignedDuration)> = said
-        .iter()
-        .filter_map(|(id, said)| said.skew.map(|(skew, slack)| (*id, skew, slack)))
-        .collect();
-    let Some(first) = known.iter().min_by_key(|(_, skew, _)| *skew) else { return Vec::new() };
-    let apart = known.iter().filter(|(_, skew, slack)| *skew - first.1 > SKEW + *slack + first.2);
-    apart
-        .map(|(id, skew, _)| Finding {
-            what: format!(
-                "the clock of {} is {:.1} s ahead of that of {}",
-                host(cluster, *id),
-                (*skew - first.1).as_secs_f64(),
-                host(cluster, first.0)
+/// Findings about connections between members. If several members report the same error, it is one finding.
+fn ports(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
+    let checks = checked.iter().map(|checked| &checked.check);
+    let all = checks.flat_map(|check| check.ports.iter().map(|port| (check.member_id, port)));
+    // A member with the wrong key is ignored by gossip, too. That is not a problem with UDP.
+    let is_locked_out =
+        |from, to| all.clone().any(|(id, p)| (id, p.member) == (from, to) && is_wrong_key(p));
+    let mut reporters: BTreeMap<(String, &str), Vec<String>> = BTreeMap::new();
+    for (from, port) in all.clone() {
+        let PortCheck { member, address, service, status, .. } = port;
+        let error = port.error.as_deref().unwrap_or_default();
+        let cannot = |verb| format!("cannot {verb} {address} ({service} of {member}): {error}");
+        let finding = match (port.problem.as_deref(), service.as_str()) {
+            (None, "rpc") if *status == Status::Failed && !is_locked_out(*member, from) => (
+                format!("can reach the RPC port of member {member}, but gossip marks it as failed"),
+                OPEN_UDP,
             ),
-            then: "set the clocks by NTP on all members: tasks that use now(), deadman or barrier differ".to_owned(),
-        })
+            (None, _) => continue,
+            (Some("name"), _) => (cannot("resolve"), FIX_NAME),
+            (Some("udp"), _) => (cannot("receive UDP from"), OPEN_UDP),
+            _ if is_wrong_key(port) => (cannot("reach"), SAME_KEYS),
+            (_, "gossip") => (cannot("reach"), OPEN_GOSSIP),
+            (_, "rpc") => (cannot("reach"), OPEN_RPC),
+            _ => (cannot("reach"), OPEN_API),
+        };
+        reporters.entry(finding).or_default().push(address_of(cluster, from));
+    }
+    let all = reporters.into_iter();
+    all.map(|((text, remedy), by)| Finding::new(format!("{} {text}", by.join(", ")), remedy))
         .collect()
 }
 
-/// What the members know themselves.
-fn known(problems: Vec<Problem>) -> impl Iterator<Item = Finding> {
-    problems.into_iter().map(|Problem { text, remedy, since, members, .. }| Finding {
-        what: format!("{text} (on {}, since {since})", members.join(", ")),
-        then: remedy,
-    })
+fn is_wrong_key(port: &PortCheck) -> bool {
+    port.service == "rpc" && port.error.as_ref().is_some_and(|error| error.contains("cluster key"))
 }
 
-fn keys(said: &BTreeMap<MemberId, Said>) -> Option<Finding> {
-    let rings: BTreeSet<_> = said.values().map(|said| &said.check.key_names).collect();
-    (rings.len() > 1).then(|| Finding {
-        what: "members have different cluster keys".to_owned(),
-        then: "bring the key files to the same content on all members".to_owned(),
-    })
-}
-
-fn sharing(said: &BTreeMap<MemberId, Said>) -> Option<Finding> {
-    let settings: BTreeSet<_> = said.values().map(|said| said.check.share_definitions).collect();
-    (settings.len() > 1).then(|| Finding {
-        what: "some members share their tasks, and others do not".to_owned(),
-        then: "set share-definitions in [cluster] alike on all members".to_owned(),
-    })
-}
-
-/// A member by the address people know it by.
-fn host(cluster: &Cluster, id: MemberId) -> String {
-    let found = cluster.members.iter().find(|member| member.id == id);
-    found.map_or_else(|| id.to_string(), |member| member.api_address.clone())
+/// Compares each clock with the one that is furthest behind.
+fn clocks(cluster: &Cluster, checked: &[Checked]) -> Vec<Finding> {
+    let known = checked.iter().filter_map(|c| Some((c.skew?, c.took, c.check.member_id)));
+    let Some((base, base_error, slowest)) = known.clone().min() else { return Vec::new() };
+    let remedy =
+        "synchronize the clocks with NTP: tasks that use now(), deadman or barrier depend on them";
+    let ahead = known.filter(|(skew, error, _)| *skew - base > MAX_SKEW + *error + base_error);
+    let finding = |(skew, _, id): (SignedDuration, _, _)| {
+        let [fast, slow] = [id, slowest].map(|id| address_of(cluster, id));
+        let seconds = (skew - base).as_secs_f64();
+        Finding::new(
+            format!("the clock of {fast} is {seconds:.1} s ahead of that of {slow}"),
+            remedy,
+        )
+    };
+    ahead.map(finding).collect()
 }
 
 #[cfg(test)]
@@ -251,7 +181,7 @@ mod tests {
     use crate::ctl::tests::cluster;
 
     #[test]
-    fn a_clock_is_named_that_is_off_by_more_than_the_answers_took() {
+    fn a_clock_is_reported_if_it_is_off_by_more_than_the_requests_took() {
         let cluster = cluster(["a", "b"]);
         for (clocks_ms, expect) in [
             ([(0, 10), (1_020, 10)], None),
@@ -262,37 +192,37 @@ mod tests {
             ),
             ([(-1_700, 400), (0, 400)], None),
         ] {
-            let said = cluster.members.iter().zip(clocks_ms).map(|(member, (ahead, took))| {
+            let checked = cluster.members.iter().zip(clocks_ms).map(|(member, (ahead, took))| {
                 let check = format!(r#"{{"member-id":"{}","time":"","keys":0}}"#, member.id);
                 let check = serde_json::from_str(&check).expect("a check");
-                let skew = [ahead, took].map(SignedDuration::from_millis).into();
-                (member.id, Said { check, skew: Some(skew) })
+                let [skew, took] = [ahead, took].map(SignedDuration::from_millis);
+                Checked { check, skew: Some(skew), took }
             });
-            let found = clocks(&cluster, &said.collect());
-            assert_eq!(found.first().map(|finding| &*finding.what), expect);
+            let found = clocks(&cluster, &checked.collect::<Vec<_>>());
+            assert_eq!(found.first().map(|finding| &*finding.text), expect);
         }
     }
 
     #[test]
-    fn what_several_find_alike_is_one_finding_and_its_error_says_what_to_do() {
+    fn the_same_error_from_several_members_is_one_finding() {
         let cluster = cluster(["a", "b"]);
         let [one, other] = [&cluster.members[0], &cluster.members[1]];
         for (error, then) in [
             ("it does not have the same cluster key", "[cluster] keys"),
             ("connection refused", "start the member"),
         ] {
-            let said = [one, other].map(|member| {
+            let checked = [one, other].map(|member| {
                 let check = serde_json::json!({"member-id": member.id, "time": "", "keys": 0, "ports": [{
                     "member": other.id, "status": "failed", "service": "rpc", "address": "c:1",
                     "problem": "port", "error": error,
                 }]});
                 let check = serde_json::from_value(check).expect("a check");
-                (member.id, Said { check, skew: None })
+                Checked { check, skew: None, took: SignedDuration::ZERO }
             });
-            let found = ports(&cluster, &said.into());
+            let found = ports(&cluster, &checked);
             let [finding] = &found[..] else { panic!("{found:?}") };
-            assert!(finding.what.starts_with("b:9092, a:9092 do not reach c:1"), "{finding:?}");
-            assert!(finding.then.contains(then), "{finding:?}");
+            assert!(finding.text.starts_with("a:9092, b:9092 cannot reach c:1"), "{finding:?}");
+            assert!(finding.remedy.contains(then), "{finding:?}");
         }
     }
 }

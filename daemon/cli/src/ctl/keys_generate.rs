@@ -1,30 +1,22 @@
-//! `kapacitorctl keys generate`: a new cluster key, one line for `[cluster] keys-file`.
+//! `kapacitorctl keys generate`
 
-use std::future::ready;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use crate::command::{Command, CommandResult, Output};
 
-use crate::tool::{Call, Command, Failure, Text};
-
-/// Bytes of a cluster key.
 const KEY_BYTES: usize = 32;
 
 pub(crate) const COMMAND: Command = Command {
     name: "keys generate",
     arguments: "",
-    about: "Prints a new cluster key, a line for the file of [cluster] keys-file.",
+    about: "Prints a new cluster key, for [cluster] keys-file.",
     flags: &[],
-    run: |call| Box::pin(ready(run(&call))),
+    run: |_| Box::pin(async { run() }),
 };
 
-fn run(call: &Call) -> Result<Text, Failure> {
-    call.exactly::<0>("keys generate takes no argument")?;
+fn run() -> CommandResult {
     let mut key = [0; KEY_BYTES];
-    getrandom::fill(&mut key)
-        .map_err(|e| Failure::Failed(format!("the system gives no randomness: {e}")))?;
-    Ok(Text {
-        out: STANDARD.encode(key) + "\n",
-        note: "Keep it secret: whoever has it is a member. All members need the same.\n".to_owned(),
-    })
+    getrandom::fill(&mut key).map_err(|e| format!("failed to get random bytes: {e}"))?;
+    let note = "Use the same key on all members, and keep it secret: it gives full access to the cluster.\n";
+    Ok(Output { out: BASE64_STANDARD.encode(key) + "\n", note: note.to_owned() })
 }

@@ -1,11 +1,11 @@
-//! Whole commands against a fake member: layout, texts, exit codes.
+//! Runs whole commands against a fake member, and checks their output and exit codes.
 
 use std::sync::OnceLock;
 
 use client::cluster::Cluster;
 use expect_test::{Expect, expect};
 
-use super::{KAPACITORCTL, cluster_status, member_list};
+use super::{KAPACITORCTL, cluster_status, member};
 use crate::fake_member::{self, FakeMember, ReceivedRequest};
 use crate::kapacitor::KAPACITOR;
 
@@ -50,7 +50,7 @@ fn check(actual: &str, expect: Expect) {
 fn member_list_is_the_originals_byte_for_byte() {
     let long = cluster(["kapacitor-1", "kapacitor-2"]);
     check(
-        &member_list::render(&long).replace("failed", "alive"),
+        &member::render(&long).replace("failed", "alive"),
         expect![[r"
             State: initialized
             Cluster ID: 876ddfb4-1879-4f40-87e2-4080c04d3096
@@ -63,7 +63,7 @@ fn member_list_is_the_originals_byte_for_byte() {
     let mut short = cluster(["serverA", "serverB"]);
     short.members.truncate(1);
     check(
-        &member_list::render(&short),
+        &member::render(&short),
         expect![[r"
             State: initialized
             Cluster ID: 876ddfb4-1879-4f40-87e2-4080c04d3096
@@ -85,11 +85,11 @@ fn cluster_status_shows_what_is_wrong() {
             Version: 0.1.0
             Ready: yes
             Replicated: 2 definitions, 3 event states, 4 delivered, 1 pending; 5 syncs, 0 failed; 2 conflicts
-            Conflict: handler pager of topic cpu: the edit of member f74f3547-efaf-4e6e-8b05-fb12b19f8287 holds, that of 13eeefdd-41b5-453f-928e-cb9c55fd2a5d does not
-            Conflict: deletion of topic mem: the edit of member f74f3547-efaf-4e6e-8b05-fb12b19f8287 holds, that of 13eeefdd-41b5-453f-928e-cb9c55fd2a5d does not
+            Conflict: handler pager of topic cpu: the edit on member f74f3547-efaf-4e6e-8b05-fb12b19f8287 overrode the edit on member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d
+            Conflict: deletion of topic mem: the edit on member f74f3547-efaf-4e6e-8b05-fb12b19f8287 overrode the edit on member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d
             Member ID                             API Address      Status  Since                Ready   Version Boot          Last Sync
             f74f3547-efaf-4e6e-8b05-fb12b19f8287  kapacitor-1:9092 alive   2026-01-02T03:04:05Z yes     0.1.0   1             -
-            13eeefdd-41b5-453f-928e-cb9c55fd2a5d  kapacitor-2:9092 failed  2026-01-02T03:04:05Z -       -       -             2026-01-02T03:04:04Z (differing)
+            13eeefdd-41b5-453f-928e-cb9c55fd2a5d  kapacitor-2:9092 failed  2026-01-02T03:04:05Z -       -       -             2026-01-02T03:04:04Z (out of sync)
 
             Topic               Pending Owners
             cpu                 1       kapacitor-2:9092 kapacitor-1:9092
@@ -101,7 +101,7 @@ fn cluster_status_shows_what_is_wrong() {
     );
 }
 
-/// Answers as a member does; its token is `sesame`.
+/// Responds like a member whose token is `sesame`.
 fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
     const OURS: &str = "X-Kapacitor-Version: 0.1.0\r\n";
     let error =
@@ -126,7 +126,7 @@ fn changes_say_what_was_done_and_carry_the_token() {
     let added = "Added kapacitor-2:9091 to the cluster of URL.\n";
     let removed = "Removed member 13eeefdd-41b5-453f-928e-cb9c55fd2a5d.\n";
     let delete = "DELETE /kapacitor/v1/cluster/members/13eeefdd-41b5-453f-928e-cb9c55fd2a5d ";
-    for (words, said, request) in [
+    for (words, output, request) in [
         (
             &["member", "add", "kapacitor-2:9091"][..],
             added,
@@ -142,7 +142,7 @@ fn changes_say_what_was_done_and_carry_the_token() {
     ] {
         let outcome = fake_member::run(&KAPACITORCTL, words, &vars);
         let out = outcome.out.replace(&url, "URL");
-        assert_eq!((outcome.code, &*out, &*outcome.err), (0, said, ""), "{words:?}");
+        assert_eq!((outcome.code, &*out, &*outcome.err), (0, output, ""), "{words:?}");
         let last = fake.last();
         assert_eq!(format!("{} {}", last.line, last.body), request);
     }
@@ -178,12 +178,12 @@ fn the_token_is_found_beside_the_data_of_the_daemon() {
     assert_eq!(fake.run(&KAPACITORCTL, &words).code, 0);
     let in_environment = [("KAPACITOR_URL", &*fake.url()), ("KAPACITOR_CONFIG_PATH", &*config)];
     assert_eq!(fake_member::run(&KAPACITORCTL, &words[..3], &in_environment).code, 0);
-    // A member may ask for a login whatever is request of it.
+    // A member may require a login for any request.
     for (tool, words) in [(&KAPACITORCTL, ["member", "list"]), (&KAPACITOR, ["list", "tasks"])] {
         fake_member::run(tool, &words, &in_environment);
         assert_eq!(fake.last().authorization, "Bearer sesame", "{words:?}");
     }
-    // A login in the URL is used alone: the token is for whoever names no user.
+    // With credentials in the URL, the token is not sent.
     let as_user = format!("http://ann:x@{}", fake.address);
     let outcome = fake_member::run(&KAPACITORCTL, &[&words[..], &["-url", &as_user]].concat(), &[]);
     assert_eq!((outcome.code, &*fake.last().authorization), (1, "Basic YW5uOng="));
@@ -213,19 +213,19 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             1,
             &["member", "list", "-url", &gossip],
             &[],
-            "closed the connection without an answer; is it",
+            "closed the connection without responding; is it",
         ),
         (
             1,
             &["member", "list", "-url", &url.replace("http:", "https:")],
             &[],
-            "does not speak TLS, try http://; is it",
+            "does not use TLS, try http://; is it",
         ),
         (
             1,
             &["member", "add", "b:9091"],
             &[("HOME", "/nowhere")],
-            "no permission: the token is in /data/admin.token\nNo token was sent: cannot read /nowhere/.kapacitor/admin.token",
+            "no permission: the token is in /data/admin.token\nNo token was sent: open /nowhere/.kapacitor/admin.token",
         ),
         (
             1,
@@ -237,7 +237,7 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             2,
             &["member", "add", "b:9091"],
             &[("KAPACITOR_ADMIN_TOKEN", "a b")],
-            "KAPACITOR_ADMIN_TOKEN holds no token",
+            "KAPACITOR_ADMIN_TOKEN is not a valid token",
         ),
         (
             1,
@@ -245,8 +245,8 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             &[sesame],
             "api:9092 is an HTTP API, give the RPC address",
         ),
-        (1, &["member", "add", "http://b:9091"], &[sesame], "is a URL: give host:port"),
-        (1, &["member", "add", "b"], &[sesame], "has no port"),
+        (1, &["member", "add", "http://b:9091"], &[sesame], "expected the host:port"),
+        (1, &["member", "add", "b"], &[sesame], "expected the host:port"),
         (
             1,
             &["member", "remove", "kapacitor-2"],
@@ -261,7 +261,7 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             2,
             &["member", "list", "-caCert", "/dev/null"],
             &[],
-            "cannot use -caCert /dev/null: the authority holds no certificate",
+            "cannot use -caCert /dev/null: the CA file contains no certificate",
         ),
         (
             2,
@@ -270,9 +270,15 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
             "Unsupported protocol scheme: localhost",
         ),
         (2, &["member", "drop"], &[], "Unknown command member drop"),
+        (
+            2,
+            &["member", "list", "x"],
+            &[],
+            "unexpected argument \"x\"\nUsage: kapacitorctl member list",
+        ),
         (2, &["members"], &[], "Unknown command members"),
-        (2, &["member"], &[], "Usage: kapacitorctl member remove MEMBER"),
-        (2, &["cluster"], &[], "Usage: kapacitorctl cluster status"),
+        (2, &["member"], &[], "Usage: kapacitorctl [options] member [command]"),
+        (2, &["cluster"], &[], "\n  cluster status"),
         (2, &[], &[], "Usage: kapacitorctl [options]"),
     ] {
         let vars: Vec<_> = [("KAPACITOR_URL", &*url)].iter().chain(vars).copied().collect();
@@ -304,7 +310,10 @@ fn help_names_every_command() {
     }
     for words in [["help", "member"], ["member", "-h"]] {
         let group = fake_member::run(&KAPACITORCTL, &words, &[]);
-        assert!(group.code == 0 && group.out.contains("member add ADDR"), "{words:?}");
+        assert!(
+            group.code == 0 && group.out.contains("member add") && !group.out.contains("doctor"),
+            "{words:?}"
+        );
     }
     assert_eq!(fake_member::run(&KAPACITORCTL, &["member", "add", "-h"], &[]).code, 0);
 }
@@ -343,7 +352,7 @@ fn check_json() -> String {
 fn the_doctor_names_what_is_wrong_and_what_to_do() {
     let fake = FakeMember::start(|request| {
         if request.line == "GET /kapacitor/v1/cluster" {
-            // Nobody resolves the other one.
+            // The other member's name does not resolve.
             return (200, "", cluster_json(["kapacitor-1", "no.such.host.invalid"]));
         }
         if request.line == "GET /kapacitor/v1/problems" {
@@ -356,11 +365,11 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
     let outcome = fake.run(&KAPACITORCTL, &["doctor"]);
     assert_eq!((outcome.code, &*outcome.err), (1, ""));
     for (what, then) in [
-        ("1 of 2 members answered; checked: ", ""),
-        (&format!("member {SECOND} (failed) cannot be request"), "member remove"),
+        ("1 of 2 members responded; checked: ", ""),
+        (&format!("member {SECOND} (failed) cannot be checked"), "member remove"),
         ("kapacitor-1:9092 cannot resolve kapacitor-2:1 (gossip", "give that member a `hostname`"),
-        ("does not reach kapacitor-2:1 (api", "open the API port"),
-        ("as failed although its RPC answers", "for UDP"),
+        ("cannot reach kapacitor-2:1 (api", "open the API port"),
+        ("but gossip marks it as failed", "for UDP"),
         ("h does not get alerts out (on a, b, since 2026-01-02", "check it"),
     ] {
         let found = outcome.out.split("\n✗ ").find(|finding| finding.contains(what));
@@ -371,14 +380,14 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
 }
 
 #[test]
-fn the_doctor_shows_a_login_only_to_members_that_are_named() {
+fn the_doctor_sends_credentials_only_to_listed_members() {
     static OTHER: OnceLock<String> = OnceLock::new();
     let other = FakeMember::start(|request| match &*request.authorization {
         "" => (401, "", r#"{"error":"authorization failed"}"#.to_owned()),
         _ => (200, "", check_json()),
     });
     let address = OTHER.get_or_init(|| other.address.to_string());
-    let request = FakeMember::start(|request| match &*request.line {
+    let first = FakeMember::start(|request| match &*request.line {
         "GET /kapacitor/v1/cluster" => {
             let other = OTHER.get().expect("set above");
             (200, "", cluster_json(["a", "b"]).replace("b:9092", other))
@@ -386,22 +395,22 @@ fn the_doctor_shows_a_login_only_to_members_that_are_named() {
         "GET /kapacitor/v1/problems" => (200, "", NO_PROBLEMS.to_owned()),
         _ => (200, "", check_json()),
     });
-    let url = format!("http://ann:x@{}", request.address);
+    let url = format!("http://ann:x@{}", first.address);
     for (words, sent) in [
         (&["doctor", "-url", &url][..], ""),
         (&["doctor", "-url", &url, address], "Basic YW5uOng="),
     ] {
-        let said = fake_member::run(&KAPACITORCTL, words, &[]).out;
+        let output = fake_member::run(&KAPACITORCTL, words, &[]).out;
         assert_eq!(
-            (&*request.last().authorization, &*other.last().authorization),
+            (&*first.last().authorization, &*other.last().authorization),
             ("Basic YW5uOng=", sent)
         );
-        assert_eq!(said.contains("name the API addresses"), sent.is_empty(), "{said}");
+        assert_eq!(output.contains("list the API addresses"), sent.is_empty(), "{output}");
     }
 }
 
 #[test]
-fn the_doctor_is_content_with_a_healthy_member_alone() {
+fn the_doctor_finds_nothing_on_a_healthy_standalone_member() {
     let fake = FakeMember::start(|request| {
         if request.line == "GET /kapacitor/v1/cluster" {
             let mut alone = cluster(["kapacitor-1", "kapacitor-2"]);
@@ -417,6 +426,9 @@ fn the_doctor_is_content_with_a_healthy_member_alone() {
     let outcome = fake.run(&KAPACITORCTL, &["doctor"]);
     assert_eq!((outcome.code, &*outcome.err), (0, ""), "{}", outcome.out);
     assert!(outcome.out.contains("nothing is wrong"), "{}", outcome.out);
+    let json = fake.run(&KAPACITORCTL, &["doctor", "-o", "json"]).out;
+    let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    assert_eq!(json, serde_json::json!({"members": 1, "responded": 1, "findings": []}));
 }
 
 #[test]
@@ -424,8 +436,11 @@ fn every_command_is_documented() {
     let page = include_str!("../../../../docs/api.md");
     for tool in [&KAPACITOR, &KAPACITORCTL] {
         for name in tool.commands.iter().map(|command| command.name) {
-            let told = [format!("`{name}"), format!("`{} {name}", tool.name)];
-            assert!(told.iter().any(|told| page.contains(told)), "docs/api.md lacks {name:?}");
+            let mentions = [format!("`{name}"), format!("`{} {name}", tool.name)];
+            assert!(
+                mentions.iter().any(|mentions| page.contains(mentions)),
+                "docs/api.md lacks {name:?}"
+            );
         }
     }
 }

@@ -1,53 +1,45 @@
-//! `kapacitor backup FILE`: a copy of all that a member keeps, made while it runs.
+//! `kapacitor backup FILE`: copies the database of a running member.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use client::stream::Broken;
+use client::Client;
 
-use super::file::plain;
-use crate::terminal;
-use crate::tool::{Call, Command, Failure, Text};
+use crate::command::{Call, Command, CommandResult, Output};
+use crate::{file, terminal};
 
 pub(crate) const COMMAND: Command = Command {
     name: "backup",
-    arguments: "<path to output file>",
-    about: "Saves all that a member keeps but recordings. To restore it, stop the member and put the file in place of \
-            kapacitor.redb.",
+    arguments: "<output file>",
+    about: "Saves a backup of the member's database.\n\
+            Recordings are not included. To restore it, stop the member and replace kapacitor.redb with the file.",
     flags: &[],
     run: |call| Box::pin(run(call)),
 };
 
-async fn run(call: Call) -> Result<Text, Failure> {
+async fn run(call: Call) -> CommandResult {
     let [path] = call.exactly("Must provide file path for backup.")?;
-    let client = call.client()?;
-    let unfinished = format!("{path}.part");
-    let failed = |error: &io::Error| Failure::Failed(format!("{unfinished}: {}", plain(error)));
-    // It holds keys and passwords.
-    let options = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).to_owned();
-    let mut file = options.open(&unfinished).map_err(|e| failed(&e))?;
+    let partial = format!("{path}.part");
+    save(&call.client()?, &partial, path).await.inspect_err(|_| drop(fs::remove_file(&partial)))
+}
+
+/// Writes to `partial`, and renames it to `path` once it is complete.
+async fn save(client: &Client, partial: &str, path: &str) -> CommandResult {
+    let failed = |error| format!("{partial}: {}", file::plain(&error));
+    // A backup contains keys and passwords.
+    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(partial);
+    let mut file = file.map_err(failed)?;
+    let mut download = client.download(&["storage", "backup"], &[]).await?;
     let mut written = 0;
-    let copied = client
-        .back_up(|bytes| {
-            written += bytes.len() as u64;
-            terminal::progress(&format!("{} MB", written / 1_000_000));
-            file.write_all(bytes)
-        })
-        .await;
-    let result = match copied {
-        Ok(length) if length.is_some_and(|length| length != written) => {
-            Err(Failure::Failed(format!("the backup was cut off after {written} bytes")))
-        }
-        Ok(_) => {
-            file.sync_all().and_then(|()| fs::rename(&unfinished, path)).map_err(|e| failed(&e))
-        }
-        Err(Broken::Client(error)) => Err(error.into()),
-        Err(Broken::Taker(error)) => Err(failed(&error)),
-    };
-    if result.is_err() {
-        // What is there is no backup.
-        let _ = fs::remove_file(&unfinished);
+    while let Some(chunk) = download.next_chunk().await? {
+        file.write_all(&chunk).map_err(failed)?;
+        written += chunk.len() as u64;
+        terminal::progress(&format!("{} MB", written / 1_000_000));
     }
-    result.map(|()| Text::NONE)
+    if download.length.is_some_and(|length| length != written) {
+        return Err(format!("the backup was cut off after {written} bytes").into());
+    }
+    file.sync_all().and_then(|()| fs::rename(partial, path)).map_err(failed)?;
+    Ok(Output::default())
 }

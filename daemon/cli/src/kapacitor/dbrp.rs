@@ -1,31 +1,31 @@
-//! Databases and retention policies as users write them: `"telegraf"."autogen"`, `telegraf.autogen`.
+//! Parses and formats a database with its retention policy: `"telegraf"."autogen"` or `telegraf.autogen`.
 
 use client::task::DbRp;
 
 const MALFORMED: &str = "does not contain a '.', it must be in the form \"dbname\".\"rpname\" where \
                          the quotes are optional.";
 
-/// Reads one; a name with a dot or a quote must be quoted.
+/// A database name that contains a dot or a quote must be quoted.
 pub(crate) fn parse(text: &str) -> Result<DbRp, &'static str> {
-    let (db, rest) = name(text)?;
+    let (db, rest) = split_name(text)?;
     let rest = rest.strip_prefix('.').ok_or(MALFORMED)?;
-    let (rp, rest) = if rest.starts_with('"') { name(rest)? } else { (rest.to_owned(), "") };
+    let (rp, rest) = if rest.starts_with('"') { split_name(rest)? } else { (rest.to_owned(), "") };
     if !rest.is_empty() {
         return Err(MALFORMED);
     }
     Ok(DbRp { db, rp })
 }
 
-/// `"db"."rp" "db2"."rp2"`
+/// `["db"."rp" "db2"."rp2"]`
 pub(crate) fn show(all: &[DbRp]) -> String {
     let quoted = |name: &str| format!("\"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""));
     let shown: Vec<String> =
         all.iter().map(|d| format!("{}.{}", quoted(&d.db), quoted(&d.rp))).collect();
-    shown.join(" ")
+    format!("[{}]", shown.join(" "))
 }
 
-/// A name, quoted or up to the first dot, and what follows.
-fn name(text: &str) -> Result<(String, &str), &'static str> {
+/// Splits off a name that is quoted or ends at the first dot.
+pub(super) fn split_name(text: &str) -> Result<(String, &str), &'static str> {
     let Some(quoted) = text.strip_prefix('"') else {
         let at = text.find('.').ok_or(MALFORMED)?;
         return Ok((text[..at].to_owned(), &text[at..]));
@@ -63,6 +63,6 @@ mod tests {
             assert_eq!(parse(text), Err(MALFORMED), "{text}");
         }
         let two = [parse("a.b").expect("valid"), parse(r#""c\"d".e"#).expect("valid")];
-        assert_eq!(show(&two), r#""a"."b" "c\"d"."e""#);
+        assert_eq!(show(&two), r#"["a"."b" "c\"d"."e"]"#);
     }
 }

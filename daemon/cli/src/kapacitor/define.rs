@@ -1,49 +1,58 @@
-//! `kapacitor define ID`: creates a task, or changes it and, if it runs, starts it anew.
+//! `kapacitor define`, `define-template` and `define-topic-handler`: create a definition, or update it if it exists.
 
-use client::task::{DbRp, TaskChange};
-use client::vars::Vars;
+use client::HandlerSpec;
+use client::task::{DbRp, DefinitionChange, Task, Template, Vars};
 use serde::Deserialize;
 
-use super::{dbrp, file};
+use super::dbrp;
+use crate::command::{Call, Command, CommandResult, Failure, Output};
+use crate::file;
 use crate::flags::Flag;
-use crate::tool::{Call, Command, Failure, Text};
 
-pub(crate) const COMMAND: Command = Command {
+pub(crate) const TASK: Command = Command {
     name: "define",
-    arguments: "<task ID> [options]",
-    about: "Creates or updates a task. A new one is disabled; a running one is reloaded.",
+    arguments: "<task ID>",
+    about: "Creates or updates a task.\nA new task is disabled. A running task is reloaded.",
     flags: &[
-        Flag::value("tick", "F", "file with the TICKscript"),
-        Flag::value("type", "T", "stream or batch"),
-        Flag::value(
-            "dbrp",
-            "DB.RP",
-            "database and retention policy, \"db\".\"rp\"; may be repeated",
-        ),
-        Flag::value("template", "ID", "template to make the task from"),
-        Flag::value("vars", "F", "JSON file with variables"),
-        Flag::value("file", "F", "YAML or JSON file with template-id, dbrps and vars"),
-        Flag::switch("no-reload", "do not reload the task if it runs"),
+        TICK,
+        TYPE,
+        Flag::value("dbrp", "DB.RP", "database and retention policy to read; may be repeated"),
+        Flag::value("template", "ID", "template to create the task from"),
+        Flag::value("vars", "FILE", "JSON file with variables"),
+        Flag::value("file", "FILE", "YAML or JSON file with template-id, dbrps and vars"),
+        Flag::switch("no-reload", "do not reload the task if it is running"),
     ],
-    run: |call| Box::pin(run(call)),
+    run: |call| Box::pin(task(call)),
 };
 
-/// A task file.
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct TaskFile {
-    #[serde(default)]
-    id: String,
-    #[serde(default)]
-    template_id: String,
-    #[serde(default)]
-    dbrps: Vec<FileDbRp>,
-    #[serde(default)]
-    vars: Vars,
-}
+pub(crate) const TEMPLATE: Command = Command {
+    name: "define-template",
+    arguments: "<template ID>",
+    about: "Creates or updates a template.\nAll tasks that use the template are updated, too.",
+    flags: &[TICK, TYPE],
+    run: |call| Box::pin(template(call)),
+};
 
-impl TaskFile {
-    const KEYS: [&str; 4] = ["id", "template-id", "dbrps", "vars"];
+pub(crate) const HANDLER: Command = Command {
+    name: "define-topic-handler",
+    arguments: "<handler file>",
+    about: "Creates or replaces a topic handler.\n\
+            The file is YAML or JSON, with the keys id, topic, kind, match and options.",
+    flags: &[],
+    run: |call| Box::pin(handler(call)),
+};
+
+const TICK: Flag = Flag::value("tick", "FILE", "the TICKscript");
+const TYPE: Flag = Flag::value("type", "TYPE", "stream or batch (default: taken from the script)");
+
+/// The content of `-file`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct TaskFile {
+    id: String,
+    template_id: String,
+    dbrps: Vec<FileDbRp>,
+    vars: Vars,
 }
 
 #[derive(Deserialize)]
@@ -53,93 +62,106 @@ enum FileDbRp {
     Text(String),
 }
 
-/// A `-vars` file holds variables, or is a task file.
+/// The content of `-vars`: only variables, or a task file.
 #[derive(Deserialize)]
 #[serde(
     untagged,
-    expecting = "variables are written as {\"crit\": {\"type\": \"float\", \"value\": 95.0}}"
+    expecting = r#"expected variables such as {"crit": {"type": "float", "value": 95.0}}"#
 )]
 enum VarsFile {
     Vars(Vars),
     Task { vars: Vars },
 }
 
-async fn run(call: Call) -> Result<Text, Failure> {
+async fn task(call: Call) -> CommandResult {
     let [id] = call.exactly("Must provide a task ID.")?;
-    let mut change = change(&call, id)?;
+    let mut change = task_change(&call, id)?;
     let client = call.client()?;
-    let old = match client.task(id, None).await {
-        Ok(task) => Some(task),
-        Err(error) if error.is_missing() => None,
-        Err(error) => return Err(error.into()),
+    let Some(old) = client.find::<Task>(&["tasks", id]).await? else {
+        (change.id, change.status) = (Some(id.to_owned()), Some("disabled".to_owned()));
+        return Ok(Output::notes(client.create(&["tasks"], &change).await?));
     };
-    let saved = match &old {
-        None => {
-            change.id = Some(id.to_owned());
-            change.status = Some("disabled".to_owned());
-            client.create_task(&change).await?
-        }
-        Some(_) => client.change_task(id, &change).await?,
-    };
-    let runs = old.is_some_and(|task| task.status == "enabled");
-    if runs && !call.given.is_on("no-reload") {
+    let notes = client.update(&["tasks", id], &change).await?;
+    if old.status == "enabled" && !call.line.is_on("no-reload") {
         client.set_task_enabled(id, false).await?;
         client.set_task_enabled(id, true).await?;
     }
-    let notes = saved.notes.iter().map(|note| format!("Note: {note}\n"));
-    Ok(Text { out: String::new(), note: notes.collect() })
+    Ok(Output::notes(notes))
 }
 
-/// What flags and files ask for; flags win over the task file.
-fn change(call: &Call, id: &str) -> Result<TaskChange, Failure> {
-    let mut change = TaskChange::default();
-    let dbrps: Result<Vec<DbRp>, Failure> = call.given.all("dbrp").map(dbrp_flag).collect();
-    change.dbrps = dbrps?;
-    change.kind = call.given.flag("type").filter(|t| !t.is_empty()).map(str::to_owned);
-    if let Some(kind) = change.kind.as_deref().filter(|kind| !matches!(*kind, "stream" | "batch")) {
-        let text = format!("unknown task type {kind:?}, expected 'stream' or 'batch'");
-        return Err(Failure::Failed(text));
+async fn template(call: Call) -> CommandResult {
+    let [id] = call.exactly("Must provide a template ID.")?;
+    let change = script_change(&call)?;
+    let client = call.client()?;
+    match client.find::<Template>(&["templates", id]).await? {
+        Some(_) => client.update(&["templates", id], &change).await?,
+        None => {
+            client
+                .create(&["templates"], &DefinitionChange { id: Some(id.into()), ..change })
+                .await?
+        }
+    };
+    Ok(Output::default())
+}
+
+async fn handler(call: Call) -> CommandResult {
+    let [name] = call.exactly("Must provide a path to a handler file.")?;
+    let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
+    spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
+    Ok(Output::notes(call.client()?.define_handler(&spec).await?))
+}
+
+/// Reads `-tick` and `-type`.
+fn script_change(call: &Call) -> Result<DefinitionChange, String> {
+    let kind = call.value("type").map(str::to_owned);
+    if let Some(kind) = kind.as_deref().filter(|kind| !matches!(*kind, "stream" | "batch")) {
+        return Err(format!("unknown task type {kind:?}, expected 'stream' or 'batch'"));
     }
-    let named = |name| call.given.flag(name).filter(|file| !file.is_empty());
-    change.template_id = named("template").map(str::to_owned);
-    change.script = named("tick").map(file::read).transpose()?;
-    if let Some(name) = named("file") {
-        let task: TaskFile = file::decode_definition(name, &TaskFile::KEYS)?;
+    let script = call.value("tick").map(file::read).transpose()?;
+    Ok(DefinitionChange { kind, script, ..DefinitionChange::default() })
+}
+
+/// Reads all flags of `define`. They take precedence over the task file.
+fn task_change(call: &Call, id: &str) -> Result<DefinitionChange, Failure> {
+    let mut change = DefinitionChange { dbrps: dbrp_flags(call)?, ..script_change(call)? };
+    change.template_id = call.value("template").map(str::to_owned);
+    if let Some(name) = call.value("file") {
+        let task: TaskFile =
+            file::decode_definition(name, &["id", "template-id", "dbrps", "vars"])?;
         if !task.id.is_empty() && task.id != id {
-            let text = format!("Task id given on command line does not match id in {name}");
-            return Err(Failure::Failed(text));
+            return Err(format!("Task id given on command line does not match id in {name}").into());
         }
         if change.template_id.is_none() && !task.template_id.is_empty() {
             change.template_id = Some(task.template_id);
         }
         if change.dbrps.is_empty() {
-            let dbrps: Result<Vec<DbRp>, String> = task.dbrps.into_iter().map(file_dbrp).collect();
-            change.dbrps = dbrps.map_err(|why| Failure::Failed(format!("{name}: {why}")))?;
+            let dbrps: Result<_, _> = task.dbrps.into_iter().map(file_dbrp).collect();
+            change.dbrps = dbrps.map_err(|why| format!("{name}: {why}"))?;
         }
         change.vars = task.vars;
     }
-    if let Some(name) = named("vars") {
+    if let Some(name) = call.value("vars") {
         change.vars = read_vars(name)?;
     }
     Ok(change)
 }
 
-/// The variables of a `-vars` file.
-pub(super) fn read_vars(name: &str) -> Result<Vars, Failure> {
-    let (VarsFile::Vars(vars) | VarsFile::Task { vars }) = file::decode(name)?;
+pub(super) fn read_vars(name: &str) -> Result<Vars, String> {
+    let (VarsFile::Vars(vars) | VarsFile::Task { vars }) = file::parse(name, &file::read(name)?)?;
     Ok(vars)
 }
 
-pub(super) fn dbrp_flag(text: &str) -> Result<DbRp, Failure> {
-    dbrp::parse(text)
-        .map_err(|why| Failure::Usage(format!("invalid value {text:?} for flag -dbrp: {why}")))
+pub(super) fn dbrp_flags(call: &Call) -> Result<Vec<DbRp>, Failure> {
+    let invalid =
+        |text, why| Failure::Usage(format!("invalid value {text:?} for flag -dbrp: {why}"));
+    call.line.all("dbrp").map(|text| dbrp::parse(text).map_err(|why| invalid(text, why))).collect()
 }
 
 fn file_dbrp(dbrp: FileDbRp) -> Result<DbRp, String> {
     match dbrp {
         FileDbRp::Parts(dbrp) => Ok(dbrp),
         FileDbRp::Text(text) => {
-            dbrp::parse(&text).map_err(|why| format!("invalid dbrp {text:?}: {why}"))
+            dbrp::parse(&text).map_err(|e| format!("invalid dbrp {text:?}: {e}"))
         }
     }
 }

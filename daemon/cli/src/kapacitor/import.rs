@@ -1,8 +1,8 @@
-//! `kapacitor import URL`: takes over what another running Kapacitor has.
+//! `kapacitor import URL`: copies the definitions of another running Kapacitor.
 //!
-//! The other one is only read, until `-switch-over` moves its running tasks one by one: the states of a
-//! task's alerts, then its start here, then its stop there. Whatever ends the command in between, it can
-//! be repeated: what runs here is left as it is.
+//! The old server is only read, unless `-switch-over` is given. That moves the running tasks one by one: it copies a
+//! task's alert states, starts the task here, then stops it there. An interrupted import can be repeated, because tasks
+//! that already run here are left alone.
 
 mod config;
 #[cfg(test)]
@@ -11,98 +11,83 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
 
-use client::task::{Task, TaskChange};
-use client::template::TemplateChange;
-use client::{Client, HandlerSpec, Level};
+use client::task::{DefinitionChange, Task, Template};
+use client::{Client, Level, Options};
+use serde::Serialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
+use tick::ast::StatementKind;
 
+use crate::command::{Call, Command, CommandResult, Failure};
 use crate::flags::Flag;
 use crate::terminal;
-use crate::tool::{Call, Command, Failure, Text};
 
 pub(crate) const COMMAND: Command = Command {
     name: "import",
-    arguments: "<URL of the other Kapacitor>",
-    about: "Takes templates, tasks, topic handlers and changes of the configuration from another Kapacitor. \
-            The tasks do not run yet. May be repeated.",
+    arguments: "<URL of the old Kapacitor>",
+    about: "Imports the definitions of another running Kapacitor.\n\
+            Copies templates, tasks, topic handlers and configuration overrides. The tasks stay disabled until\n\
+            you use -switch-over. It is safe to run the command again.",
     flags: &[
-        Flag::switch("dry-run", "change nothing: say what would be taken, what not, and why"),
-        Flag::switch(
-            "allow-exec",
-            "take handlers that run programs or write to other than .log files, and scripts that read files, too",
-        ),
+        Flag::switch("dry-run", "change nothing; show what would be imported and what would not"),
+        Flag::switch("allow-exec", "also import definitions that run programs or access files"),
         Flag::switch(
             "switch-over",
-            "then start here what runs there, with the states of its alerts, and stop it there",
+            "start running tasks here, with their alert states, and stop them there",
         ),
     ],
     run: |call| Box::pin(run(call)),
 };
 
-/// Of what the other one has nothing can be taken, and what to do.
-const LEFT: [(&str, &str); 3] = [
-    ("user", "passwords cannot be read: define each anew"),
-    ("recording", "these stay there"),
-    ("replay", "these stay there"),
+/// Resources that cannot be imported, and what to do about them.
+const NOT_IMPORTABLE: [(&str, &str); 3] = [
+    ("user", "passwords cannot be read; create the users here"),
+    ("recording", "copy the files if you need them"),
+    ("replay", "replays cannot be imported"),
 ];
 
-/// What begins the name of a topic of handlers that stand in a script.
+/// Prefix of the topics of handlers that are defined in a script.
 const ANONYMOUS: &str = "main:";
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let [url] = call.exactly("Must provide the URL of the other Kapacitor.")?;
-    let (old, new) = (call.client_of_other(url)?, call.client()?);
-    if old.ping().await? == new.ping().await? && is_same_member(&old, &new).await {
-        // It would stop its tasks as soon as it had started them.
-        let text = "that is the member that shall take over: give the URL of the other Kapacitor";
-        return Err(Failure::Failed(text.to_owned()));
+async fn run(call: Call) -> CommandResult {
+    let [url] = call.exactly("Must provide the URL of the old Kapacitor.")?;
+    let old = call.connect(Options { url: url.to_owned(), ..Options::default() })?;
+    let new = call.client()?;
+    // A member that took over a data directory has the same id as the old server, but a different version.
+    if old.ping().await? == new.ping().await? && has_same_id(&old, &new).await {
+        // The switch-over would stop each task right after starting it.
+        return Err("cannot import from the member itself: give the URL of the old Kapacitor"
+            .to_owned()
+            .into());
     }
-    let dry_run = call.given.is_on("dry-run");
-    let mut import = Import {
-        old,
-        new,
-        dry_run,
-        allow_exec: call.given.is_on("allow-exec"),
-        taken: BTreeMap::new(),
-        options: Vec::new(),
-        privileged: Vec::new(),
-        left: Vec::new(),
-        incomplete: BTreeSet::new(),
-    };
+    let (dry_run, allow_exec) = (call.line.is_on("dry-run"), call.line.is_on("allow-exec"));
+    let mut import = Import { old, new, dry_run, allow_exec, report: Report::default() };
     import.config().await?;
     import.templates().await?;
     import.handlers().await?;
-    let ready = import.tasks().await?;
-    import.others().await;
-    let mut text = import.summary();
-    if !ready.is_empty() {
-        let tasks = counted(ready.len(), "task");
-        let _ = match (call.given.is_on("switch-over"), dry_run) {
-            (true, false) if !import.incomplete.is_empty() => {
-                let sections: Vec<String> = import.incomplete.iter().cloned().collect();
-                writeln!(
-                    text,
-                    "not moved, as alerts could get lost: {tasks}\n\
-                     First set the secrets of {} here, or disable there what is not needed.",
-                    sections.join(", ")
-                )
-            }
-            (true, false) => {
-                let moved = import.switch_over(&ready).await?;
-                import.unsubscribe().await?;
-                text = import.summary();
-                writeln!(text, "moved here: {}", counted(moved, "task"))
-            }
-            (_, true) => writeln!(text, "could then be moved with -switch-over: {tasks}"),
-            // Without the URL, which may hold a password.
-            (false, false) => writeln!(text, "can be moved now with -switch-over: {tasks}"),
-        };
-    }
-    if import.left.is_empty() { Ok(text.into()) } else { Err(Failure::Found(text)) }
+    let running = import.tasks().await?;
+    import.report_the_rest().await;
+    let tasks = counted(running.len(), "task");
+    let last_line = if running.is_empty() {
+        String::new()
+    } else if dry_run {
+        format!("could then be moved with -switch-over: {tasks}\n")
+    } else if !call.line.is_on("switch-over") {
+        format!("can be moved now with -switch-over: {tasks}\n")
+    } else if import.report.lacking_secrets.is_empty() {
+        format!("moved here: {}\n", counted(import.switch_over(&running).await?, "task"))
+    } else {
+        let sections = Vec::from_iter(import.report.lacking_secrets.clone()).join(", ");
+        format!(
+            "not moved, because alerts could be lost: {tasks}\n\
+             First set the secrets of {sections} here, or disable the sections you do not need on the old Kapacitor.\n"
+        )
+    };
+    let text = import.report.render(dry_run) + &last_line;
+    if import.report.skipped.is_empty() { Ok(text.into()) } else { Err(Failure::Report(text)) }
 }
 
-/// Whether both are one. An older Kapacitor whose data directory this one has taken has the same identity,
-/// but is another release.
-async fn is_same_member(one: &Client, other: &Client) -> bool {
+async fn has_same_id(one: &Client, other: &Client) -> bool {
     let id = async |client: &Client| client.statistics().await.map(|all| all.server_id).ok();
     let (one, other) = (id(one).await, id(other).await);
     one == other && one.is_some_and(|id| !id.is_empty())
@@ -113,231 +98,199 @@ struct Import {
     new: Client,
     dry_run: bool,
     allow_exec: bool,
-    /// How many, by kind.
-    taken: BTreeMap<&'static str, usize>,
-    /// Options that were taken, a line for each section.
-    options: Vec<String>,
-    /// What was taken of it with `-allow-exec` only, and why.
-    privileged: Vec<String>,
-    /// What was not taken, and why.
-    left: Vec<String>,
-    /// Sections of the configuration that lack a secret here: their alerts would not arrive.
-    incomplete: BTreeSet<String>,
+    report: Report,
 }
 
-impl Import {
-    fn summary(&self) -> String {
-        let taken: Vec<String> =
-            self.taken.iter().map(|(kind, count)| counted(*count, kind)).collect();
-        let taken = if taken.is_empty() { "nothing".to_owned() } else { taken.join(", ") };
-        let word = if self.dry_run { "would be taken" } else { "taken" };
-        let mut text = format!("{word}: {taken}\n");
+#[derive(Default)]
+struct Report {
+    /// The number of imported items of each kind.
+    counts: BTreeMap<&'static str, usize>,
+    /// The imported options, one line per section.
+    options: Vec<String>,
+    /// Definitions that needed `-allow-exec`, with the reason.
+    privileged: Vec<String>,
+    /// Items that were not imported, with the reason.
+    skipped: Vec<String>,
+    /// Configuration sections whose secrets are not set here, so that their alerts would be lost.
+    lacking_secrets: BTreeSet<String>,
+}
+
+impl Report {
+    fn render(&self, dry_run: bool) -> String {
+        let counts: Vec<String> = self.counts.iter().map(|(kind, n)| counted(*n, kind)).collect();
+        let counts = if counts.is_empty() { "nothing".to_owned() } else { counts.join(", ") };
+        let mut text = format!("{}imported: {counts}\n", if dry_run { "would be " } else { "" });
         for (title, list) in [
             ("configuration options", &self.options),
-            ("by -allow-exec", &self.privileged),
-            ("not taken", &self.left),
+            ("allowed by -allow-exec", &self.privileged),
+            ("not imported", &self.skipped),
         ] {
             if !list.is_empty() {
                 let _ = writeln!(text, "{title}:");
             }
-            for line in list {
-                let _ = writeln!(text, "  {}", line.replace('\n', "\n    "));
-            }
+            text.extend(list.iter().map(|line| format!("  {}\n", line.replace('\n', "\n    "))));
         }
         text
     }
 
-    fn took(&mut self, kind: &'static str) {
-        *self.taken.entry(kind).or_default() += 1;
+    fn count(&mut self, kind: &'static str, more: usize) {
+        *self.counts.entry(kind).or_default() += more;
     }
 
-    /// Notes a refusal, also where only this one is forbidden; every other error ends the command.
-    fn note<T>(
+    /// Returns true if a request succeeded. If the server rejected it, the item is reported as skipped. Any other error,
+    /// or a failed login, ends the command.
+    fn record<T>(
         &mut self,
-        what: impl Display,
+        item: impl Display,
         result: Result<T, client::Error>,
-    ) -> Result<Option<T>, Failure> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(error) if error.status().is_some_and(|status| status != 401) => {
-                self.left.push(format!("{what}: {error}"));
-                Ok(None)
-            }
-            Err(error) => Err(error.into()),
+    ) -> Result<bool, Failure> {
+        let Err(error) = result else { return Ok(true) };
+        if matches!(error.status(), None | Some(401)) {
+            return Err(error.into());
         }
+        self.skipped.push(format!("{item}: {error}"));
+        Ok(false)
     }
+}
 
-    /// The client to define something with that passes the check. What needs the permission `exec` is named, and passes
-    /// with `-allow-exec` only: whoever reached the other one may have defined it. All else is defined without.
+impl Import {
+    /// Checks a definition with a dry run. Returns the client to create it with, or `None` if it is skipped.
+    ///
+    /// Anyone who could reach the old server may have written the definition. So it gets the `exec` permission only if
+    /// it needs it and `-allow-exec` is given, and is then listed in the report.
     async fn check(
         &mut self,
-        what: String,
-        mut check: impl AsyncFnMut(&Client) -> Result<(), client::Error>,
+        item: String,
+        path: &[&str],
+        definition: &impl Serialize,
     ) -> Result<Option<Client>, Failure> {
-        terminal::progress(&what);
+        terminal::progress(&item);
         let mut client = self.new.clone().without_exec();
-        let mut checked = check(&client).await;
-        if let Err(error) = &checked
-            && error.status() == Some(403)
-        {
+        let mut checked = client.dry_run(path, definition).await;
+        if let Err(client::Error::Refused { status: 403, text }) = &checked {
             if !self.allow_exec {
-                self.left.push(format!("{what} needs -allow-exec: {error}"));
+                self.report.skipped.push(format!("{item} needs -allow-exec: {text}"));
                 return Ok(None);
             }
-            let needs = format!("{what}: {error}");
+            let reason = format!("{item}: {text}");
             client = self.new.clone();
-            checked = check(&client).await;
-            self.privileged.extend(checked.is_ok().then_some(needs));
+            checked = client.dry_run(path, definition).await;
+            self.report.privileged.extend(checked.is_ok().then_some(reason));
         }
-        Ok(self.note(what, checked)?.map(|()| client))
+        Ok(self.report.record(item, checked)?.then_some(client))
     }
 
     async fn templates(&mut self) -> Result<(), Failure> {
-        let fields = ["id", "script"];
-        let here = self.new.templates("", &fields).await?;
-        let here: BTreeMap<String, String> = here.into_iter().map(|t| (t.id, t.script)).collect();
-        for template in self.old.templates("", &fields).await? {
-            let id = template.id;
-            let known = here.get(&id);
-            if known != Some(&template.script) {
-                let (id, script) = (Some(id.clone()), Some(template.script));
-                let change = TemplateChange { id, script, kind: None };
-                let what = format!("template {}", template_name(&change));
-                let check = async |client: &Client| client.check_template(&change).await;
-                let Some(client) = self.check(what, check).await? else { continue };
+        let list =
+            async |of: &Client| of.list::<Template>("templates", "", &["id", "script"]).await;
+        let here = list(&self.new).await?;
+        for Template { id, script, .. } in list(&self.old).await? {
+            let existing = here.iter().find(|template| template.id == id);
+            if existing.is_none_or(|template| template.script != script) {
+                let new = json!({"id": id, "script": script});
+                let client = self.check(format!("template {id}"), &["templates"], &new).await?;
+                let Some(client) = client else { continue };
                 if !self.dry_run {
-                    // Its tasks keep what they have until their turn comes: both may have changed.
-                    if known.is_some() {
-                        client.delete_template(template_name(&change)).await?;
+                    // An update would also change the template's tasks, whose variables may not fit yet.
+                    if existing.is_some() {
+                        client.delete(&["templates", &id]).await?;
                     }
-                    client.create_template(&change).await?;
+                    client.create(&["templates"], &new).await?;
                 }
             }
-            self.took("template");
+            self.report.count("template", 1);
         }
         Ok(())
     }
 
     async fn handlers(&mut self) -> Result<(), Failure> {
-        for topic in self.old.topics("", Level::Ok).await? {
-            if topic.id.starts_with(ANONYMOUS) {
-                continue;
-            }
-            let here = self.new.handlers(&topic.id, "").await?;
-            for spec in self.old.handlers(&topic.id, "").await? {
-                let known = here.iter().find(|known| known.id == spec.id);
-                if known != Some(&spec) && !self.handler(&spec, known.is_some()).await? {
-                    continue;
+        let topics = self.old.topics("", Level::Ok).await?.into_iter().map(|topic| topic.id);
+        for topic in topics.filter(|topic| !topic.starts_with(ANONYMOUS)) {
+            let here = self.new.handlers(&topic, "").await?;
+            for spec in self.old.handlers(&topic, "").await? {
+                if !here.contains(&spec) {
+                    let item = format!("handler {} of topic {topic}", spec.id);
+                    let path = ["alerts", "topics", &topic, "handlers"];
+                    let Some(client) = self.check(item, &path, &spec).await? else { continue };
+                    if !self.dry_run {
+                        client.define_handler(&spec).await?;
+                    }
                 }
-                self.took("topic handler");
+                self.report.count("topic handler", 1);
             }
         }
         Ok(())
     }
 
-    async fn handler(&mut self, spec: &HandlerSpec, is_known: bool) -> Result<bool, Failure> {
-        let what = format!("handler {} of topic {}", spec.id, spec.topic);
-        let check = async |client: &Client| client.check_handler(spec).await;
-        let Some(client) = self.check(what, check).await? else { return Ok(false) };
-        match (self.dry_run, is_known) {
-            (true, _) => {}
-            (false, true) => drop(client.replace_handler(&spec.id, spec).await?),
-            (false, false) => drop(client.create_handler(spec).await?),
-        }
-        Ok(true)
-    }
-
-    /// Defines the tasks, none of which runs; those that run there.
+    /// Defines the tasks as disabled. Returns the ids of those that are enabled on the old server.
     async fn tasks(&mut self) -> Result<Vec<String>, Failure> {
         let here = self.new.tasks("", &["id", "executing"]).await?;
-        let here: BTreeMap<String, bool> = here.into_iter().map(|t| (t.id, t.executing)).collect();
-        let templates = self.new.templates("", &["id"]).await?;
-        let templates: Vec<String> = templates.into_iter().map(|template| template.id).collect();
+        let templates = self.new.list::<Template>("templates", "", &["id"]).await?;
         let mut running = Vec::new();
-        // Not every release knows all fields of a list.
-        for task in self.old.tasks("", &["id", "status"]).await? {
-            let id = task.id;
-            let is_known = here.get(&id);
-            if is_known != Some(&true) {
-                let task = self.old.task(&id, None).await?;
-                let Some((change, client)) = self.task(task, &templates).await? else { continue };
+        // Old releases do not support all fields in a list, so each task is read separately.
+        for Task { id, status, .. } in self.old.tasks("", &["id", "status"]).await? {
+            let existing = here.iter().find(|task| task.id == id);
+            if existing.is_none_or(|task| !task.executing) {
+                let task = self.old.task(&id).await?;
+                let mut new = self.convert(&task);
+                // The check uses the script, because a dry run has not created the template.
+                let client = self.check(format!("task {id}"), &["tasks"], &new).await?;
+                let Some(client) = client else { continue };
+                if templates.iter().any(|template| template.id == task.template_id) {
+                    (new.template_id, new.script) = (Some(task.template_id), None);
+                }
                 if !self.dry_run {
-                    if is_known.is_some() {
-                        client.delete_task(&id).await?;
+                    if existing.is_some() {
+                        client.delete(&["tasks", &id]).await?;
                     }
-                    client.create_task(&change).await?;
+                    client.create(&["tasks"], &new).await?;
                 }
             }
-            self.took("task");
-            if task.status == "enabled" {
-                running.push(id);
-            }
+            self.report.count("task", 1);
+            running.extend((status == "enabled").then_some(id));
         }
         Ok(running)
     }
 
-    /// What to define by which client, if the task could run here.
-    async fn task(
-        &mut self,
-        task: Task,
-        templates: &[String],
-    ) -> Result<Option<(TaskChange, Client)>, Failure> {
-        let what = format!("task {}", task.id);
-        let mut vars = task.vars;
-        if let Ok(program) = tick::parse(&task.script) {
-            // The original ignores them, and `define` refuses them here.
+    /// Turns a task of the old server into a definition that this member accepts.
+    fn convert(&mut self, task: &Task) -> DefinitionChange {
+        let Task { id, script, mut vars, mut dbrps, .. } = task.clone();
+        if let Ok(program) = tick::parse(&script) {
+            // The original ignores values for undeclared variables, but this member rejects them.
             let declared = program.declared_vars();
             let declared = || declared.iter().map(|var| &*var.name);
-            let is_unknown = |name: &String, _: &mut _| !declared().any(|known| known == name);
-            let unknown = vars
-                .extract_if(.., is_unknown)
-                .map(|(name, _)| format!("{what}: {}", tick::unknown_var(&name, declared())));
-            self.left.extend(unknown);
-        }
-        let mut change = TaskChange {
-            id: Some(task.id),
-            script: Some(task.script),
-            status: Some("disabled".to_owned()),
-            vars,
-            dbrps: task.dbrps,
-            ..TaskChange::default()
-        };
-        let check = async |client: &Client| {
-            let checked = client.check_task(&change).await;
-            // The databases are shown alike, whether the script names them itself or not.
-            if checked.as_ref().is_err_and(|e| e.to_string().starts_with("cannot specify dbrp")) {
-                change.dbrps.clear();
-                return client.check_task(&change).await;
+            for (name, _) in vars.extract_if(.., |name, _| !declared().any(|known| known == name)) {
+                let error = tick::unknown_var(&name, declared());
+                self.report.skipped.push(format!("task {id}: {error}"));
             }
-            checked
-        };
-        let client = self.check(what, check).await?;
-        if templates.contains(&task.template_id) {
-            (change.template_id, change.script) = (Some(task.template_id), None);
+            // The API also lists the databases that the script declares, and rejects them if they are sent back.
+            if program.statements.iter().any(|s| matches!(s.kind, StatementKind::Dbrp { .. })) {
+                dbrps.clear();
+            }
         }
-        Ok(client.map(|client| (change, client)))
+        let (id, script, status) = (Some(id), Some(script), Some("disabled".to_owned()));
+        DefinitionChange { id, script, status, vars, dbrps, ..DefinitionChange::default() }
     }
 
-    /// Names what cannot be taken.
-    async fn others(&mut self) {
-        for (what, why) in LEFT {
-            // Without users, or without a right to see them, there is nothing to say.
-            let count = self.old.count(&format!("{what}s")).await.unwrap_or(0);
-            if count > 0 {
-                self.left.push(format!("{}: {why}", counted(count, what)));
+    async fn report_the_rest(&mut self) {
+        for (kind, advice) in NOT_IMPORTABLE {
+            // Errors are ignored: the old server may have no users, or we may not be allowed to list them.
+            let items = self.old.get_list::<IgnoredAny>(&[&format!("{kind}s")], &[]).await;
+            if let Ok(count @ 1..) = items.map(|items| items.len()) {
+                self.report.skipped.push(format!("{}: {advice}", counted(count, kind)));
             }
         }
     }
 
-    /// Moves tasks that run there. For the moment between start and stop both run, so none is missed.
+    /// Moves running tasks here and returns their number. Each task briefly runs on both servers, so no alert is missed.
     async fn switch_over(&mut self, tasks: &[String]) -> Result<usize, Failure> {
         let mut moved = 0;
         for id in tasks {
             terminal::progress(&format!("moving task {id}"));
-            if !self.new.task(id, None).await?.executing {
-                self.states(id).await?;
+            if !self.new.task(id).await?.executing {
+                self.copy_alert_states(id).await?;
                 let started = self.new.set_task_enabled(id, true).await;
-                if self.note(format!("task {id} goes on there"), started)?.is_none() {
+                if !self.report.record(format!("task {id} keeps running there"), started)? {
                     self.new.set_task_enabled(id, false).await?;
                     continue;
                 }
@@ -345,45 +298,51 @@ impl Import {
             self.old.set_task_enabled(id, false).await?;
             moved += 1;
         }
+        self.unsubscribe().await?;
         Ok(moved)
     }
 
-    /// Where nothing runs any more no points are needed, and whatever takes that one's place would get them
-    /// twice.
+    /// Drops the old server's subscriptions if it has no enabled task left. Otherwise a member that later takes its
+    /// address would receive every point twice.
     async fn unsubscribe(&mut self) -> Result<(), Failure> {
-        let tasks = self.old.tasks("", &["id", "status"]).await?;
-        if tasks.iter().any(|task| task.status == "enabled") {
+        if self.old.tasks("", &["id", "status"]).await?.iter().any(|task| task.status == "enabled")
+        {
             return Ok(());
         }
         let Ok(mut config) = self.old.config().await else {
-            self.left.push("its subscriptions stay: DROP SUBSCRIPTION in InfluxDB".to_owned());
+            let text =
+                "the old subscriptions remain: remove them with DROP SUBSCRIPTION in InfluxDB";
+            self.report.skipped.push(text.to_owned());
             return Ok(());
         };
-        let influxdb = config.remove(config::INFLUXDB).unwrap_or_default();
-        let subscribes = |element: &&client::config::Element| {
-            element.is_enabled()
-                && element.options.get("disable-subscriptions") != Some(&true.into())
-        };
-        for element in influxdb.iter().filter(subscribes) {
-            let name = element.path().rsplit('/').next().unwrap_or_default();
-            let dropped = self.old.disable_subscriptions(name, true).await;
-            self.note(format!("its subscriptions in InfluxDB {name:?} stay"), dropped)?;
+        for element in config.remove(config::INFLUXDB).unwrap_or_default() {
+            if element.is_enabled()
+                && element.options.get("disable-subscriptions") != Some(&json!(true))
+            {
+                let name = element.path().rsplit('/').next().unwrap_or_default();
+                let dropped = self.old.disable_subscriptions(name, true).await;
+                self.report.record(
+                    format!("the old subscriptions in InfluxDB {name:?} remain"),
+                    dropped,
+                )?;
+            }
         }
         Ok(())
     }
 
-    /// Takes the states of alerts that are on, of a task's own topics and of those that have a name.
-    async fn states(&mut self, task: &str) -> Result<(), Failure> {
+    /// Copies the states of active alerts in the task's anonymous topics and in all named topics. This sends no alerts,
+    /// and does not overwrite newer states.
+    async fn copy_alert_states(&mut self, task: &str) -> Result<(), Failure> {
         let own = format!("{ANONYMOUS}{task}:");
-        for topic in self.old.topics("", Level::Info).await? {
-            if topic.id.starts_with(ANONYMOUS) && !topic.id.starts_with(&own) {
-                continue;
-            }
-            // Only summaries have no id, and each of them is news.
-            let events = self.old.events(&topic.id, Level::Info).await?;
-            for event in events.iter().filter(|event| !event.id.is_empty()) {
-                let set = self.new.set_event(&topic.id, event).await;
-                self.note(format!("state of {} in topic {}", event.id, topic.id), set)?;
+        let topics = self.old.topics("", Level::Info).await?.into_iter().map(|topic| topic.id);
+        for topic in topics.filter(|id| id.starts_with(&own) || !id.starts_with(ANONYMOUS)) {
+            // Only summaries of `aggregate` handlers have no id. They are sent regardless of any previous state.
+            for event in
+                self.old.events(&topic, Level::Info).await?.iter().filter(|e| !e.id.is_empty())
+            {
+                let path = ["alerts", "topics", &topic, "events", &event.id];
+                let copied = self.new.replace(&path, &event.state).await;
+                self.report.record(format!("state of {} in topic {topic}", event.id), copied)?;
             }
         }
         Ok(())
@@ -392,10 +351,5 @@ impl Import {
 
 /// `1 task`, `2 tasks`.
 fn counted(count: usize, noun: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{count} {noun}{plural}")
-}
-
-fn template_name(change: &TemplateChange) -> &str {
-    change.id.as_deref().unwrap_or_default()
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -1,17 +1,17 @@
 //! `kapacitor level LEVEL`
 
-use crate::tool::{Call, Command, Failure, Text};
+use crate::command::{Call, Command, CommandResult, Output};
 
 pub(crate) const COMMAND: Command = Command {
     name: "level",
     arguments: "(debug|info|error)",
-    about: "Sets the log level of the member.",
+    about: "Sets the member's log level until it restarts.",
     flags: &[],
     run: |call| Box::pin(run(call)),
 };
 
-async fn run(call: Call) -> Result<Text, Failure> {
+async fn run(call: Call) -> CommandResult {
     let [level] = call.exactly("Must pass a log level")?;
     call.client()?.set_log_level(level).await?;
-    Ok(Text::NONE)
+    Ok(Output::default())
 }

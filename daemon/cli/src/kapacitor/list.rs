@@ -1,188 +1,136 @@
-//! `kapacitor list KIND [PATTERN…]`: one table per kind.
-
-use std::collections::BTreeMap;
+//! `kapacitor list KIND [PATTERN…]`. The columns and their widths are those of the original.
 
 use client::recording::{Recording, Replay};
-use client::service_test::Service;
-use client::task::Task;
-use client::template::Template;
-use client::topic::Topic;
-use client::{Client, HandlerSpec, Level};
+use client::task::{Task, Template};
+use client::{Client, Level};
 
 use super::dbrp;
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
 use crate::dates::rfc822;
-use crate::table::Column;
-use crate::tool::{Call, Command, FORMAT, Failure, Text};
+use crate::table::{left, right};
 
 pub(crate) const COMMAND: Command = Command {
     name: "list",
     arguments: "(tasks|templates|recordings|replays|topics|topic-handlers|service-tests) [ID or pattern]...",
-    about: "Lists what matches; topic-handlers take a topic's pattern first.",
+    about: "Lists tasks, templates, recordings, replays, topics, handlers or services.\n\
+            For topic-handlers, the first pattern selects the topics and the others select the handlers.",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let Some((kind, patterns)) = call.given.arguments.split_first() else {
+async fn run(call: Call) -> CommandResult {
+    let arguments = call.arguments();
+    let Some((kind, patterns)) = arguments.split_first() else {
         let text = "Must specify 'tasks', 'recordings', 'replays', 'topics', or 'topic-handlers'";
-        return Err(Failure::Usage(text.to_owned()));
+        return Err(Failure::usage(text));
     };
-    let patterns: Vec<&str> = patterns.iter().map(String::as_str).collect();
-    let all: &[&str] = if patterns.is_empty() { &[""] } else { &patterns };
     let client = call.client()?;
-    Ok(match kind.as_str() {
-        "tasks" => tasks(&call, &client, all).await?,
-        "templates" => templates(&call, &client, all).await?,
-        "topics" => topics(&call, &client, all).await?,
-        "topic-handlers" => handlers(&call, &client, all).await?,
-        "service-tests" => services(&call, &client, all).await?,
-        "recordings" => recordings(&call, &client, all).await?,
-        "replays" => replays(&call, &client, all).await?,
-        _ => {
-            return Err(Failure::Failed(format!(
-                "cannot list '{kind}' did you mean 'tasks', 'recordings', 'replays', 'topics', \
-                 'topic-handlers' or 'service-tests'?"
-            )));
+    match *kind {
+        "tasks" => tasks(&call, &client, patterns).await,
+        "templates" => templates(&call, &client, patterns).await,
+        "recordings" => recordings(&call, &client, patterns).await,
+        "replays" => replays(&call, &client, patterns).await,
+        "topics" => topics(&call, &client, patterns).await,
+        "topic-handlers" => handlers(&call, &client, patterns).await,
+        "service-tests" => {
+            let found = find_all(patterns, async |p| client.services(p).await).await?;
+            Ok(call.show_list("services", found, [left("Service Name", 0)], |s| [s.name]))
         }
-    })
-}
-
-/// Fields to ask for: a table needs these only.
-fn fields<'a>(call: &Call, of_table: &'a [&'a str]) -> &'a [&'a str] {
-    if call.is_json() { &[] } else { of_table }
-}
-
-async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 5] = [
-        Column::new("ID", 3),
-        Column::new("Type", 10),
-        Column::new("Status", 10),
-        Column::new("Executing", 10),
-        Column::new("Databases and Retention Policies", 0),
-    ];
-    let fields = fields(call, &["type", "status", "executing", "dbrps", "link"]);
-    let mut found = BTreeMap::new();
-    for pattern in patterns {
-        let tasks = client.tasks(pattern, fields).await?;
-        found.extend(tasks.into_iter().map(|task| (task.id.clone(), task)));
+        _ => {
+            let kinds =
+                "'tasks', 'recordings', 'replays', 'topics', 'topic-handlers' or 'service-tests'";
+            Err(format!("cannot list '{kind}' did you mean {kinds}?").into())
+        }
     }
-    let row = |task: &Task| {
-        let dbrps = format!("[{}]", dbrp::show(&task.dbrps));
-        let executing = task.executing.to_string();
-        vec![task.id.clone(), task.kind.clone(), task.status.clone(), executing, dbrps]
-    };
-    Ok(call.show_list("tasks", &found.into_values().collect::<Vec<_>>(), &COLUMNS, row))
 }
 
-async fn templates(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 3] =
-        [Column::new("ID", 3), Column::new("Type", 10), Column::new("Vars", 40)];
-    let fields = fields(call, &["type", "vars", "link"]);
-    let mut found = BTreeMap::new();
-    for pattern in patterns {
-        let templates = client.templates(pattern, fields).await?;
-        found.extend(templates.into_iter().map(|template| (template.id.clone(), template)));
-    }
-    let row = |template: &Template| {
-        let vars: Vec<&str> = template.vars.keys().map(String::as_str).collect();
-        vec![template.id.clone(), template.kind.clone(), vars.join(",")]
-    };
-    Ok(call.show_list("templates", &found.into_values().collect::<Vec<_>>(), &COLUMNS, row))
-}
-
-async fn recordings(
-    call: &Call,
-    client: &Client,
+/// Concatenates the results for each pattern. Without patterns, finds everything.
+async fn find_all<T>(
     patterns: &[&str],
-) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 5] = [
-        Column::new("ID", 3),
-        Column::new("Type", 8),
-        Column::new("Status", 10),
-        Column::new("Size", 10),
-        Column::new("Date", 23),
-    ];
+    find: impl AsyncFn(&str) -> Result<Vec<T>, client::Error>,
+) -> Result<Vec<T>, client::Error> {
     let mut found = Vec::new();
-    for pattern in patterns {
-        found.extend(client.runs::<Recording>(pattern).await?);
+    for pattern in if patterns.is_empty() { &[""] } else { patterns } {
+        found.extend(find(pattern).await?);
     }
-    let row = |run: &Recording| {
-        let (status, date) = (run.status.to_string(), rfc822(&run.date, &call.environment.zone));
-        vec![run.id.clone(), run.kind.clone(), status, size(run.size), date]
-    };
-    Ok(call.show_list("recordings", &found, &COLUMNS, row))
+    Ok(found)
 }
 
-async fn replays(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 6] = [
-        Column::new("ID", 3),
-        Column::new("Task", 5),
-        Column::new("Recording", 10),
-        Column::new("Status", 9),
-        Column::new("Clock", 8),
-        Column::new("Date", 23),
-    ];
-    let mut found = Vec::new();
-    for pattern in patterns {
-        found.extend(client.runs::<Replay>(pattern).await?);
-    }
-    let row = |run: &Replay| {
-        let (status, date) = (run.status.to_string(), rfc822(&run.date, &call.environment.zone));
-        let (task, recording) = (run.task.clone(), run.recording.clone());
-        vec![run.id.clone(), task, recording, status, run.clock.clone(), date]
-    };
-    Ok(call.show_list("replays", &found, &COLUMNS, row))
+async fn tasks(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let of_table = ["type", "status", "executing", "dbrps", "link"];
+    let fields = if call.is_json() { &[][..] } else { &of_table };
+    let mut found = find_all(patterns, async |p| client.tasks(p, fields).await).await?;
+    found.sort_by(|a, b| a.id.cmp(&b.id));
+    found.dedup_by(|a, b| a.id == b.id);
+    let dbrps = left("Databases and Retention Policies", 0);
+    let columns =
+        [left("ID", 3), left("Type", 10), left("Status", 10), left("Executing", 10), dbrps];
+    Ok(call.show_list(
+        "tasks",
+        found,
+        columns,
+        |Task { id, kind, status, executing, dbrps, .. }| {
+            [id, kind, status, executing.to_string(), dbrp::show(&dbrps)]
+        },
+    ))
 }
 
-/// `1.2 kB`: one decimal below ten.
+async fn templates(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let fields = if call.is_json() { &[][..] } else { &["type", "vars", "link"] };
+    let find = async |pattern: &str| client.list::<Template>("templates", pattern, fields).await;
+    let mut found = find_all(patterns, find).await?;
+    found.sort_by(|a, b| a.id.cmp(&b.id));
+    found.dedup_by(|a, b| a.id == b.id);
+    let columns = [left("ID", 3), left("Type", 10), left("Vars", 40)];
+    Ok(call.show_list("templates", found, columns, |Template { id, kind, vars, .. }| {
+        [id, kind, vars.into_keys().collect::<Vec<_>>().join(",")]
+    }))
+}
+
+async fn recordings(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let found = find_all(patterns, async |p| client.list("recordings", p, &[]).await).await?;
+    let columns = [("ID", 3), ("Type", 8), ("Status", 10), ("Size", 10), ("Date", 23)];
+    let row = |Recording { job, kind, size: bytes }| {
+        [job.id, kind, job.status, size(bytes), rfc822(&job.date, &call.environment.zone)]
+    };
+    Ok(call.show_list("recordings", found, columns.map(|(title, min)| left(title, min)), row))
+}
+
+async fn replays(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let found = find_all(patterns, async |p| client.list("replays", p, &[]).await).await?;
+    let columns =
+        [("ID", 3), ("Task", 5), ("Recording", 10), ("Status", 9), ("Clock", 8), ("Date", 23)];
+    let row = |Replay { job, task, recording, clock }| {
+        [job.id, task, recording, job.status, clock, rfc822(&job.date, &call.environment.zone)]
+    };
+    Ok(call.show_list("replays", found, columns.map(|(title, min)| left(title, min)), row))
+}
+
+/// Formats a number of bytes as `1.2 kB` or `12 kB`.
 fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "kB", "MB", "GB", "TB"];
-    let (mut value, mut unit) = (bytes as f64, 0);
-    while value >= 1000.0 && unit + 1 < UNITS.len() {
-        value /= 1000.0;
-        unit += 1;
-    }
+    let unit = (bytes.max(1).ilog(1000) as usize).min(UNITS.len() - 1);
+    let value = bytes as f64 / 1000_f64.powi(unit as i32);
     let digits = usize::from(unit > 0 && value < 10.0);
     format!("{value:.digits$} {}", UNITS[unit])
 }
 
-async fn topics(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 3] =
-        [Column::new("ID", 3), Column::new("Level", 9), Column::new("Collected", 10).right()];
-    let mut found = Vec::new();
-    for pattern in patterns {
-        found.extend(client.topics(pattern, Level::Ok).await?);
-    }
-    let row = |topic: &Topic| {
-        vec![topic.id.clone(), topic.level.to_string(), topic.collected.to_string()]
-    };
-    Ok(call.show_list("topics", &found, &COLUMNS, row))
+async fn topics(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let found = find_all(patterns, async |p| client.topics(p, Level::Ok).await).await?;
+    let columns = [left("ID", 3), left("Level", 9), right("Collected", 10)];
+    Ok(call.show_list("topics", found, columns, |topic| {
+        [topic.id, topic.level.to_string(), topic.collected.to_string()]
+    }))
 }
 
-async fn services(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
+async fn handlers(call: &Call, client: &Client, patterns: &[&str]) -> CommandResult {
+    let (topics, patterns) = patterns.split_first().unwrap_or((&"", &[]));
     let mut found = Vec::new();
-    for pattern in patterns {
-        found.extend(client.service_tests(pattern).await?);
+    for topic in client.topics(topics, Level::Ok).await? {
+        found.extend(find_all(patterns, async |p| client.handlers(&topic.id, p).await).await?);
     }
-    let row = |service: &Service| vec![service.name.clone()];
-    Ok(call.show_list("services", &found, &[Column::new("Service Name", 0)], row))
-}
-
-async fn handlers(call: &Call, client: &Client, patterns: &[&str]) -> Result<Text, client::Error> {
-    const COLUMNS: [Column; 3] =
-        [Column::new("Topic", 11), Column::new("ID", 11), Column::new("Kind", 11)];
-    let (topic, patterns) = patterns.split_first().unwrap_or((&"", &[]));
-    let patterns = if patterns.is_empty() { &[""][..] } else { patterns };
-    let mut found = Vec::new();
-    for topic in client.topics(topic, Level::Ok).await? {
-        for pattern in patterns {
-            found.extend(client.handlers(&topic.id, pattern).await?);
-        }
-    }
-    let row = |handler: &HandlerSpec| {
-        vec![handler.topic.clone(), handler.id.clone(), handler.kind.clone()]
-    };
-    Ok(call.show_list("handlers", &found, &COLUMNS, row))
+    let columns = [left("Topic", 11), left("ID", 11), left("Kind", 11)];
+    Ok(call.show_list("handlers", found, columns, |spec| [spec.topic, spec.id, spec.kind]))
 }
 
 #[cfg(test)]

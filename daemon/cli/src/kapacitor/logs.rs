@@ -2,59 +2,54 @@
 
 use std::io;
 
-use client::stream::Broken;
-
+use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::terminal;
-use crate::tool::{Call, Command, Failure, Text};
 
 pub(crate) const LOGS: Command = Command {
     name: "logs",
     arguments: "[field=value]...",
-    about: "Follows the member's log: lines with all these fields, such as service=http or lvl=error+.",
+    about: "Follows the member's log.\n\
+            Shows only the lines that have all given fields, such as service=http or lvl=error+.",
     flags: &[],
-    run: |call| Box::pin(follow(call, None)),
+    run: |call| Box::pin(async move { follow(&call, None, &call.arguments()).await }),
 };
 
 pub(crate) const WATCH: Command = Command {
     name: "watch",
     arguments: "<task ID> [field=value]...",
-    about: "Follows the log lines of a task, those of its log nodes among them.",
+    about: "Follows the log of a task, including the output of its log nodes.",
     flags: &[],
-    run: |call| {
-        Box::pin(async {
-            let mut call = call;
-            if call.given.arguments.is_empty() {
-                return Err(Failure::Usage("Must provide task ID.".to_owned()));
-            }
-            let task = call.given.arguments.remove(0);
-            follow(call, Some(task)).await
-        })
-    },
+    run: |call| Box::pin(watch(call)),
 };
 
-/// Bytes of a line that are awaited.
-const LONGEST_LINE: usize = 1 << 20;
+/// A line that is longer than this many bytes is printed before it is complete.
+const MAX_LINE: usize = 1 << 20;
 
-/// Writes lines as they come, until the member stops or nobody reads them.
-async fn follow(call: Call, task: Option<String>) -> Result<Text, Failure> {
-    let mut fields: Vec<(&str, &str)> = task.iter().map(|task| ("task", task.as_str())).collect();
-    for argument in &call.given.arguments {
-        let wrong = || Failure::Usage(format!("{argument:?} is no field=value"));
-        fields.push(argument.split_once('=').ok_or_else(wrong)?);
+async fn watch(call: Call) -> CommandResult {
+    match &call.arguments()[..] {
+        [task, filters @ ..] => follow(&call, Some(task), filters).await,
+        [] => Err(Failure::usage("Must provide task ID.")),
     }
-    let mut coming = Vec::new();
-    let take = |bytes: &[u8]| {
-        coming.extend_from_slice(bytes);
-        let end = coming.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
-        let end = if coming.len() > LONGEST_LINE { coming.len() } else { end };
-        let lines: Vec<u8> = coming.drain(..end).collect();
-        terminal::print(&String::from_utf8_lossy(&lines))
-    };
-    match call.client()?.follow_log(&fields, take).await {
-        Ok(()) => Ok(Text::NONE),
-        Err(Broken::Client(error)) => Err(error.into()),
-        // Whoever read them has seen enough.
-        Err(Broken::Taker(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Text::NONE),
-        Err(Broken::Taker(error)) => Err(Failure::Failed(error.to_string())),
+}
+
+/// Prints lines as they arrive, until the member stops or standard output is closed.
+async fn follow(call: &Call, task: Option<&str>, filters: &[&str]) -> CommandResult {
+    let mut query = Vec::from_iter(task.map(|task| ("task", task)));
+    for filter in filters {
+        let invalid = || Failure::Usage(format!("invalid filter {filter:?}: expected field=value"));
+        query.push(filter.split_once('=').ok_or_else(invalid)?);
     }
+    let mut log = call.client()?.download(&["logs"], &query).await?;
+    terminal::stop_progress();
+    let mut pending = Vec::new();
+    while let Some(chunk) = log.next_chunk().await? {
+        pending.extend(chunk);
+        let end = pending.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+        let end = if pending.len() > MAX_LINE { pending.len() } else { end };
+        match terminal::print(&String::from_utf8_lossy(pending.drain(..end).as_slice())) {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
+            printed => printed.map_err(|error| error.to_string())?,
+        }
+    }
+    Ok(Output::default())
 }

@@ -1,61 +1,50 @@
-//! `kapacitor record (stream|batch|query)`: keeps data on the member, to be replayed.
+//! `kapacitor record (stream|batch|query)`: saves data on the member for a later replay.
 
-use client::recording::Recording;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
-use super::background::{self, CLUSTER, NO_WAIT, QUERY, TASK};
+use super::job::{self, CLUSTER, NO_WAIT, PAST, QUERY, START, STOP, TASK};
+use crate::command::{Call, Command, CommandResult, Failure};
 use crate::dates;
 use crate::flags::Flag;
-use crate::tool::{Call, Command, Failure, Text};
 
 pub(crate) const COMMAND: Command = Command {
     name: "record",
-    arguments: "(stream|batch|query) [options]",
-    about: "Records the points a task gets, what its queries find in a range of time, or what one query finds.",
-    flags: &[
-        TASK,
-        Flag::value("duration", "D", "stream: how long, such as 10m"),
-        background::START,
-        background::STOP,
-        background::PAST,
-        QUERY,
-        Flag::value("type", "T", "query: record it for tasks of type stream or batch"),
-        CLUSTER,
-        Flag::value("recording-id", "ID", "id of the recording (default: a new one)"),
-        NO_WAIT,
-    ],
+    arguments: "(stream|batch|query)",
+    about: "Records data for a later replay.\n\
+            `stream` records the points that a task receives, `batch` the results of a task's queries over a\n\
+            time range, and `query` the result of one query.",
+    flags: &[TASK, DURATION, START, STOP, PAST, QUERY, TYPE, CLUSTER, ID, NO_WAIT],
     run: |call| Box::pin(run(call)),
 };
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let Some(way) = call.given.arguments.first() else {
-        let text = "Must specify 'stream', 'batch' or 'query'";
-        return Err(Failure::Usage(text.to_owned()));
+const DURATION: Flag = Flag::value("duration", "DURATION", "stream: time to record, such as 10m");
+const TYPE: Flag = Flag::value("type", "TYPE", "query: record for stream or for batch tasks");
+const ID: Flag = Flag::value("recording-id", "ID", "ID of the recording (default: random)");
+
+async fn run(call: Call) -> CommandResult {
+    let Some(source) = call.line.arguments.first() else {
+        return Err(Failure::usage("Must specify 'stream', 'batch' or 'query'"));
     };
-    let mut request = match way.as_str() {
-        "stream" => stream(&call)?,
-        "batch" => background::of_batch(&call)?,
+    let (mut request, seconds) = match source.as_str() {
+        "stream" => {
+            let missing = Failure::MissingFlag("both task and duration are required");
+            let (task, length) = call.value("task").zip(call.value("duration")).ok_or(missing)?;
+            let length = dates::duration(length)?;
+            let stop = dates::now().plus(length).to_string();
+            (json!({"task": task, "stop": stop}), Some(length.as_secs_f64()))
+        }
+        "batch" => (job::batch_request(&call)?, None),
         "query" => {
-            let (Some(query), Some(kind)) = (call.value("query"), call.value("type")) else {
-                return Err(Failure::Incomplete("both query and type are required".to_owned()));
-            };
-            json!({"query": query, "type": kind, "cluster": call.value("cluster").unwrap_or_default()})
+            let missing = Failure::MissingFlag("both query and type are required");
+            let (query, kind) = call.value("query").zip(call.value("type")).ok_or(missing)?;
+            let cluster = call.value("cluster").unwrap_or_default();
+            (json!({"query": query, "type": kind, "cluster": cluster}), None)
         }
         _ => {
-            return Err(Failure::Failed(format!(
-                "Unknown record type {way:?}, expected 'stream', 'batch' or 'query'"
-            )));
+            let expected = "expected 'stream', 'batch' or 'query'";
+            return Err(format!("Unknown record type {source:?}, {expected}").into());
         }
     };
     request["id"] = call.value("recording-id").unwrap_or_default().into();
-    let duration = call.value("duration").and_then(|text| dates::duration(text).ok());
-    background::begin::<Recording>(&call, way, &request, duration).await
-}
-
-fn stream(call: &Call) -> Result<Json, Failure> {
-    let (Some(task), Some(duration)) = (call.value("task"), call.value("duration")) else {
-        return Err(Failure::Incomplete("both task and duration are required".to_owned()));
-    };
-    let length = dates::duration(duration)?;
-    Ok(json!({"task": task, "stop": background::from_now(length)?}))
+    job::run(&call, &["recordings", source], request, seconds).await
 }

@@ -1,53 +1,44 @@
-//! `kapacitor service-tests PATTERN…`: has the member send each service a test message.
+//! `kapacitor service-tests PATTERN…`. Unlike in the original, a failed test or an unknown service is an error.
 
-use client::service_test::Tested;
-use serde::Serialize;
+use client::service_test::ServiceTest;
 
-use crate::table::Column;
-use crate::tool::{Call, Command, FORMAT, Failure, Text};
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure};
+use crate::table::left;
+use crate::terminal;
 
 pub(crate) const COMMAND: Command = Command {
     name: "service-tests",
     arguments: "<service or pattern>...",
-    about: "Sends a test message to services such as slack or smtp and shows the results. Fails if one of them fails.",
+    about: "Sends a test message to services such as slack or smtp.\n\
+            Exits with an error if a test fails. `kapacitor list service-tests` shows the services.",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
 
-#[derive(Serialize)]
-struct Test {
-    name: String,
-    #[serde(flatten)]
-    result: Tested,
-}
-
-async fn run(call: Call) -> Result<Text, Failure> {
-    const COLUMNS: [Column; 3] =
-        [Column::new("Service", 20), Column::new("Success", 10), Column::new("Message", 0)];
-    let patterns = &call.given.arguments;
-    if patterns.is_empty() {
-        let text = "must provide at least one service name or pattern.";
-        return Err(Failure::Failed(text.to_owned()));
+async fn run(call: Call) -> CommandResult {
+    if call.line.arguments.is_empty() {
+        return Err("must provide at least one service name or pattern.".to_owned().into());
     }
     let client = call.client()?;
     let mut services = Vec::new();
-    for pattern in patterns {
-        let found = client.service_tests(pattern).await?;
+    for pattern in &call.line.arguments {
+        let found = client.services(pattern).await?;
         if found.is_empty() {
-            let text =
-                format!("no service matches {pattern:?}: see `kapacitor list service-tests`");
-            return Err(Failure::Failed(text));
+            return Err(format!(
+                "no service matches {pattern:?}: see `kapacitor list service-tests`"
+            )
+            .into());
         }
         services.extend(found);
     }
     let mut tests = Vec::new();
-    for name in services.into_iter().map(|service| service.name) {
-        tests.push(Test { result: client.test_service(&name).await?, name });
+    for service in services {
+        terminal::progress(&format!("testing {}", service.name));
+        tests.push(client.test_service(service.name).await?);
     }
-    let row = |Test { name, result }: &Test| {
-        vec![name.clone(), result.success.to_string(), result.message.clone()]
-    };
-    let text = call.show_list("services", &tests, &COLUMNS, row);
-    let has_passed = tests.iter().all(|test| test.result.success);
-    if has_passed { Ok(text) } else { Err(Failure::Found(text.out)) }
+    let has_passed = tests.iter().all(|test| test.success);
+    let columns = [left("Service", 20), left("Success", 10), left("Message", 0)];
+    let row = |ServiceTest { name, success, message }| [name, success.to_string(), message];
+    let output = call.show_list("services", tests, columns, row);
+    if has_passed { Ok(output) } else { Err(Failure::Report(output.out)) }
 }

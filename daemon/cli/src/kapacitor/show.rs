@@ -1,60 +1,75 @@
-//! `kapacitor show ID`
+//! `kapacitor show` and `kapacitor show-template`, in the layout of the original.
 
-use std::fmt::Write as _;
-
-use client::task::Task;
+use client::task::{Task, Template};
+use jiff::tz::TimeZone;
 
 use super::{dbrp, value};
-use crate::dates::rfc822_as_received;
+use crate::command::{Call, Command, CommandResult, FORMAT};
+use crate::dates::rfc822;
 use crate::flags::Flag;
-use crate::table::{self, Column};
-use crate::tool::{Call, Command, FORMAT, Failure, Text};
+use crate::table::{self, left};
 
-pub(crate) const COMMAND: Command = Command {
+pub(crate) const TASK: Command = Command {
     name: "show",
-    arguments: "[-replay ID] <task ID>",
-    about: "Shows a task.",
-    flags: &[Flag::value("replay", "ID", "show the task inside a running replay"), FORMAT],
-    run: |call| Box::pin(run(call)),
+    arguments: "<task ID>",
+    about: "Shows a task: its status, script, variables and statistics.",
+    flags: &[Flag::value("replay", "ID", "show the copy of the task in a running replay"), FORMAT],
+    run: |call| Box::pin(task(call)),
 };
 
-const VARS: [Column; 3] =
-    [Column::new("Name", 30), Column::new("Type", 10), Column::new("Value", 40)];
+pub(crate) const TEMPLATE: Command = Command {
+    name: "show-template",
+    arguments: "<template ID>",
+    about: "Shows a template and its variables.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(template(call)),
+};
 
-async fn run(call: Call) -> Result<Text, Failure> {
+async fn task(call: Call) -> CommandResult {
     let [id] = call.exactly("Must specify one task ID")?;
-    let replay = call.given.flag("replay").filter(|replay| !replay.is_empty());
-    let task = call.client()?.task(id, replay).await?;
-    Ok(call.show(&task, || render(&task)))
+    let replay = call.value("replay").map(|replay| ("replay-id", replay));
+    let task = call.client()?.get(&["tasks", id], replay.as_slice()).await?;
+    Ok(call.show(&task, || render_task(&task)))
 }
 
-/// Lines, script, variables, graph.
-pub(crate) fn render(task: &Task) -> String {
-    let mut text = format!(
-        "ID: {}\nError: {}\nTemplate: {}\nType: {}\nStatus: {}\nExecuting: {}\nCreated: {}\n\
-         Modified: {}\nLastEnabled: {}\nDatabases Retention Policies: [{}]\n",
-        task.id,
-        task.error,
-        task.template_id,
-        task.kind,
-        task.status,
-        task.executing,
-        rfc822_as_received(&task.created),
-        rfc822_as_received(&task.modified),
-        rfc822_as_received(&task.last_enabled),
-        dbrp::show(&task.dbrps),
-    );
-    for condition in &task.index {
-        let _ = writeln!(text, "Index: {condition}");
-    }
-    let _ = writeln!(text, "TICKscript:\n{}", task.script);
-    if !task.vars.is_empty() {
-        let row = |(name, var): (&String, &client::vars::Var)| {
-            vec![name.clone(), var.kind.clone(), value::show(var).unwrap_or_default()]
-        };
-        let rows: Vec<Vec<String>> = task.vars.iter().map(row).collect();
-        text.push_str("Vars:\n");
-        text.push_str(&table::render(&VARS, &rows));
-    }
-    text + "DOT:\n" + &task.dot + "\n"
+async fn template(call: Call) -> CommandResult {
+    let [id] = call.exactly("Must specify one template ID")?;
+    let template = call.client()?.get(&["templates", id], &[]).await?;
+    Ok(call.show(&template, || render_template(&template)))
+}
+
+pub(super) fn render_task(task: &Task) -> String {
+    let Task { id, error, template_id, kind, status, executing, script, dot, .. } = task;
+    let [created, modified, enabled] =
+        [&task.created, &task.modified, &task.last_enabled].map(|at| rfc822(at, &TimeZone::UTC));
+    let dbrps = dbrp::show(&task.dbrps);
+    let index: String =
+        task.index.iter().map(|condition| format!("Index: {condition}\n")).collect();
+    let rows = task
+        .vars
+        .iter()
+        .map(|(name, var)| [name.clone(), var.kind.clone(), value::show(var).unwrap_or_default()]);
+    let vars = table::render([left("Name", 30), left("Type", 10), left("Value", 40)], rows);
+    let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
+    format!(
+        "ID: {id}\nError: {error}\nTemplate: {template_id}\nType: {kind}\nStatus: {status}\n\
+         Executing: {executing}\nCreated: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
+         Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
+    )
+}
+
+pub(super) fn render_template(template: &Template) -> String {
+    let Template { id, error, kind, script, dot, created, modified, vars } = template;
+    let [created, modified] = [created, modified].map(|at| rfc822(at, &TimeZone::UTC));
+    let rows = vars.iter().map(|(name, var)| {
+        let default = value::show(var).unwrap_or_else(|| "<required>".to_owned());
+        [name.clone(), var.kind.clone(), default, var.description.clone()]
+    });
+    let columns =
+        [left("Name", 30), left("Type", 10), left("Default Value", 40), left("Description", 40)];
+    let vars = table::render(columns, rows);
+    format!(
+        "ID: {id}\nError: {error}\nType: {kind}\nCreated: {created}\nModified: {modified}\n\
+         TICKscript:\n{script}\nVars:\n{vars}DOT:\n{dot}\n"
+    )
 }

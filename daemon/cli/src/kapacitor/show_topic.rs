@@ -1,34 +1,35 @@
-//! `kapacitor show-topic TOPIC`
+//! `kapacitor show-topic` and `kapacitor show-topic-handler`, in the layout of the original.
 
-use client::topic::{Event, Topic};
+use client::topic::{Topic, TopicEvent};
 use client::{HandlerSpec, Level};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::json;
 
+use crate::command::{Call, Command, CommandResult, FORMAT};
 use crate::dates::rfc822;
-use crate::table::{self, Column};
-use crate::tool::{Call, Command, FORMAT, Failure, Text};
+use crate::table::{self, left};
 
-pub(crate) const COMMAND: Command = Command {
+pub(crate) const TOPIC: Command = Command {
     name: "show-topic",
     arguments: "<topic ID>",
-    about: "Shows a topic, its handlers and its events.",
+    about: "Shows a topic with its handlers and events.",
     flags: &[FORMAT],
-    run: |call| Box::pin(run(call)),
+    run: |call| Box::pin(topic(call)),
 };
 
-const EVENTS: [Column; 4] = [
-    Column::new("Event", 6),
-    Column::new("Level", 9),
-    Column::new("Message", 8),
-    Column::new("Date", 23),
-];
+pub(crate) const HANDLER: Command = Command {
+    name: "show-topic-handler",
+    arguments: "<topic ID> <handler ID>",
+    about: "Shows a topic handler.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(handler(call)),
+};
 
-async fn run(call: Call) -> Result<Text, Failure> {
+async fn topic(call: Call) -> CommandResult {
     let [id] = call.exactly("Must specify one topic ID")?;
     let client = call.client()?;
-    let topic = client.topic(id).await?;
+    let topic = client.get(&["alerts", "topics", id], &[]).await?;
     let handlers = client.handlers(id, "").await?;
     let events = client.events(id, Level::Ok).await?;
     let Topic { id, level, collected } = &topic;
@@ -36,26 +37,31 @@ async fn run(call: Call) -> Result<Text, Failure> {
     Ok(call.show(&data, || render(&topic, &handlers, events, &call.environment.zone)))
 }
 
-/// Lines, then events, oldest first.
-pub(crate) fn render(
-    topic: &Topic,
+/// Lists the events oldest first.
+pub(super) fn render(
+    Topic { id, level, collected }: &Topic,
     handlers: &[HandlerSpec],
-    mut events: Vec<Event>,
+    mut events: Vec<TopicEvent>,
     zone: &TimeZone,
 ) -> String {
     events.sort_by_cached_key(|e| (e.state.time.parse::<Timestamp>().ok(), e.id.clone()));
-    let row = |event: Event| {
-        let state = event.state;
-        vec![event.id, state.level.to_string(), state.message, rfc822(&state.time, zone)]
-    };
-    let rows: Vec<Vec<String>> = events.into_iter().map(row).collect();
-    let handlers: Vec<&str> = handlers.iter().map(|handler| &*handler.id).collect();
+    let rows = events.into_iter().map(|TopicEvent { id, state }| {
+        [id, state.level.to_string(), state.message, rfc822(&state.time, zone)]
+    });
+    let columns = [left("Event", 6), left("Level", 9), left("Message", 8), left("Date", 23)];
+    let events = table::render(columns, rows);
+    let handlers = handlers.iter().map(|handler| &*handler.id).collect::<Vec<_>>().join(", ");
     format!(
-        "ID: {}\nLevel: {}\nCollected: {}\nHandlers: [{}]\nEvents:\n{}",
-        topic.id,
-        topic.level,
-        topic.collected,
-        handlers.join(", "),
-        table::render(&EVENTS, &rows),
+        "ID: {id}\nLevel: {level}\nCollected: {collected}\nHandlers: [{handlers}]\nEvents:\n{events}"
     )
+}
+
+async fn handler(call: Call) -> CommandResult {
+    let [topic, id] = call.exactly("Must specify both topic and handler IDs")?;
+    let spec = call.client()?.get(&["alerts", "topics", topic, "handlers", id], &[]).await?;
+    let spec = HandlerSpec { topic: topic.to_owned(), ..spec };
+    let (HandlerSpec { id, kind, matching, .. }, options) = (&spec, json!(spec.options));
+    Ok(call.show(&spec, || {
+        format!("ID: {id}\nTopic: {topic}\nKind: {kind}\nMatch: {matching}\nOptions: {options}\n")
+    }))
 }

@@ -1,79 +1,74 @@
-//! `kapacitor stats general|ingress`
+//! `kapacitor stats (general|ingress)` and `kapacitor vars`
 
-use std::fmt::Write as _;
+use client::server::{Statistics, StatisticsSet};
 
-use client::server::Statistics;
+use crate::command::{Call, Command, CommandResult, FORMAT, Output};
+use crate::table::{left, right};
 
-use crate::table::{self, Column};
-use crate::tool::{Call, Command, Failure, Text};
-
-pub(crate) const COMMAND: Command = Command {
+pub(crate) const STATS: Command = Command {
     name: "stats",
     arguments: "(general|ingress)",
-    about: "Shows statistics of the member, or the points it received.",
-    flags: &[],
-    run: |call| Box::pin(run(call)),
+    about: "Shows statistics of the member.\n\
+            `general` shows its IDs and the number of tasks, `ingress` the points received per measurement.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(stats(call)),
 };
 
-const INGRESS: [Column; 4] = [
-    Column::new("Database", 9),
-    Column::new("Retention Policy", 17),
-    Column::new("Measurement", 12),
-    Column::new("Points Received", 15).right(),
-];
+pub(crate) const VARS: Command = Command {
+    name: "vars",
+    arguments: "",
+    about: "Prints all statistics of the member as JSON.",
+    flags: &[],
+    run: |call| Box::pin(vars(call)),
+};
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let category = match call.given.arguments.as_slice() {
-        [] => return Err(Failure::Failed("must provide a stats category".to_owned())),
-        [category, ..] => category.as_str(),
-    };
-    let render = match category {
-        "general" => general,
-        "ingress" => ingress,
-        other => {
-            let text = format!("unknown stats category '{other}', expected 'general' or 'ingress'");
-            return Err(Failure::Failed(text));
+async fn stats(call: Call) -> CommandResult {
+    let show = match call.arguments()[..] {
+        ["general", ..] => general,
+        ["ingress", ..] => ingress,
+        [other, ..] => {
+            return Err(format!(
+                "unknown stats category '{other}', expected 'general' or 'ingress'"
+            )
+            .into());
         }
+        [] => return Err("must provide a stats category".to_owned().into()),
     };
-    Ok(render(&call.client()?.statistics().await?).into())
+    Ok(show(&call, call.client()?.statistics().await?))
 }
 
-fn general(statistics: &Statistics) -> String {
-    let number = |n: u64| n.to_string();
+async fn vars(call: Call) -> CommandResult {
+    Ok(format!("{}\n", call.client()?.statistics_text().await?.trim_end()).into())
+}
+
+fn general(call: &Call, statistics: Statistics) -> Output {
     let lines = [
-        ("ClusterID:", statistics.cluster_id.clone()),
-        ("ServerID:", statistics.server_id.clone()),
-        ("Host:", statistics.host.clone()),
-        ("Tasks:", number(statistics.num_tasks)),
-        ("Enabled Tasks:", number(statistics.num_enabled_tasks)),
-        ("Subscriptions:", number(statistics.num_subscriptions)),
-        ("Platform:", statistics.platform.clone()),
-        ("Version:", statistics.version.clone()),
+        ("ClusterID:", &statistics.cluster_id),
+        ("ServerID:", &statistics.server_id),
+        ("Host:", &statistics.host),
+        ("Tasks:", &statistics.num_tasks.to_string()),
+        ("Enabled Tasks:", &statistics.num_enabled_tasks.to_string()),
+        ("Subscriptions:", &statistics.num_subscriptions.to_string()),
+        ("Platform:", &statistics.platform),
+        ("Version:", &statistics.version),
     ];
-    let mut text = String::new();
-    for (label, value) in lines {
-        let _ = writeln!(text, "{label:30}{value}");
-    }
-    text
+    call.show(&statistics, || lines.map(|(label, value)| format!("{label:30}{value}\n")).concat())
 }
 
-fn ingress(statistics: &Statistics) -> String {
-    let tag =
-        |set: &client::server::Set, name: &str| set.tags.get(name).cloned().unwrap_or_default();
-    let mut rows: Vec<Vec<String>> = statistics
-        .kapacitor
-        .values()
-        .filter(|set| set.name == "ingress" && tag(set, "task_master") == "main")
-        .map(|set| {
-            let received = set.values.get("points_received").map(ToString::to_string);
-            vec![
-                tag(set, "database"),
-                tag(set, "retention_policy"),
-                tag(set, "measurement"),
-                received.unwrap_or_default(),
-            ]
-        })
-        .collect();
-    rows.sort();
-    table::render(&INGRESS, &rows)
+fn ingress(call: &Call, statistics: Statistics) -> Output {
+    let tag = |set: &StatisticsSet, name: &str| set.tags.get(name).cloned().unwrap_or_default();
+    let row = |set: &StatisticsSet| {
+        let points = set.values.get("points_received").map(ToString::to_string).unwrap_or_default();
+        [tag(set, "database"), tag(set, "retention_policy"), tag(set, "measurement"), points]
+    };
+    let mut sets: Vec<StatisticsSet> = statistics.kapacitor.into_values().collect();
+    sets.retain(|set| set.name == "ingress" && tag(set, "task_master") == "main");
+    sets.sort_by_cached_key(row);
+    let columns = [
+        left("Database", 9),
+        left("Retention Policy", 17),
+        left("Measurement", 12),
+        right("Points Received", 15),
+    ];
+    call.show_list("ingress", sets, columns, |set| row(&set))
 }

@@ -1,4 +1,5 @@
-//! `kapacitor test PATH…`: runs scripts over data in virtual time, without a member, and says what is not as expected.
+//! `kapacitor test PATH…`: runs scripts on test data in virtual time, without a member, and reports differences from
+//! the expected results.
 
 mod answers;
 mod check;
@@ -25,103 +26,110 @@ use std::time::{Instant, SystemTime};
 
 use self::report::Outcome;
 use self::suites::Suites;
+use crate::command::{Call, Command, CommandResult, Failure};
 use crate::flags::Flag;
 use crate::terminal;
-use crate::tool::{Call, Command, Failure, Text};
 
 pub(crate) const COMMAND: Command = Command {
     name: "test",
     arguments: "<files or folders>",
-    about: "Tests scripts without a member: runs the tests of *.test.yaml files, or a script over past data.",
+    about: "Tests TICKscripts without a server.\n\
+            Runs the tests in *.test.yaml files; folders are searched for them. With a .tick file and -from,\n\
+            runs the script on past data from InfluxDB and shows the alerts it would have sent.",
     flags: &[
-        Flag::value("junit", "FILE", "write the outcomes to a file in the form of JUnit, too"),
-        Flag::switch("watch", "run the tests again when a file changes"),
+        Flag::value("junit", "FILE", "test files: also write a JUnit report"),
+        Flag::switch("watch", "test files: run the tests again when a file changes"),
         Flag::value(
             "from",
             "URL",
-            "InfluxDB whose data a script is run over, with a login if one is needed",
+            "script: the InfluxDB to read, http://[USER:PASSWORD@]HOST:PORT",
         ),
-        Flag::value("since", "DURATION", "how far back these data go (24h)"),
-        Flag::value("against", "F", "another script, to tell what differs"),
-        Flag::value("vars", "F", "JSON file with variables of the script"),
-        Flag::value("dbrp", "DB.RP", "database and retention policy, if the script names none"),
+        Flag::value("since", "DURATION", "script: how far back to start (default: 24h)"),
+        Flag::value("against", "FILE", "script: another script to compare the alerts with"),
+        Flag::value("vars", "FILE", "script: JSON file with variables"),
+        Flag::value("dbrp", "DB.RP", "script: database and retention policy, if it declares none"),
     ],
     run: |call| Box::pin(run(call)),
 };
 
-async fn run(call: Call) -> Result<Text, Failure> {
-    let paths = &call.given.arguments;
+async fn run(call: Call) -> CommandResult {
+    let paths = &call.line.arguments;
     if paths.is_empty() {
-        return Err(Failure::Usage("Must provide a test file, or a folder with some.".to_owned()));
+        return Err(Failure::Usage(
+            "Must provide a test file, or a folder of test files.".to_owned(),
+        ));
     }
     let is_script = |path: &&String| Path::new(path).extension().is_some_and(|e| e == "tick");
     if let Some(script) = paths.iter().find(is_script) {
         if paths.len() > 1 {
-            return Err(Failure::Usage(format!("{script} is a script: run it alone.")));
+            return Err(Failure::Usage(format!(
+                "{script} is a script: it cannot be combined with other files."
+            )));
         }
-        refuse(&call, &["junit", "watch"], "for test files, not for a script")?;
+        reject_flags(&call, &["junit", "watch"], "test files, not to a script")?;
         return history::run(&call, script).await;
     }
     let of_scripts = ["from", "since", "against", "vars", "dbrp"];
-    refuse(&call, &of_scripts, "for a script: a test file says such things itself")?;
-    let junit = call.given.flag("junit");
-    let Run { text, has_passed, mut seen } = run_all(paths, junit)?;
-    if !call.given.is_on("watch") {
-        return if has_passed { Ok(text.into()) } else { Err(Failure::Differs(text)) };
+    reject_flags(&call, &of_scripts, "a script, not to test files")?;
+    let junit = call.line.flag("junit");
+    let TestRun { text, has_passed, mut states } = run_all(paths, junit)?;
+    if !call.line.is_on("watch") {
+        return if has_passed { Ok(text.into()) } else { Err(Failure::TestsFailed(text)) };
     }
+    terminal::stop_progress();
     show(&text)?;
     loop {
-        let known: Vec<PathBuf> = seen.keys().cloned().collect();
+        let known: Vec<PathBuf> = states.keys().cloned().collect();
         let files =
             || known.iter().cloned().chain(suites::find(paths).unwrap_or_default()).collect();
-        let changed = watch::changed(&seen, files).await;
+        let changed = watch::changed(&states, files).await;
         show(&format!("\n{} has changed\n", changed.display()))?;
         match run_all(paths, junit) {
             Ok(run) => {
-                seen = run.seen;
+                states = run.states;
                 show(&run.text)?;
             }
             Err(failure) => {
-                seen = watch::look(known);
+                states = watch::snapshot(known);
                 show(&format!("{failure}\n"))?;
             }
         }
     }
 }
 
-/// Refuses flags that would do nothing.
-fn refuse(call: &Call, flags: &[&'static str], are: &str) -> Result<(), Failure> {
-    match flags.iter().find(|flag| call.given.flag(flag).is_some()) {
-        Some(flag) => Err(Failure::Usage(format!("-{flag} is {are}."))),
+/// Rejects flags that would have no effect.
+fn reject_flags(call: &Call, flags: &[&'static str], applies_to: &str) -> Result<(), Failure> {
+    match flags.iter().find(|flag| call.line.flag(flag).is_some()) {
+        Some(flag) => Err(Failure::Usage(format!("-{flag} applies to {applies_to}."))),
         None => Ok(()),
     }
 }
 
-/// What a run came to.
-struct Run {
+/// The result of running all tests once.
+struct TestRun {
     text: String,
     has_passed: bool,
-    /// The files as they were when they were read.
-    seen: watch::Seen,
+    /// The state of the files when they were read.
+    states: watch::FileStates,
 }
 
-fn run_all(paths: &[String], junit: Option<&str>) -> Result<Run, Failure> {
+fn run_all(paths: &[String], junit: Option<&str>) -> Result<TestRun, String> {
     let (start, began) = (Instant::now(), SystemTime::now());
     let mut suites = Suites::default();
     let files = suites::find(paths)?;
     let outcomes: Vec<Outcome> = files.iter().flat_map(|file| suites.run(file)).collect();
     if let Some(file) = junit {
-        let failed = |e| Failure::Failed(format!("cannot write {file}: {e}"));
+        let failed = |e| format!("cannot write {file}: {e}");
         std::fs::write(file, junit::render(&outcomes)).map_err(failed)?;
     }
-    Ok(Run {
+    Ok(TestRun {
         text: report::render(&outcomes, start.elapsed()),
         has_passed: outcomes.iter().all(Outcome::has_passed),
-        seen: watch::look_after(began, suites.files().iter().cloned()),
+        states: watch::snapshot_since(began, suites.files().iter().cloned()),
     })
 }
 
-/// While the command goes on, it speaks for itself.
+/// Prints at once, because `-watch` never returns.
 fn show(text: &str) -> Result<(), Failure> {
-    terminal::print(text).map_err(|e| Failure::Failed(format!("cannot write: {e}")))
+    terminal::print(text).map_err(|e| Failure::Error(format!("cannot write: {e}")))
 }

@@ -1,13 +1,13 @@
-//! Whole commands against a fake member: what is request, what is printed, exit codes.
+//! Runs whole commands against a fake member, and checks their requests, output and exit codes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use client::topic::{Event, Topic};
+use client::topic::{Topic, TopicEvent};
 use expect_test::{Expect, expect};
 use jiff::tz::TimeZone;
 
-use super::{KAPACITOR, show, show_template, show_topic};
+use super::{KAPACITOR, show, show_topic};
 use crate::fake_member::{self, FakeMember, ReceivedRequest};
 use crate::tool::Outcome;
 
@@ -61,7 +61,7 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
             "1":{"name":"ingress","tags":{"task_master":"r1","database":"x"},"values":{}},
             "3":{"name":"nodes","tags":{},"values":{"x":1}}}}"#
             .to_owned(),
-        "GET alerts/topics?pattern=&min-level=OK" | "GET alerts/topics?pattern=f*&min-level=OK" => {
+        _ if path.starts_with("GET alerts/topics?pattern=") => {
             r#"{"topics":[{"id":"furnace","level":"CRITICAL","collected":2}]}"#.to_owned()
         }
         _ if path.starts_with("DELETE ") => return (204, OURS, String::new()),
@@ -141,16 +141,18 @@ fn tables_have_the_originals_columns() {
 }
 
 #[test]
-fn programs_get_what_the_api_has() {
+fn json_output_follows_the_api() {
     let fake = FakeMember::start(member);
     for (words, code, place, expect) in [
         ("list tasks", 0, "/tasks/0/dbrps/1/rp", "r p"),
         ("list templates", 0, "/templates/0/vars/k/type", "float"),
         ("list topics", 0, "/topics/0/level", "CRITICAL"),
         ("list topic-handlers", 0, "/handlers/0/topic", "furnace"),
+        ("stats general", 0, "/host", "h"),
+        ("stats ingress", 0, "/ingress/0/tags/measurement", "kiln"),
         ("show oven", 0, "/type", "stream"),
         ("show-topic-handler furnace hh", 0, "/options/path", "/x"),
-        // What failed in the table fails here, too.
+        // The exit code is the same as with text output.
         ("service-tests slack", 3, "/services/0/message", "refused"),
     ] {
         let words: Vec<&str> = words.split(' ').chain(["-o", "json"]).collect();
@@ -172,7 +174,7 @@ fn a_task_is_shown_line_by_line() {
     )
     .expect("a task");
     check(
-        &show::render(&task).replace("Error: \n", "Error: |\n"),
+        &show::render_task(&task).replace("Error: \n", "Error: |\n"),
         expect![[r#"
             ID: tk
             Error: |
@@ -210,7 +212,7 @@ fn a_template_is_shown_with_what_it_requires() {
     )
     .expect("a template");
     check(
-        &show_template::render(&template).replace("Error: \n", "Error: |\n"),
+        &show::render_template(&template).replace("Error: \n", "Error: |\n"),
         expect![[r"
             ID: tm
             Error: |
@@ -235,7 +237,7 @@ fn a_template_is_shown_with_what_it_requires() {
 fn a_topic_is_shown_with_its_events_oldest_first() {
     let topic: Topic = serde_json::from_str(r#"{"id":"furnace","level":"WARNING","collected":12}"#)
         .expect("topic");
-    let event = |id: &str, time: &str| -> Event {
+    let event = |id: &str, time: &str| -> TopicEvent {
         let json = serde_json::json!({"id": id, "state": {"message": format!("{id} is bad"),
             "details": "", "time": time, "duration": "5m0s", "level": "WARNING"}});
         serde_json::from_value(json).expect("an event")
@@ -261,7 +263,7 @@ fn a_topic_is_shown_with_its_events_oldest_first() {
     );
 }
 
-/// Runs with these files in a directory; a word `@f` becomes the file's path.
+/// Runs a command with these files in a temporary directory. A word `@f` is replaced by the path of the file `f`.
 fn run_with(fake: &FakeMember, words: &str, files: &[(&str, &str)]) -> Outcome {
     let dir = tempfile::tempdir().expect("a directory");
     for (name, text) in files {
@@ -279,7 +281,7 @@ fn run_with(fake: &FakeMember, words: &str, files: &[(&str, &str)]) -> Outcome {
 }
 
 #[test]
-fn definitions_ask_for_what_flags_and_files_say() {
+fn flags_and_files_become_requests() {
     let files = [
         ("a.tick", "stream|log()"),
         ("v.json", r#"{"m":{"type":"string","value":"kiln"},"k":{"type":"int","value":4}}"#),
@@ -370,12 +372,13 @@ fn definitions_ask_for_what_flags_and_files_say() {
         GET tasks?pattern=oven&offset=0&limit=100&fields=link
         PATCH tasks/oven {"status":"disabled"}
         PATCH tasks/oven {"status":"enabled"}
+        Note: oven: windows are aligned
         $ delete tasks o* none
         GET tasks?pattern=o*&offset=0&limit=100&fields=link
         DELETE tasks/oven
         GET tasks?pattern=none&offset=0&limit=100&fields=link
         $ delete topics f*
-        GET alerts/topics?pattern=f*&min-level=OK
+        GET alerts/topics?pattern=f*
         DELETE alerts/topics/furnace
         $ delete topic-handlers furnace hh
         GET alerts/topics/furnace/handlers?pattern=hh
@@ -386,7 +389,7 @@ fn definitions_ask_for_what_flags_and_files_say() {
     );
 }
 
-/// The task would run with the values of its template.
+/// Otherwise the task would silently use the defaults of its template.
 #[test]
 fn variables_without_a_type_are_not_ignored() {
     let files = [("v.json", r#"{"k":5}"#)];
@@ -394,7 +397,7 @@ fn variables_without_a_type_are_not_ignored() {
         run_with(&FakeMember::start(member), "define new -template tm -vars @v.json", &files);
     assert_eq!(outcome.code, 3);
     let expect =
-        "v.json: variables are written as {\"crit\": {\"type\": \"float\", \"value\": 95.0}}\n";
+        "v.json: expected variables such as {\"crit\": {\"type\": \"float\", \"value\": 95.0}}\n";
     assert!(outcome.err.ends_with(expect), "{}", outcome.err);
 }
 
@@ -468,13 +471,13 @@ fn failures_have_the_originals_texts_and_codes() {
             "record wax",
             "Error: Unknown record type \"wax\", expected 'stream', 'batch' or 'query'",
         ),
-        (2, "record stream -task oven -duration long", "\"long\" is no duration"),
+        (2, "record stream -task oven -duration long", "invalid duration \"long\""),
         (3, "replay -recording r", "Usage: kapacitor replay"),
         (3, "replay-live query -task oven", "Usage: kapacitor replay-live"),
         (2, "watch", "Must provide task ID.\nUsage: kapacitor watch"),
-        (2, "logs http", "\"http\" is no field=value\nUsage: kapacitor logs"),
+        (2, "logs http", "invalid filter \"http\": expected field=value\nUsage: kapacitor logs"),
         (2, "backup", "Must provide file path for backup.\nUsage: kapacitor backup"),
-        (3, "flux task list", "Error: Flux tasks are not planned"),
+        (3, "flux task list", "Error: Flux tasks are not supported"),
         (2, "show", "Must specify one task ID\nUsage: kapacitor show"),
         (3, "stats", "Error: must provide a stats category\n"),
         (2, "list tasks -nope", "flag provided but not defined: -nope\nUsage: kapacitor"),
@@ -506,12 +509,12 @@ fn vars_are_printed_as_the_member_sent_them() {
     assert!(version.starts_with("Kapacitor OSS ") && version.contains("(git: "), "{version}");
 }
 
-/// Flags are read before the command is known, so a name must mean the same everywhere.
+/// Flags are parsed before the command is known, so a name must have the same syntax in all commands.
 #[test]
 fn a_flag_takes_a_value_in_every_command_or_in_none() {
     for tool in [&KAPACITOR, &crate::KAPACITORCTL] {
         let mut known = BTreeMap::new();
-        for flag in tool.commands.iter().flat_map(|c| c.flags).chain(tool.flags) {
+        for flag in tool.all_flags() {
             let takes = flag.value.is_some();
             assert_eq!(*known.entry(flag.name).or_insert(takes), takes, "-{}", flag.name);
         }

@@ -1,71 +1,31 @@
-//! Values of variables as users read them.
+//! Formats the values of variables as the original does.
 
-use client::vars::Var;
+use client::task::Var;
+use model::Duration;
 use serde_json::Value as Json;
 
-/// The value; `None` for one that is required.
+/// Returns `None` for a variable without a value.
 pub(crate) fn show(var: &Var) -> Option<String> {
-    match (&var.value, var.kind.as_str()) {
-        (Json::Null, "star") => Some("*".to_owned()),
-        (Json::Null, _) => None,
-        (Json::Number(number), "duration") => {
-            Some(number.as_i64().map_or_else(|| number.to_string(), duration))
-        }
+    Some(match (&var.value, var.kind.as_str()) {
+        (Json::Null, "star") => "*".to_owned(),
+        (Json::Null, _) => return None,
+        (value, "duration") if let Some(nanos) = value.as_i64() => Duration(nanos).to_go_string(),
         (Json::Array(list), _) => {
-            let inner = |item: &Json| match item.get("value") {
-                Some(Json::Null) | None => "*".to_owned(),
-                Some(value) => plain(value),
-            };
-            Some(format!("[{}]", list.iter().map(inner).collect::<Vec<_>>().join(", ")))
+            let items: Vec<String> = list.iter().map(|item| scalar(&item["value"])).collect();
+            format!("[{}]", items.join(", "))
         }
-        (value, _) => Some(plain(value)),
-    }
+        (value, _) => scalar(value),
+    })
 }
 
-fn plain(value: &Json) -> String {
+fn scalar(value: &Json) -> String {
     match value {
+        Json::Null => "*".to_owned(),
         Json::String(text) => text.clone(),
-        // Go prints a whole float without its point.
-        Json::Number(number) if number.is_f64() => {
-            number.as_f64().map_or_else(|| number.to_string(), |f| f.to_string())
-        }
+        // Go prints 2.0 as `2`.
+        Json::Number(n) if n.is_f64() => n.as_f64().unwrap_or_default().to_string(),
         other => other.to_string(),
     }
-}
-
-/// Nanoseconds as Go prints a duration: `1h0m0s`, `1.5s`, `10ms`.
-fn duration(ns: i64) -> String {
-    let sign = if ns < 0 { "-" } else { "" };
-    let ns = ns.unsigned_abs();
-    let fraction = |unit: u64, name: &str| {
-        let digits = unit.ilog10() as usize;
-        let part = format!("{:0digits$}", ns % unit);
-        let part = part.trim_end_matches('0');
-        let point = if part.is_empty() { "" } else { "." };
-        (ns / unit, format!("{point}{part}{name}"))
-    };
-    let text = match ns {
-        0 => "0s".to_owned(),
-        1..1_000 => format!("{ns}ns"),
-        1_000..1_000_000 => {
-            let (whole, rest) = fraction(1_000, "µs");
-            format!("{whole}{rest}")
-        }
-        1_000_000..1_000_000_000 => {
-            let (whole, rest) = fraction(1_000_000, "ms");
-            format!("{whole}{rest}")
-        }
-        _ => {
-            let (seconds, rest) = fraction(1_000_000_000, "s");
-            let (h, m, s) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
-            match (h, m) {
-                (0, 0) => format!("{s}{rest}"),
-                (0, _) => format!("{m}m{s}{rest}"),
-                _ => format!("{h}h{m}m{s}{rest}"),
-            }
-        }
-    };
-    format!("{sign}{text}")
 }
 
 #[cfg(test)]

@@ -73,7 +73,7 @@ fn the_doctor_is_content_with_members_until_a_clock_is_off() {
     };
     doctor(
         0,
-        "3 of 3 members answered; checked: known problems, names, ports, clocks, keys\nnothing",
+        "3 of 3 members responded; checked: known problems, names, ports, clocks, keys\nnothing",
     );
     set(&clock, 60);
     doctor(1, &format!("the clock of {} is 60.", members[0].http()));

@@ -94,7 +94,7 @@ fn the_doctor_names_two_that_know_each_other_by_way_of_a_third_only() {
     let Some((lab, members)) = lab_of(3) else { return };
     let doctor = |expect: bool| {
         let (at, of) = (members[0].http(), members[1].http().ip());
-        let wanted = format!("{at} does not hear {of}:9090");
+        let wanted = format!("{at} cannot receive UDP from {of}:9090");
         // Five rounds of probes for each member, and what a probe takes.
         until(Duration::from_secs(40), &format!("the doctor finds it: {expect}"), || {
             let said = members[2].ctl(&["doctor"]);

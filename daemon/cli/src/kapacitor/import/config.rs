@@ -1,39 +1,35 @@
-//! Changes of the configuration: what the other Kapacitor has in effect and this one has not.
+//! Imports the configuration options that have a different value on the old server.
 
-use client::config::Element;
-use serde_json::{Map, Value as Json};
+use client::config::ConfigElement;
+use serde_json::{Map, Value as Json, json};
 
 use super::Import;
-use crate::tool::Failure;
+use crate::command::Failure;
 
-/// It says how each of the two reaches InfluxDB, and how InfluxDB reaches it.
+/// This section is never copied, because its addresses depend on the host.
 pub(super) const INFLUXDB: &str = "influxdb";
-/// Members of a cluster have another one than a lone Kapacitor.
-const MODE: &str = "subscription-mode";
-/// What a member shows instead of the values of headers.
+
+/// The API shows this instead of the values of headers.
 const REDACTED: &str = "[REDACTED]";
 
 impl Import {
     pub(super) async fn config(&mut self) -> Result<(), Failure> {
-        let there = self.old.config().await;
-        if let Err(error) = &there
-            && error.status() == Some(401)
-        {
-            let text = format!(
-                "{error}: give a login of the other Kapacitor, as http://USER:PASSWORD@HOST:9092"
-            );
-            return Err(Failure::Failed(text));
+        let old = self.old.config().await;
+        if let Err(client::Error::Refused { status: 401, text }) = &old {
+            let hint = "give credentials for the old Kapacitor as http://USER:PASSWORD@HOST:9092";
+            return Err(format!("{text}: {hint}").into());
         }
-        // Either of them may keep its configuration to itself.
-        let (Ok(there), Ok(here)) = (there, self.new.config().await) else {
-            self.left.push("changes of the configuration: [config-override] is off".to_owned());
+        let (Ok(old), Ok(new)) = (old, self.new.config().await) else {
+            self.report
+                .skipped
+                .push("configuration overrides: [config-override] is disabled".to_owned());
             return Ok(());
         };
-        for (section, elements) in there {
-            let known = here.get(&section);
+        for (section, elements) in old {
             for element in elements.iter().filter(|element| element.is_enabled()) {
-                let same = known.and_then(|all| all.iter().find(|k| k.path() == element.path()));
-                self.element(&section, element, same).await?;
+                let here =
+                    new.get(&section).into_iter().flatten().find(|e| e.path() == element.path());
+                self.element(&section, element, here).await?;
             }
         }
         Ok(())
@@ -42,85 +38,73 @@ impl Import {
     async fn element(
         &mut self,
         section: &str,
-        there: &Element,
-        here: Option<&Element>,
+        old: &ConfigElement,
+        here: Option<&ConfigElement>,
     ) -> Result<(), Failure> {
-        let path = there.path();
-        let name = path.trim_end_matches('/');
+        let name = format!("[{}]", old.path().trim_end_matches('/'));
+        let skipped = &mut self.report.skipped;
         if section == INFLUXDB && here.is_none() {
-            self.left.push(format!("[{name}] is not here: add it to kapacitor.conf"));
+            skipped.push(format!("{name} is missing here: add it to kapacitor.conf"));
             return Ok(());
         }
-        let here_is = |option: &str| here.and_then(|here| here.options.get(option));
-        let is_secret = |option: &String, value: &Json| {
-            there.redacted().contains(option) || holds(value, &|inner| inner == REDACTED)
-        };
-        let differs =
-            |(option, value): &(&String, &Json)| !is_empty(value) && here_is(option) != Some(value);
-        let differing: Vec<_> = there.options.iter().filter(differs).collect();
-        let (differing, unknown): (Vec<_>, Vec<_>) = differing
-            .into_iter()
-            .partition(|(option, _)| here.is_none_or(|here| here.options.contains_key(*option)));
-        let asks = |value: &Json| {
-            *value == Json::Bool(true) || value.as_str().is_some_and(|text| !text.is_empty())
-        };
-        for (option, _) in unknown.into_iter().filter(|(_, value)| holds(value, &asks)) {
-            self.left.push(format!("[{name}] {option}: there is no such option here"));
-        }
-        if section == INFLUXDB {
-            let names = differing.iter().map(|(option, _)| option.as_str());
-            let names: Vec<&str> = names.filter(|name| *name != MODE).collect();
-            if !names.is_empty() {
-                let text = format!(
-                    "[{name}] differs in {}: set in kapacitor.conf what fits this host",
-                    names.join(", ")
-                );
-                self.left.push(text);
+        let mut options = Map::new();
+        for (option, value) in old.options.iter().filter(|(_, value)| !is_empty(value)) {
+            let is_secret = old.redacted.iter().flatten().any(|secret| secret == option)
+                || any_scalar(value, |scalar| scalar == REDACTED);
+            match here.map(|here| here.options.get(option)) {
+                Some(Some(same)) if same == value => {}
+                Some(None) if any_scalar(value, is_in_use) => {
+                    skipped.push(format!("{name} {option}: this option is not supported"));
+                }
+                Some(None) => {}
+                // A cluster needs a different mode than a single server.
+                _ if section == INFLUXDB && option == "subscription-mode" => {}
+                _ if is_secret && section != INFLUXDB => {
+                    if *value != false {
+                        skipped
+                            .push(format!("{name} {option}: secrets cannot be read; set it here"));
+                        self.report.lacking_secrets.insert(name.clone());
+                    }
+                }
+                _ => drop(options.insert(option.clone(), value.clone())),
             }
-            return Ok(());
         }
-        let (secrets, open): (Vec<_>, Vec<_>) =
-            differing.into_iter().partition(|(option, value)| is_secret(option, value));
-        for (option, _) in secrets.into_iter().filter(|(_, value)| **value != Json::Bool(false)) {
-            self.left.push(format!("[{name}] {option}: secrets cannot be read, set it here"));
-            self.incomplete.insert(format!("[{name}]"));
-        }
-        if open.is_empty() {
-            return Ok(());
-        }
-        let options: Map<String, Json> =
-            open.into_iter().map(|(option, value)| (option.clone(), value.clone())).collect();
-        let names: Vec<String> = options.keys().cloned().collect();
-        if !self.dry_run {
-            let changed = match here {
-                Some(_) => self.new.set_options(path, options).await,
-                None => self.new.add_element(section, options).await,
-            };
-            if self.note(format!("[{name}]"), changed)?.is_none() {
+        let (count, names) =
+            (options.len(), options.keys().cloned().collect::<Vec<_>>().join(", "));
+        let result = match here {
+            _ if count == 0 => return Ok(()),
+            _ if section == INFLUXDB => {
+                skipped
+                    .push(format!("{name} differs in {names}: check the values in kapacitor.conf"));
                 return Ok(());
             }
+            _ if self.dry_run => Ok(()),
+            Some(_) => self.new.set_options(old.path(), options.into()).await,
+            None => self.new.add_element(section, options.into()).await,
+        };
+        if self.report.record(&name, result)? {
+            self.report.count("configuration option", count);
+            self.report.options.push(format!("{name} {names}"));
         }
-        *self.taken.entry("configuration option").or_default() += names.len();
-        self.options.push(format!("[{name}] {}", names.join(", ")));
         Ok(())
     }
 }
 
-/// An option that is not set; the two may write that differently.
+/// The two servers may represent an unset option differently.
 fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Null => true,
-        Json::Array(items) => items.is_empty(),
-        Json::Object(items) => items.is_empty(),
-        _ => false,
-    }
+    value.is_null() || *value == json!([]) || *value == json!({})
 }
 
-/// Whether it is true of a value, or of one inside.
-fn holds(value: &Json, what: &impl Fn(&Json) -> bool) -> bool {
+/// Numbers do not count, because many have defaults other than zero.
+fn is_in_use(scalar: &Json) -> bool {
+    *scalar == true || scalar.as_str().is_some_and(|text| !text.is_empty())
+}
+
+/// True if `test` holds for the value, or for any value nested in it.
+fn any_scalar(value: &Json, test: fn(&Json) -> bool) -> bool {
     match value {
-        Json::Array(items) => items.iter().any(|item| holds(item, what)),
-        Json::Object(items) => items.values().any(|item| holds(item, what)),
-        value => what(value),
+        Json::Array(items) => items.iter().any(|item| any_scalar(item, test)),
+        Json::Object(items) => items.values().any(|item| any_scalar(item, test)),
+        value => test(value),
     }
 }

@@ -1,4 +1,4 @@
-//! Two Kapacitors that answer from scripts: the bodies of the other one are those that version 1.8 gives.
+//! Imports between two fake servers. The responses of the old one are those of Kapacitor 1.8.
 
 use expect_test::expect;
 
@@ -21,7 +21,8 @@ fn task(id: &str, more: &str) -> String {
     )
 }
 
-/// Four tasks: of a template, with a database of its own, one that nobody here can run, and one that runs a program.
+/// Has four tasks: one from a template, one that declares its database, one that this member cannot run, and one that
+/// runs a program.
 fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let path = request.line.replace("/kapacitor/v1/", "");
     let body = match path.split('?').next().unwrap_or_default() {
@@ -69,7 +70,7 @@ fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
         .replace(r#""script":"cpu""#, r#""script":"var m string\nvar limit = 9""#),
         "GET tasks/exec" => task("exec", r#""template-id":"","status":"enabled","vars":{}"#),
         "GET tasks/far" => task("far", r#""template-id":"","status":"enabled","vars":{}"#),
-        "GET tasks/own" => task("own", r#""template-id":"","status":"enabled","vars":{}"#),
+        "GET tasks/own" => task("own", r#""template-id":"","status":"enabled","vars":{}"#).replace(r#""script":"own""#, r#""script":"dbrp \"a\".\"b\"""#),
         "GET alerts/topics" => format!(
             r#"{{{},"topics":[{{"id":"main:cpu:alert2","level":"CRITICAL","collected":3}},
             {{"id":"main:other:alert2","level":"CRITICAL","collected":3}},{{"id":"page","level":"OK","collected":0}},
@@ -81,7 +82,7 @@ fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
             "time":"2024-01-01T00:00:00Z","duration":"5m0s","level":"CRITICAL"}}]}"#
                 .to_owned()
         }
-        // An aggregate handler without an id made it.
+        // The event comes from an `aggregate` handler without an id.
         "GET alerts/topics/summary/events" => {
             r#"{"topic":"summary","events":[{"id":"","state":{"message":"6 alerts","details":"",
             "time":"2024-01-01T00:00:00Z","duration":"0s","level":"CRITICAL"}}]}"#
@@ -100,7 +101,7 @@ fn old(request: &ReceivedRequest) -> (u16, &'static str, String) {
     (200, VERSION, body)
 }
 
-/// One that has nothing yet.
+/// A member without definitions.
 fn new(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let path = request.line.replace("/kapacitor/v1/", "");
     let refused = |status: u16, text: &str| {
@@ -112,7 +113,7 @@ fn new(request: &ReceivedRequest) -> (u16, &'static str, String) {
     if path.starts_with("POST tasks?") && request.body.contains(r#""script":"far""#) {
         return refused(400, "node k8sAutoscale is not built yet");
     }
-    if request.body.contains(r#""script":"own""#) && request.body.contains("dbrps") {
+    if request.body.contains(r#""script":"dbrp"#) && request.body.contains("dbrps") {
         return refused(400, "cannot specify dbrp in both implicitly and explicitly");
     }
     let body = match path.split('?').next().unwrap_or_default() {
@@ -130,63 +131,64 @@ fn new(request: &ReceivedRequest) -> (u16, &'static str, String) {
         ),
         "GET templates" => r#"{"templates":[{"id":"tpl","script":"older"}]}"#.to_owned(),
         "GET tasks" => r#"{"tasks":[]}"#.to_owned(),
+        "GET alerts/topics/page/handlers/p" => return refused(404, "unknown handler"),
         "GET tasks/cpu" | "GET tasks/own" => r#"{"id":"x","executing":false}"#.to_owned(),
         _ => "{}".to_owned(),
     };
     (200, "X-Kapacitor-Version: 0.1.0\r\n", body)
 }
 
-/// One whose secrets somebody has set.
+/// A member whose secrets are set.
 fn with_secrets(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let (status, head, body) = new(request);
     let body = body.replace(r#""password":false"#, r#""password":true"#);
     (status, head, body.replace(r#""headers":null"#, r#""headers":{"X":"[REDACTED]"}"#))
 }
 
-/// What was request but for reading, and what was said.
+/// Returns the requests that changed something, and the command's output.
 fn run(new: Responder, flags: &[&str]) -> (String, String) {
     let (old, new) = (FakeMember::start(old), FakeMember::start(new));
     let url = old.url();
     let outcome = new.run(&KAPACITOR, &[&["import", &*url][..], flags].concat());
-    assert_eq!((outcome.code, &*outcome.err), (3, ""), "not all could be taken");
+    assert_eq!((outcome.code, &*outcome.err), (3, ""), "some items are skipped");
     let changes = |who: &str, fake: &FakeMember| -> String {
         let all = fake.transcript().replace("/kapacitor/v1/", "");
         let changes = all.lines().filter(|line| !line.starts_with("GET "));
         changes.map(|line| format!("{who} {line}\n")).collect()
     };
     let all = changes("here", &new) + &changes("there", &old);
-    // Whether there is a token depends on the host that tests.
-    let said = outcome.out.lines().filter(|line| !line.starts_with("    No token was sent"));
-    let said: String = said.map(|line| format!("{line}\n")).collect();
-    (all, said.replace(&url, "URL"))
+    // The host that runs the test may or may not have a token.
+    let output = outcome.out.lines().filter(|line| !line.starts_with("    No token was sent"));
+    let output: String = output.map(|line| format!("{line}\n")).collect();
+    (all, output.replace(&url, "URL"))
 }
 
 #[test]
-fn a_dry_run_says_what_cannot_be_taken_and_changes_nothing() {
-    let (changes, said) = run(new, &["--dry-run"]);
+fn a_dry_run_reports_what_is_skipped_and_changes_nothing() {
+    let (changes, output) = run(new, &["--dry-run"]);
     let checks = changes.lines().filter(|line| line.contains("?dry-run=true"));
     assert_eq!(checks.count(), changes.lines().count(), "{changes}");
     expect![[r#"
-        would be taken: 2 configuration options, 2 tasks, 1 template, 1 topic handler
+        would be imported: 2 configuration options, 2 tasks, 1 template, 1 topic handler
         configuration options:
           [smtp] enabled, host
-        not taken:
-          [httppost/pager] headers: secrets cannot be read, set it here
-          [influxdb/default] differs in urls: set in kapacitor.conf what fits this host
-          [influxdb/far] is not here: add it to kapacitor.conf
-          [smtp] password: secrets cannot be read, set it here
+        not imported:
+          [httppost/pager] headers: secrets cannot be read; set it here
+          [influxdb/default] differs in urls: check the values in kapacitor.conf
+          [influxdb/far] is missing here: add it to kapacitor.conf
+          [smtp] password: secrets cannot be read; set it here
           task cpu: the script has no var limt: did you mean limit?
           task exec needs -allow-exec: it runs [id]
           task far: node k8sAutoscale is not built yet
-          1 user: passwords cannot be read: define each anew
+          1 user: passwords cannot be read; create the users here
         could then be moved with -switch-over: 2 tasks
     "#]]
-    .assert_eq(&said);
+    .assert_eq(&output);
 }
 
 #[test]
-fn what_can_be_taken_is_defined_and_does_not_run() {
-    let (changes, said) = run(new, &[]);
+fn imported_tasks_are_disabled() {
+    let (changes, output) = run(new, &[]);
     let changes: String = changes
         .lines()
         .filter(|line| !line.contains("?dry-run=true"))
@@ -198,29 +200,29 @@ fn what_can_be_taken_is_defined_and_does_not_run() {
         here POST templates {"id":"tpl","script":"var m string"}
         here POST alerts/topics/page/handlers {"id":"p","topic":"page","kind":"post","options":{"url":"http://x"},"match":""}
         here POST tasks {"id":"cpu","template-id":"tpl","dbrps":[{"db":"telegraf","rp":"autogen"}],"status":"disabled","vars":{"m":{"type":"string","value":"cpu"}}}
-        here POST tasks {"id":"own","script":"own","status":"disabled"}
+        here POST tasks {"id":"own","script":"dbrp \"a\".\"b\"","status":"disabled"}
     "#]].assert_eq(&changes);
     expect![[r#"
-        taken: 2 configuration options, 2 tasks, 1 template, 1 topic handler
+        imported: 2 configuration options, 2 tasks, 1 template, 1 topic handler
         configuration options:
           [smtp] enabled, host
-        not taken:
-          [httppost/pager] headers: secrets cannot be read, set it here
-          [influxdb/default] differs in urls: set in kapacitor.conf what fits this host
-          [influxdb/far] is not here: add it to kapacitor.conf
-          [smtp] password: secrets cannot be read, set it here
+        not imported:
+          [httppost/pager] headers: secrets cannot be read; set it here
+          [influxdb/default] differs in urls: check the values in kapacitor.conf
+          [influxdb/far] is missing here: add it to kapacitor.conf
+          [smtp] password: secrets cannot be read; set it here
           task cpu: the script has no var limt: did you mean limit?
           task exec needs -allow-exec: it runs [id]
           task far: node k8sAutoscale is not built yet
-          1 user: passwords cannot be read: define each anew
+          1 user: passwords cannot be read; create the users here
         can be moved now with -switch-over: 2 tasks
     "#]]
-    .assert_eq(&said);
+    .assert_eq(&output);
 }
 
 #[test]
 fn tasks_are_started_here_with_their_states_and_then_stopped_there() {
-    let (changes, said) = run(with_secrets, &["-switch-over"]);
+    let (changes, output) = run(with_secrets, &["-switch-over"]);
     let moves =
         changes.lines().filter(|line| line.contains(" PATCH ") || line.contains("/events/"));
     let moves: String = moves.map(|line| format!("{line}\n")).collect();
@@ -232,57 +234,57 @@ fn tasks_are_started_here_with_their_states_and_then_stopped_there() {
         there PATCH tasks/own {"status":"disabled"}
     "#]].assert_eq(&moves);
     expect![[r#"
-        taken: 2 configuration options, 2 tasks, 1 template, 1 topic handler
+        imported: 2 configuration options, 2 tasks, 1 template, 1 topic handler
         configuration options:
           [smtp] enabled, host
-        not taken:
-          [influxdb/default] differs in urls: set in kapacitor.conf what fits this host
-          [influxdb/far] is not here: add it to kapacitor.conf
+        not imported:
+          [influxdb/default] differs in urls: check the values in kapacitor.conf
+          [influxdb/far] is missing here: add it to kapacitor.conf
           task cpu: the script has no var limt: did you mean limit?
           task exec needs -allow-exec: it runs [id]
           task far: node k8sAutoscale is not built yet
-          1 user: passwords cannot be read: define each anew
+          1 user: passwords cannot be read; create the users here
         moved here: 2 tasks
     "#]]
-    .assert_eq(&said);
+    .assert_eq(&output);
 }
 
 #[test]
-fn programs_are_named_and_taken_on_demand_only() {
-    let (changes, said) = run(new, &["-allow-exec"]);
+fn definitions_that_run_programs_need_allow_exec() {
+    let (changes, output) = run(new, &["-allow-exec"]);
     let defined = r#"here POST tasks {"id":"exec","#;
     assert!(changes.contains(defined) && !run(new, &[]).0.contains(defined), "{changes}");
-    assert!(said.contains("by -allow-exec:\n  task exec: it runs [id]\n"), "{said}");
+    assert!(output.contains("allowed by -allow-exec:\n  task exec: it runs [id]\n"), "{output}");
 }
 
 #[test]
 fn no_task_moves_while_its_alerts_could_get_lost() {
-    let (changes, said) = run(new, &["-switch-over"]);
+    let (changes, output) = run(new, &["-switch-over"]);
     assert!(!changes.contains(" PATCH "), "{changes}");
-    let said: Vec<&str> = said.lines().skip_while(|line| !line.starts_with("not moved")).collect();
+    let output: Vec<&str> =
+        output.lines().skip_while(|line| !line.starts_with("not moved")).collect();
     expect![[r#"
-        not moved, as alerts could get lost: 2 tasks
-        First set the secrets of [httppost/pager], [smtp] here, or disable there what is not needed."#]].assert_eq(&said.join("\n"));
+        not moved, because alerts could be lost: 2 tasks
+        First set the secrets of [httppost/pager], [smtp] here, or disable the sections you do not need on the old Kapacitor."#]].assert_eq(&output.join("\n"));
 }
 
 #[test]
-fn a_member_does_not_take_over_from_itself() {
+fn a_member_does_not_import_from_itself() {
     let member = FakeMember::start(|_| (200, VERSION, r#"{"server_id":"a"}"#.to_owned()));
     let outcome = member.run(&KAPACITOR, &["import", "-switch-over", &member.url()]);
-    let text =
-        "Error: that is the member that shall take over: give the URL of the other Kapacitor\n";
+    let text = "Error: cannot import from the member itself: give the URL of the old Kapacitor\n";
     assert_eq!((outcome.code, &*outcome.err), (3, text));
     assert!(member.transcript().lines().all(|line| line.starts_with("GET ")));
 }
 
 #[test]
-fn the_other_one_may_want_a_login() {
+fn the_old_server_may_require_a_login() {
     let old = FakeMember::start(|request| match &*request.line {
         "GET /kapacitor/v1/ping" => (204, VERSION, String::new()),
         _ => (401, VERSION, r#"{"error":"unable to parse authentication credentials"}"#.to_owned()),
     });
     let outcome = FakeMember::start(new).run(&KAPACITOR, &["import", &old.url()]);
     let text = "Error: unable to parse authentication credentials: \
-                give a login of the other Kapacitor, as http://USER:PASSWORD@HOST:9092\n";
+                give credentials for the old Kapacitor as http://USER:PASSWORD@HOST:9092\n";
     assert_eq!((outcome.code, &*outcome.err), (3, text));
 }

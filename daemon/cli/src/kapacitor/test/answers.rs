@@ -1,19 +1,24 @@
-//! What InfluxDB answers to the queries of a batch task in a test: the lines of the file that lie in the range of time
-//! that is asked for, grouped as it is asked. Functions are not computed: the lines are what InfluxDB would answer.
+//! Stands in for InfluxDB in tests of batch tasks. A query returns the lines of the test that are in its time range,
+//! grouped as it requests. Functions are not evaluated: the lines already are the results.
 
 use std::sync::Arc;
 
 use engine::Series;
 use model::{BatchPoint, Fields, Point, Str, Tags, Time, Value};
 
-/// Lines by a part of the statement that they answer; without one, statements that name their measurement.
+use crate::kapacitor::dbrp;
+
+/// Lists of lines, each with the text that a statement must contain. A list without a text applies to statements that
+/// name its measurement.
 #[derive(Debug, Default)]
 pub(super) struct Answers(pub(super) Vec<(Option<String>, Vec<Arc<Point>>)>);
 
 impl Answers {
-    /// The series for a statement of the engine.
+    /// The result of a statement that the engine built.
     pub(super) fn to(&self, statement: &str) -> Vec<Series> {
-        let Some(Asked { from, to, by }) = Asked::read(statement) else { return Vec::new() };
+        let Some(QueryShape { from, to, by }) = QueryShape::read(statement) else {
+            return Vec::new();
+        };
         let mut answer: Vec<Series> = Vec::new();
         for (part, points) in &self.0 {
             if part.as_ref().is_some_and(|part| !statement.contains(part.as_str())) {
@@ -42,7 +47,7 @@ impl Answers {
     }
 }
 
-/// InfluxDB answers in JSON, where every number is a float.
+/// InfluxDB responds in JSON, where every number is a float.
 fn as_json((name, value): &(Str, Value)) -> (Str, Value) {
     let value = match value {
         Value::Int(n) => Value::Float(*n as f64),
@@ -51,7 +56,7 @@ fn as_json((name, value): &(Str, Value)) -> (Str, Value) {
     (name.clone(), value)
 }
 
-/// Whether a measurement is named in a statement, as a whole word.
+/// True if the statement contains the measurement as a whole word.
 fn names(statement: &str, measurement: &str) -> bool {
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
     statement.match_indices(measurement).any(|(at, _)| {
@@ -60,52 +65,41 @@ fn names(statement: &str, measurement: &str) -> bool {
     })
 }
 
-/// What the engine has added to the statement of the script.
-struct Asked {
+/// The time range and grouping that the engine appended to the script's statement.
+struct QueryShape {
     from: Time,
     to: Time,
-    by: By,
+    by: GroupBy,
 }
 
 /// The tags of `GROUP BY`.
-enum By {
+enum GroupBy {
     All,
     Tags(Vec<String>),
 }
 
-impl Asked {
+impl QueryShape {
     fn read(statement: &str) -> Option<Self> {
         let (_, range) = statement.rsplit_once("time >= '")?;
         let (from, rest) = range.split_once('\'')?;
         let (to, rest) = rest.strip_prefix(" AND time < '")?.split_once('\'')?;
-        let by = By::read(rest.strip_prefix(" GROUP BY ").unwrap_or_default());
+        let by = GroupBy::read(rest.strip_prefix(" GROUP BY ").unwrap_or_default());
         Some(Self { from: from.parse().ok()?, to: to.parse().ok()?, by })
     }
 }
 
-impl By {
-    /// Reads `time(1m), "host", *` and what may follow.
+impl GroupBy {
+    /// Parses `time(1m), "host", *`, and ignores the rest of the statement.
     fn read(mut rest: &str) -> Self {
         let mut tags = Vec::new();
         loop {
             if rest.starts_with('*') {
                 return Self::All;
             }
-            if let Some(quoted) = rest.strip_prefix('"') {
-                let mut name = String::new();
-                let mut chars = quoted.char_indices();
-                rest = "";
-                while let Some((at, c)) = chars.next() {
-                    match c {
-                        '"' => {
-                            rest = &quoted[at + 1..];
-                            break;
-                        }
-                        '\\' => name.extend(chars.next().map(|(_, c)| c)),
-                        c => name.push(c),
-                    }
-                }
+            if rest.starts_with('"') {
+                let (name, after) = dbrp::split_name(rest).unwrap_or_default();
                 tags.push(name);
+                rest = after;
             } else if rest.starts_with("time(") {
                 rest = rest.split_once(')').map_or("", |(_, rest)| rest);
             }

@@ -1,4 +1,4 @@
-//! Points of a test: from its lines, from files of line protocol, from recordings.
+//! Loads the points of a test from its lines, from line protocol files, and from recordings.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -11,12 +11,12 @@ use model::{Duration, Point, Str, Time};
 
 use super::line::parse_lines;
 use super::suite::{self, Source};
-use crate::kapacitor::file;
+use crate::file;
 
-/// Largest recording that is read, in bytes of text.
+/// Maximum size of a recording after decompression, in bytes.
 const LIMIT: u64 = 1 << 30;
 
-/// Reads sources into points in order of time, and says when the last of them is over.
+/// Returns the points of all sources in order of time, and the time at which the last source ends.
 pub(super) fn read(
     sources: &[Source],
     folder: &Path,
@@ -42,7 +42,7 @@ pub(super) fn read(
     Ok((points, end))
 }
 
-/// The points of a file, moved so that the first one comes when the test says.
+/// Reads a file, and shifts its points so that the first one has the time that the test specifies.
 fn read_file(
     source: &suite::File,
     folder: &Path,
@@ -55,10 +55,10 @@ fn read_file(
     let points = if is_recording {
         read_recording(&path)
     } else {
-        let text = file::read(&name).map_err(|failure| failure.to_string())?;
+        let text = file::read(&name)?;
         let (precision, interner) = (Precision::Nanos, &mut Interner::default());
         let parsed = parse(text.as_bytes(), Time(0), precision, interner, &place.0, &place.1);
-        parsed.map_err(|errors| first_mistake(&text, &errors))
+        parsed.map_err(|errors| first_error(&text, &errors))
     };
     let points = points.map_err(|why| format!("{name}: {why}"))?;
     let first = points.iter().map(|point| point.time).min().unwrap_or_default();
@@ -70,8 +70,8 @@ fn read_file(
     Ok(points.into_iter().map(moved).collect())
 }
 
-/// The first bad line: where it stands, and why it is bad.
-fn first_mistake(text: &str, errors: &LineErrors) -> String {
+/// The line number and reason of the first invalid line.
+fn first_error(text: &str, errors: &LineErrors) -> String {
     let Some(bad) = errors.lines.first() else { return errors.to_string() };
     match text.lines().position(|line| line.trim() == bad.line.trim()) {
         Some(at) => format!("line {}: {}", at + 1, bad.reason),
@@ -79,12 +79,12 @@ fn first_mistake(text: &str, errors: &LineErrors) -> String {
     }
 }
 
-/// A recording of a stream: compressed, and for each point three lines: database, retention policy, the point.
+/// A stream recording is gzipped, with three lines per point: database, retention policy, line protocol.
 fn read_recording(path: &Path) -> Result<Vec<Arc<Point>>, String> {
     let mut text = String::new();
     let file = File::open(path).map_err(|e| e.to_string())?;
     let mut unpacked = MultiGzDecoder::new(file).take(LIMIT);
-    unpacked.read_to_string(&mut text).map_err(|e| format!("this is no recording: {e}"))?;
+    unpacked.read_to_string(&mut text).map_err(|e| format!("invalid recording: {e}"))?;
     let mut interner = Interner::default();
     let mut points = Vec::new();
     let mut rest = &*text;

@@ -1,72 +1,71 @@
-//! `kapacitor test cpu.tick --since 24h --from URL`: what a script would have sent, by the data that InfluxDB has, and
-//! what differs from another one.
+//! `kapacitor test cpu.tick -since 24h -from URL`: runs a script on past data from InfluxDB, shows the alerts it would
+//! have sent, and optionally compares them with those of another script.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
 use alert::Level;
-use client::task::DbRp;
 use client::{Address, Login};
 use influx::{Client, Settings};
 use model::{Duration, Str, Time};
 
 use super::past::{Past, answer};
-use super::run::{Alerted, Stage};
+use super::run::{SentAlert, Simulation};
 use super::script::Script;
 use super::sentence;
 use super::suite::Vars;
-use crate::kapacitor::{define, file};
-use crate::table::{Column, render};
-use crate::terminal;
-use crate::tool::{Call, Failure, Text};
+use crate::command::{Call, CommandResult, Failure, Output};
+use crate::kapacitor::define;
+use crate::table::{left, render, right};
+use crate::{dates, file, terminal};
 
-/// Alerts that are shown in full.
+/// Maximum number of alerts shown in full.
 const MAX_SHOWN: usize = 5;
 
-/// Ids that are listed with their counts.
+/// Maximum number of ids in the table of counts.
 const MAX_IDS: usize = 100;
 
-/// Alerts that are remembered to find differences.
+/// Maximum number of alerts kept for comparing two scripts.
 const MAX_COMPARED: usize = 1_000_000;
 
-/// Points after which a terminal shows how far it is.
+/// The progress line is updated after this many points.
 const PROGRESS: u64 = 10_000;
 
-/// What stands for an alert when two scripts are compared: its message may differ.
+/// Identifies an alert when two scripts are compared. Messages may differ.
 type Key = (Duration, Str, Level);
 
-/// A script over the data of the past.
+/// A script that runs on past data, and its results so far.
 struct Rule {
     name: String,
-    stage: Stage,
+    simulation: Simulation,
     start: Time,
     counts: BTreeMap<Str, [u64; 4]>,
     /// The first alerts, as text.
     first: Vec<String>,
     keys: BTreeSet<Key>,
     errors: BTreeMap<String, u64>,
-    /// Those that are not shown among them.
+    /// The number of all errors, including those not kept in `errors`.
     failures: u64,
     queries: u64,
 }
 
-/// Runs the command for one script.
-pub(super) async fn run(call: &Call, name: &str) -> Result<Text, Failure> {
-    let flag = |name| call.given.flag(name).filter(|value| !value.is_empty());
+pub(super) async fn run(call: &Call, name: &str) -> CommandResult {
+    let flag = |name| call.value(name);
     let from = flag("from").ok_or_else(|| {
         Failure::Usage(format!(
-            "{name} is a script: write tests for it in a file *.test.yaml, or add -from http://influxdb:8086 to run it \
-             over the data that InfluxDB has"
+            "{name} is a script: write tests for it in a *.test.yaml file, or add -from http://influxdb:8086 to run it \
+             on data from InfluxDB"
         ))
     })?;
     let since = flag("since").unwrap_or("24h");
     let length = sentence::duration(since).filter(|length| length.0 > 0).ok_or_else(|| {
-        Failure::Usage(format!("invalid value {since:?} for flag -since: write 24h or 7d"))
+        Failure::Usage(format!(
+            "invalid value {since:?} for flag -since: expected a duration such as 24h or 7d"
+        ))
     })?;
     let influx = connect(call, from)?;
-    let now = jiff::Timestamp::now().as_nanosecond();
-    let now = Time(i64::try_from(now).unwrap_or(i64::MAX)).truncate(Duration::from_secs(1));
+    let now = dates::now().truncate(Duration::from_secs(1));
     let range = (now.minus(length), now);
 
     let mut vars = match flag("vars") {
@@ -77,59 +76,59 @@ pub(super) async fn run(call: &Call, name: &str) -> Result<Text, Failure> {
     let mut scripts = Vec::new();
     scripts.push((name, plan(call, name, &vars)?));
     if let Some(old) = flag("against") {
-        // It lacks the vars that are new.
+        // The old script does not declare the new variables.
         let known = tick::parse(&file::read(old)?).map(|program| program.declared_vars());
         let known = known.unwrap_or_default();
         vars.retain(|name, _| known.iter().any(|var| *var.name == **name));
         scripts.push((old, plan(call, old, &vars)?));
     }
     for (name, script) in &scripts {
-        rules.push(Rule::start(name, script, range.0).map_err(Failure::Failed)?);
+        rules.push(Rule::start(name, script, range.0)?);
     }
     let read: Vec<&Script> = scripts.iter().map(|(_, script)| script).collect();
     let mut past = Past::open(&influx, &read, range).await.map_err(|why| {
         let is_guess = why.contains("not found") && flag("dbrp").is_none();
         let hint = if is_guess { "; name the database to read with -dbrp DB.RP" } else { "" };
-        Failure::Failed(why + hint)
+        Failure::Error(why + hint)
     })?;
     let mut points = 0_u64;
-    while let Some(point) = past.next().await.map_err(Failure::Failed)? {
+    while let Some(point) = past.next().await? {
         points += 1;
         if points.is_multiple_of(PROGRESS) {
             terminal::progress(&format!("{points} points, up to {}", point.time));
         }
         for rule in &mut rules {
-            rule.pass(point.time, &influx).await.map_err(Failure::Failed)?;
-            rule.stage.point(&point).map_err(Failure::Failed)?;
+            rule.pass(point.time, &influx).await?;
+            rule.simulation.point(&point)?;
             rule.count();
         }
     }
     for rule in &mut rules {
-        rule.pass(now, &influx).await.map_err(Failure::Failed)?;
+        rule.pass(now, &influx).await?;
         rule.count();
     }
     let read = scripts.iter().flat_map(|(_, script)| script.measurements());
     let read: BTreeSet<String> = read.map(|(db, rp, name)| format!("{db}.{rp}.{name}")).collect();
     let note = if points == 0 && !read.is_empty() {
         let read: Vec<String> = read.into_iter().collect();
-        format!("Note: InfluxDB has no points of {} in this time.\n", read.join(", "))
+        format!("Note: InfluxDB has no points of {} in this time range.\n", read.join(", "))
     } else {
         String::new()
     };
     let out = show(&rules, range, points);
-    // A script that fails on everything raises no alert, and would look fine.
+    // A script that fails on every point raises no alerts, and would otherwise look fine.
     let is_broken =
         |rule: &Rule| rule.alerts() == 0 && rule.failures >= points.max(rule.queries).max(1);
     if rules.first().is_some_and(is_broken) {
-        Err(Failure::Differs(out))
+        Err(Failure::TestsFailed(out))
     } else {
-        Ok(Text { out, note })
+        Ok(Output { out, note })
     }
 }
 
 fn connect(call: &Call, url: &str) -> Result<Client, Failure> {
     let (address, login) =
-        Address::parse(url).map_err(|error| Failure::Address(error.to_string()))?;
+        Address::parse(url).map_err(|error| Failure::InvalidUrl(error.to_string()))?;
     let login = login.map_or(influx::Login::Open, |Login { user, password }| {
         influx::Login::Basic { user, password }
     });
@@ -139,28 +138,27 @@ fn connect(call: &Call, url: &str) -> Result<Client, Failure> {
         tls: call.trust()?.into(),
         ..Settings::default()
     };
-    Client::new(settings).map_err(|error| Failure::Failed(error.to_string()))
+    Client::new(settings).map_err(|error| Failure::Error(error.to_string()))
 }
 
 fn read_vars(name: &str) -> Result<Vars, Failure> {
     let vars = define::read_vars(name)?.into_iter();
     let vars = vars.map(|(name, var)| serde_yaml::to_value(var).map(|var| (name, var)));
-    vars.collect::<Result<_, _>>().map_err(|why| Failure::Failed(format!("{name}: {why}")))
+    vars.collect::<Result<_, _>>().map_err(|why| Failure::Error(format!("{name}: {why}")))
 }
 
 fn plan(call: &Call, name: &str, vars: &Vars) -> Result<Script, Failure> {
     let text = file::read(name)?;
-    let places: Result<Vec<DbRp>, _> = call.given.all("dbrp").map(define::dbrp_flag).collect();
     let task = Path::new(name).file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
-    let script = Script::plan(&task, &text, vars, &places?);
-    script.map_err(|why| Failure::Failed(format!("{name}: {why}")))
+    let script = Script::plan(&task, &text, vars, &define::dbrp_flags(call)?);
+    script.map_err(|why| Failure::Error(format!("{name}: {why}")))
 }
 
 impl Rule {
     fn start(name: &str, script: &Script, start: Time) -> Result<Self, String> {
         Ok(Self {
             name: name.to_owned(),
-            stage: Stage::start(script, &[], start, None)?,
+            simulation: Simulation::start(script, &[], start, None)?,
             start,
             counts: BTreeMap::new(),
             first: Vec::new(),
@@ -171,23 +169,23 @@ impl Rule {
         })
     }
 
-    /// Lets the time pass; queries are asked as they come.
+    /// Advances the time, and sends the task's queries to InfluxDB as they become due.
     async fn pass(&mut self, to: Time, influx: &Client) -> Result<(), String> {
         loop {
-            self.stage.pass(to)?;
-            let Some((token, query)) = self.stage.take_query() else { return Ok(()) };
+            self.simulation.pass(to)?;
+            let Some((token, query)) = self.simulation.take_query() else { return Ok(()) };
             self.queries += 1;
             terminal::progress(&format!("{} queries", self.queries));
             let answer = answer(influx, &query).await?;
-            self.stage.answer(token, answer)?;
+            self.simulation.answer(token, answer)?;
             self.count();
         }
     }
 
-    /// Takes note of the alerts since the last call.
+    /// Records the alerts and errors since the last call.
     fn count(&mut self) {
-        let happened = self.stage.take_happened();
-        for alert in happened.alerts {
+        let observed = self.simulation.take_observations();
+        for alert in observed.alerts {
             let body = &alert.event.body;
             self.counts.entry(body.id.clone()).or_default()[body.level as usize] += 1;
             if self.first.len() < MAX_SHOWN {
@@ -197,7 +195,7 @@ impl Rule {
                 self.keys.insert((alert.at, body.id.clone(), body.level));
             }
         }
-        for logged in happened.log.into_iter().filter(|logged| logged.level == engine::Level::Error)
+        for logged in observed.log.into_iter().filter(|logged| logged.level == engine::Level::Error)
         {
             self.failures += 1;
             if self.errors.len() < MAX_SHOWN || self.errors.contains_key(&logged.text) {
@@ -211,7 +209,7 @@ impl Rule {
     }
 }
 
-fn in_full(alert: &Alerted, start: Time) -> String {
+fn in_full(alert: &SentAlert, start: Time) -> String {
     let body = &alert.event.body;
     let to: Vec<String> = alert.to.iter().map(ToString::to_string).collect();
     format!(
@@ -227,7 +225,6 @@ fn in_full(alert: &Alerted, start: Time) -> String {
 fn show(rules: &[Rule], (from, to): (Time, Time), points: u64) -> String {
     let mut text = String::new();
     let Some((rule, other)) = rules.split_first() else { return text };
-    // Writing to a string cannot fail.
     let read = match rule.queries {
         0 => format!("{points} points"),
         queries => format!("{queries} queries"),
@@ -237,7 +234,7 @@ fn show(rules: &[Rule], (from, to): (Time, Time), points: u64) -> String {
     if alerts > 0 {
         text.push('\n');
         text.push_str(&table(&rule.counts));
-        text.push_str(if alerts > MAX_SHOWN as u64 { "\nThe first ones:\n" } else { "\n" });
+        text.push_str(if alerts > MAX_SHOWN as u64 { "\nFirst alerts:\n" } else { "\n" });
         text.extend(rule.first.iter().map(String::as_str));
     }
     for (error, times) in &rule.errors {
@@ -250,32 +247,27 @@ fn show(rules: &[Rule], (from, to): (Time, Time), points: u64) -> String {
     text
 }
 
-/// How many alerts of each level there are, by id.
+/// The number of alerts by id and level.
 fn table(counts: &BTreeMap<Str, [u64; 4]>) -> String {
-    let columns = [
-        Column::new("ID", 3).gap(2),
-        Column::new("CRITICAL", 8).right(),
-        Column::new("WARNING", 9).right(),
-        Column::new("INFO", 6).right(),
-        Column::new("OK", 6).right(),
-    ];
-    let row = |(id, [ok, info, warning, critical]): (&Str, &[u64; 4])| {
-        let counts = [critical, warning, info, ok].map(ToString::to_string);
-        std::iter::once(id.to_string()).chain(counts).collect()
+    let id = left("ID", 3).gap(2);
+    let columns = [id, right("CRITICAL", 8), right("WARNING", 9), right("INFO", 6), right("OK", 6)];
+    let row = |(id, counts): (&Str, &[u64; 4])| {
+        let [ok, info, warning, critical] = counts.map(|count| count.to_string());
+        [id.to_string(), critical, warning, info, ok]
     };
-    let mut text = render(&columns, &counts.iter().take(MAX_IDS).map(row).collect::<Vec<_>>());
+    let mut text = render(columns, counts.iter().take(MAX_IDS).map(row));
     if counts.len() > MAX_IDS {
         let _ = writeln!(text, "and {} more", counts.len() - MAX_IDS);
     }
     text
 }
 
-/// What one script would have sent and the other one not.
+/// Lists the alerts that only one of the scripts would have sent.
 fn differences(new: &Rule, old: &Rule) -> String {
     let more: Vec<&Key> = new.keys.difference(&old.keys).collect();
     let less: Vec<&Key> = old.keys.difference(&new.keys).collect();
     let mut text = format!(
-        "Against {} with {} alerts: {} are new, {} are gone\n",
+        "Compared with {} ({} alerts): {} are new, {} are gone\n",
         old.name,
         old.alerts(),
         more.len(),

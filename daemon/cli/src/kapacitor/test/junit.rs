@@ -1,4 +1,4 @@
-//! Outcomes in the form of JUnit, which CI systems read.
+//! Writes test results in the JUnit XML format, for CI systems.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,6 @@ use super::report::Outcome;
 pub(super) fn render(outcomes: &[Outcome]) -> String {
     let failures = |all: &[Outcome]| all.iter().filter(|outcome| !outcome.has_passed()).count();
     let mut xml = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
-    // Writing to a string cannot fail.
     let _ = writeln!(
         xml,
         "<testsuites name=\"kapacitor test\" tests=\"{}\" failures=\"{}\">",
@@ -42,7 +41,7 @@ pub(super) fn render(outcomes: &[Outcome]) -> String {
     xml + "</testsuites>\n"
 }
 
-/// Text for XML; characters that it cannot hold are replaced.
+/// Escapes text for XML, and replaces the characters that XML does not allow.
 fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

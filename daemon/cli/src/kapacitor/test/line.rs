@@ -1,5 +1,5 @@
-//! A line of line protocol in a test file: `cpu,host=a usage=95 every 10s for 5m`, `usage=20..95` for a value that
-//! moves evenly from the one to the other in that time.
+//! A line of points in a test file: `cpu,host=a usage=95 every 10s for 5m`. A ramp such as `usage=20..95` changes
+//! linearly over that time.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -10,43 +10,42 @@ use serde::{Deserialize, Deserializer, de};
 
 use super::sentence::{self, When};
 
-/// Points of a test, or points that it expects.
+/// Input points, or expected points.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     pieces: Vec<Piece>,
-    /// When they come.
     pub(super) when: When,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum Piece {
     Text(String),
-    /// A number that moves: first value, the value that it would have at the end of the range, `i` of an integer.
-    Move(f64, f64, &'static str),
+    /// The first value, the value at the end of the range, and the suffix (`i` for an integer).
+    Ramp(f64, f64, &'static str),
 }
 
 impl Line {
-    /// Reads a sentence; the first of its points is made to see whether it is right.
+    /// Parses a line, and validates it by building its first point.
     pub(super) fn read(sentence: &str) -> Result<Self, String> {
         let (text, when) = sentence::read(sentence)?;
         let pieces = pieces(text);
         if pieces.len() > 1 && when.range.is_none() {
-            return Err("a value that moves needs time for it: add `every 10s for 5m`".to_owned());
+            return Err("a changing value needs a time range: add `every 10s for 5m`".to_owned());
         }
         let line = Self { pieces, when };
         let first = line.render(Time(0), 0.0);
         let nowhere = "".into();
         match parse_lines(&first, &mut Interner::default(), &nowhere, &nowhere) {
             Ok(points) if points.len() == 1 => Ok(line),
-            Ok(_) => Err("this is no point: write `MEASUREMENT,TAG=VALUE FIELD=VALUE`".to_owned()),
+            Ok(_) => Err("invalid point: write `MEASUREMENT,TAG=VALUE FIELD=VALUE`".to_owned()),
             Err(_) if !text.contains(' ') => Err(format!(
-                "{text:?} is no point: it has no field. Write `cpu,host=a usage_idle=5`; between [ ] it must stand in quotes"
+                "invalid point {text:?}: it has no field. Write `cpu,host=a usage_idle=5`, in quotes if it is inside [ ]"
             )),
             Err(_) if let Some((word, time)) = sentence::unknown_word(text) => {
                 Err(format!("unknown word `{word}`: write `at {time}`, or `every 10s for {time}`"))
             }
             Err(reason) => Err(format!(
-                "{text:?} is no point: {reason}. Write `cpu,host=a usage_idle=5`, and when it comes behind it: `at 5m` \
+                "invalid point {text:?}: {reason}. Write `cpu,host=a usage_idle=5`, optionally followed by `at 5m` \
                  or `every 10s for 5m`"
             )),
         }
@@ -66,14 +65,13 @@ impl Line {
         parse_lines(&lines.collect::<String>(), interner, database, retention_policy)
     }
 
-    /// One point as a line; `part` of the range has passed.
+    /// Renders one point as line protocol. `part` is the fraction of the range that has passed.
     fn render(&self, time: Time, part: f64) -> String {
         let mut line = String::new();
         for piece in &self.pieces {
-            // Writing to a string cannot fail.
             let _ = match piece {
                 Piece::Text(text) => write!(line, "{text}"),
-                Piece::Move(from, to, suffix) => {
+                Piece::Ramp(from, to, suffix) => {
                     let value = from + (to - from) * part;
                     let value = if suffix.is_empty() { value } else { value.round() };
                     write!(line, "{value}{suffix}")
@@ -85,7 +83,7 @@ impl Line {
     }
 }
 
-/// Points of a text; the error is the reason of the first bad line.
+/// Parses line protocol. The error describes the first invalid line.
 pub(super) fn parse_lines(
     text: &str,
     interner: &mut Interner,
@@ -97,13 +95,13 @@ pub(super) fn parse_lines(
     parsed.map_err(|errors| errors.lines.into_iter().next().map(|e| e.reason).unwrap_or_default())
 }
 
-/// Cuts a line where a field has a value that moves.
+/// Splits a line at its ramps.
 fn pieces(text: &str) -> Vec<Piece> {
     let mut pieces = Vec::new();
     let mut done = 0;
     for (from, to) in values(text) {
-        if let Some(moving) = moving(&text[from..to]) {
-            pieces.extend([Piece::Text(text[done..from].to_owned()), moving]);
+        if let Some(ramp) = ramp(&text[from..to]) {
+            pieces.extend([Piece::Text(text[done..from].to_owned()), ramp]);
             done = to;
         }
     }
@@ -111,7 +109,7 @@ fn pieces(text: &str) -> Vec<Piece> {
     pieces
 }
 
-/// Where the values of the fields stand.
+/// The byte ranges of the field values.
 fn values(text: &str) -> Vec<(usize, usize)> {
     let (mut in_fields, mut is_quoted, mut is_escaped) = (false, false, false);
     let mut values = Vec::new();
@@ -134,14 +132,14 @@ fn values(text: &str) -> Vec<(usize, usize)> {
 }
 
 /// `20..95`, `0i..300i`
-fn moving(value: &str) -> Option<Piece> {
+fn ramp(value: &str) -> Option<Piece> {
     let (from, to) = value.split_once("..")?;
     let is_whole = from.ends_with('i') && to.ends_with('i');
     let number = |text: &str| {
         let text = if is_whole { text.trim_end_matches('i') } else { text };
         text.parse::<f64>().ok().filter(|n| n.is_finite())
     };
-    Some(Piece::Move(number(from)?, number(to)?, if is_whole { "i" } else { "" }))
+    Some(Piece::Ramp(number(from)?, number(to)?, if is_whole { "i" } else { "" }))
 }
 
 impl<'de> Deserialize<'de> for Line {
@@ -150,7 +148,7 @@ impl<'de> Deserialize<'de> for Line {
     }
 }
 
-/// Reads a line, in which a mistake is told with its place.
+/// Parses inside a visitor, so that YAML errors have the right line number.
 struct Sentence;
 
 impl de::Visitor<'_> for Sentence {
@@ -197,15 +195,15 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_with_what_to_write() {
+    fn errors_show_the_correct_syntax() {
         for (sentence, expect) in [
-            ("cpu", "\"cpu\" is no point: "),
-            ("cpu usage=95 at soon", "\"cpu usage=95 at soon\" is no point: "),
+            ("cpu", "invalid point \"cpu\": "),
+            ("cpu usage=95 at soon", "invalid point \"cpu usage=95 at soon\": "),
             ("cpu v=1 after 5m", "unknown word `after`: write `at 5m`, or `every 10s for 5m`"),
             ("cpu v=1 every 10s during 5m", "unknown word `during`: write `at 5m`, or `every"),
-            ("", "\"\" is no point: "),
-            ("# cpu", "this is no point: write"),
-            ("cpu usage=0..5", "a value that moves needs time for it: add `every 10s for 5m`"),
+            ("", "invalid point \"\": "),
+            ("# cpu", "invalid point: write"),
+            ("cpu usage=0..5", "a changing value needs a time range: add `every 10s for 5m`"),
         ] {
             let error = Line::read(sentence).expect_err(sentence);
             assert!(error.starts_with(expect), "{sentence}: {error}");

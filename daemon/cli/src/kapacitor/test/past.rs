@@ -1,4 +1,4 @@
-//! Points that an InfluxDB has, in order of time, read part by part.
+//! Streams past points from InfluxDB in order of time.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,23 +10,23 @@ use serde_json::Value as Json;
 
 use super::script::Script;
 
-/// The measurements that scripts read.
+/// Merges the measurements that the scripts read.
 pub(super) struct Past {
     sources: Vec<Source>,
 }
 
-/// A measurement, of which the next points are at hand.
+/// One measurement, with a buffer of its next points.
 struct Source {
     place: (Str, Str),
     tags: BTreeSet<String>,
-    /// Fields that hold integers: JSON does not tell.
+    /// Names of the integer fields. JSON does not distinguish them from floats.
     integers: BTreeSet<String>,
     parts: Parts,
     next: VecDeque<Arc<Point>>,
 }
 
 impl Past {
-    /// Asks for what the scripts read between two times.
+    /// Starts the queries for all measurements that the scripts read in a time range.
     pub(super) async fn open(
         influx: &Client,
         scripts: &[&Script],
@@ -61,7 +61,7 @@ impl Past {
         Ok(Self { sources })
     }
 
-    /// The next point of all.
+    /// The earliest remaining point of any measurement.
     pub(super) async fn next(&mut self) -> Result<Option<Arc<Point>>, String> {
         let mut first: Option<(Time, usize)> = None;
         for (at, source) in self.sources.iter_mut().enumerate() {
@@ -93,7 +93,7 @@ impl Source {
         Ok(self.next.front().map(|point| point.time))
     }
 
-    /// A row of all columns, tags and fields.
+    /// Converts a row, whose columns are both tags and fields.
     fn point(&self, name: &Str, columns: &[Str], row: Vec<Json>) -> Option<Arc<Point>> {
         let (mut time, mut tags, mut fields) = (None, Vec::new(), Vec::new());
         for (column, cell) in columns.iter().zip(row) {
@@ -130,7 +130,7 @@ impl Source {
     }
 }
 
-/// Asks the query of a batch task.
+/// Runs the query of a batch task.
 pub(super) async fn answer(influx: &Client, query: &Query) -> Result<Answer, String> {
     let selected = influx.select(&query.statement).await.map_err(|e| e.to_string())?;
     let (SeriesList(series), _) = selected;

@@ -1,5 +1,5 @@
-//! How far the data of a test came. A rule that gets no data tells nobody anything, as one does that is right: a test
-//! that expects no alerts would pass without having shown anything.
+//! Checks that the data of a test reached its alerts. A rule that gets no data is as silent as a correct one, so a test
+//! that expects no alerts would pass without proving anything.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,26 +8,26 @@ use engine::{Level, NodeStats, TaskStats};
 use model::{Point, Str, nearest};
 use tick::TaskType;
 
-use super::run::{Happened, Logged};
+use super::run::{LogLine, Observations};
 use super::script::Script;
 
-/// What a test gives its script.
+/// A summary of the data that a test feeds to its script.
 #[derive(Default)]
-pub(super) struct Given {
+pub(super) struct InputSummary {
     has_points: bool,
     has_answers: bool,
-    /// Of all fields and tags.
+    /// The names of all fields and tags.
     names: BTreeSet<Str>,
 }
 
-impl Given {
-    /// Notes points that are written to the member.
+impl InputSummary {
+    /// Records points that are written to the task.
     pub(super) fn points(&mut self, points: &[Arc<Point>]) {
         self.has_points |= !points.is_empty();
         self.note_names(points);
     }
 
-    /// Notes lines that InfluxDB answers.
+    /// Records lines that queries can return.
     pub(super) fn answers(&mut self, lines: &[Arc<Point>]) {
         self.has_answers |= !lines.is_empty();
         self.note_names(lines);
@@ -45,52 +45,56 @@ impl Given {
     }
 }
 
-/// Why a test shows nothing. `is_silent`: nothing was expected, and nothing came.
+/// Returns the reasons why a test proves nothing. `is_silent`: no output was expected, and there was none.
 pub(super) fn causes(
-    given: &Given,
+    given: &InputSummary,
     script: &Script,
-    happened: &Happened,
+    observed: &Observations,
     stats: &TaskStats,
     is_silent: bool,
 ) -> Vec<String> {
     let is_read = stats.nodes.iter().any(|node| node.kind == "stream" && node.collected > 0);
     let cause = match script.task_type() {
         TaskType::Batch if given.has_points => {
-            Some("a batch task gets no points: write what InfluxDB answers below `answers`".to_owned())
+            Some("a batch task receives no points: put the query results under `answers`".to_owned())
         }
         TaskType::Stream if given.has_answers => {
-            Some("a stream task asks InfluxDB nothing: write its data below `points`".to_owned())
+            Some("a stream task runs no queries: put its data under `points`".to_owned())
         }
-        TaskType::Batch if given.has_answers && !happened.has_answered => Some(
-            "no query found a line of `answers`: a query runs whenever its `every` is over, and finds the lines of its \
+        TaskType::Batch if given.has_answers && !observed.has_answered => Some(
+            "no query matched a line in `answers`: a query runs once per `every`, and returns the lines of its \
              measurement in its last `period`"
                 .to_owned(),
         ),
         TaskType::Stream if given.has_points && !is_read => {
-            let [read, came] = both_sides(script, &happened.unread);
-            Some(format!("no point reached the rule: it reads {read}, the points are of {came}"))
+            let [read, came] = both_sides(script, &observed.unread);
+            Some(format!("no point reached the rule: it reads {read}, but the points are in {came}"))
         }
         _ => None,
     };
     if let Some(cause) = cause {
         return vec![cause];
     }
-    let errors = errors(given, &happened.log, stats);
+    let errors = errors(given, &observed.log, stats);
     if errors.is_empty() && is_silent && (given.has_points || given.has_answers) {
-        let untold = untold(stats);
-        return if untold.is_empty() { unjudged(stats).into_iter().collect() } else { untold };
+        let without_handler = without_handler(stats);
+        return if without_handler.is_empty() {
+            never_evaluated(stats).into_iter().collect()
+        } else {
+            without_handler
+        };
     }
     errors
 }
 
-/// Alert nodes that raised alerts without a handler or a topic.
-fn untold(stats: &TaskStats) -> Vec<String> {
+/// Reports alert nodes that raised alerts but have no handler or topic.
+fn without_handler(stats: &TaskStats) -> Vec<String> {
     let has_triggered = |node: &&NodeStats| {
         node.extra.iter().any(|(name, n)| *name == "alerts_triggered" && *n > 0)
     };
     let text = |node: &NodeStats| {
         format!(
-            "{} has something to tell, but nobody to tell it to: give it a handler, such as .log('/tmp/alerts.log'), or \
+            "{} raised alerts, but has nowhere to send them: add a handler, such as .log('/tmp/alerts.log'), or \
              a .topic('NAME')",
             node.name
         )
@@ -98,19 +102,19 @@ fn untold(stats: &TaskStats) -> Vec<String> {
     stats.nodes.iter().filter(has_triggered).map(text).collect()
 }
 
-/// What may explain that something else came than was expected.
-pub(super) fn hints(script: &Script, happened: &Happened, stats: &TaskStats) -> Vec<String> {
+/// Returns possible explanations for unexpected results.
+pub(super) fn hints(script: &Script, observed: &Observations, stats: &TaskStats) -> Vec<String> {
     let mut hints = Vec::new();
-    if !happened.unread.is_empty() {
-        let [read, came] = both_sides(script, &happened.unread);
-        hints.push(format!("the rule does not get the points of {came}: it reads {read}"));
+    if !observed.unread.is_empty() {
+        let [read, came] = both_sides(script, &observed.unread);
+        hints.push(format!("the rule does not receive the points in {came}: it reads {read}"));
     }
-    if happened.alerts.is_empty() {
-        hints.extend(untold(stats));
+    if observed.alerts.is_empty() {
+        hints.extend(without_handler(stats));
     }
     if stats.nodes.iter().any(|node| node.kind == "window") {
         hints.push(
-            "a window with a `period` emits when a later point comes, and before it is full unless the script says \
+            "a window with a `period` emits only when a later point arrives, and emits before it is full unless the script has \
              .fillPeriod()"
                 .to_owned(),
         );
@@ -118,7 +122,8 @@ pub(super) fn hints(script: &Script, happened: &Happened, stats: &TaskStats) -> 
     hints
 }
 
-/// The measurements that a script reads, and those of points; with database and retention policy if these differ.
+/// Describes the measurements that the script reads, and those of the points. Includes databases and retention policies
+/// if they differ.
 fn both_sides(script: &Script, points: &[Arc<Point>]) -> [String; 2] {
     let place = |p: &Arc<Point>| (p.database.clone(), p.retention_policy.clone(), p.name.clone());
     let sides = [script.measurements(), points.iter().map(place).collect()];
@@ -130,13 +135,13 @@ fn both_sides(script: &Script, points: &[Arc<Point>]) -> [String; 2] {
     sides.each_ref().map(|side| side.iter().map(shown).collect::<Vec<_>>().join(", "))
 }
 
-/// What nodes could not work on, each mistake once.
-fn errors(given: &Given, log: &[Logged], stats: &TaskStats) -> Vec<String> {
-    // What a `log` node writes is no mistake, whatever its level.
+/// Returns the errors of nodes, without duplicates.
+fn errors(given: &InputSummary, log: &[LogLine], stats: &TaskStats) -> Vec<String> {
+    // The output of a `log` node is not an error, regardless of its level.
     let loggers: Vec<&Str> =
         stats.nodes.iter().filter(|node| node.kind == "log").map(|node| &node.name).collect();
     let is_error =
-        |logged: &&Logged| logged.level == Level::Error && !loggers.contains(&&logged.node);
+        |logged: &&LogLine| logged.level == Level::Error && !loggers.contains(&&logged.node);
     let mut errors: Vec<String> = Vec::new();
     for logged in log.iter().filter(is_error) {
         let error = match missing(&logged.text) {
@@ -144,10 +149,10 @@ fn errors(given: &Given, log: &[Logged], stats: &TaskStats) -> Vec<String> {
                 let names = given.names.iter().map(|name| &**name);
                 let near = nearest(name, names).filter(|near| *near != name);
                 let near = near.map(|near| format!(": they have `{near}`")).unwrap_or_default();
-                format!("`{name}` is missing in the points that {} gets{near}", logged.node)
+                format!("`{name}` is missing from the points that {} receives{near}", logged.node)
             }
             None if logged.node.is_empty() => logged.text.clone(),
-            None => format!("{} had errors: the log below says which", logged.node),
+            None => format!("{} had errors: see the log below", logged.node),
         };
         if !errors.contains(&error) {
             errors.push(error);
@@ -156,7 +161,7 @@ fn errors(given: &Given, log: &[Logged], stats: &TaskStats) -> Vec<String> {
     errors
 }
 
-/// The field or tag that is missing by the words of a node.
+/// Extracts the name of a missing field or tag from a node's error message.
 fn missing(text: &str) -> Option<&str> {
     let after = |word| Some(text.split_once(word)?.1.split(' ').next().unwrap_or_default());
     let is_missing =
@@ -165,11 +170,11 @@ fn missing(text: &str) -> Option<&str> {
     quoted().or_else(|| after(" field ")).or_else(|| after(" tag ")).filter(|_| is_missing)
 }
 
-/// Where the data ended, if none of the alerts has judged any. One on counts of points, such as a dead-man switch,
-/// judges without data: it matters where there is no other.
-fn unjudged(stats: &TaskStats) -> Option<String> {
+/// If no alert node evaluated any data, explains where the data stopped. Alerts on point counts, such as `deadman`, run
+/// without data, so they count only if there is no other alert.
+fn never_evaluated(stats: &TaskStats) -> Option<String> {
     let alerts = stats.nodes.iter().filter(|node| node.kind == "alert");
-    let lines = alerts.map(|alert| (alert, before(alert, stats)));
+    let lines = alerts.map(|alert| (alert, ancestors(alert, stats)));
     let (counts, data): (Vec<_>, Vec<_>) =
         lines.partition(|(_, line)| line.iter().any(|node| node.kind == "stats"));
     let alerts = if data.is_empty() { &counts } else { &data };
@@ -184,22 +189,24 @@ fn unjudged(stats: &TaskStats) -> Option<String> {
                 .to_owned()
         }
         Some((name, "from")) => {
-            format!("{name} let no point pass: add one that fits its measurement and `where`")
+            format!(
+                "{name} filtered out all points: add one that matches its measurement and `where`"
+            )
         }
-        Some((name, "where")) => format!("{name} let no point pass: add one that fits it"),
+        Some((name, "where")) => format!("{name} filtered out all points: add one that matches it"),
         Some((name, "window")) => {
-            format!("{name} emits when a point comes after its end: add later points")
+            format!("{name} emits only when a point arrives after its end: add later points")
         }
         Some((name, _)) => format!("{name} emitted nothing"),
         None => "no node before it got any data".to_owned(),
     };
-    Some(format!("{} got nothing to judge: {why}", alert.name))
+    Some(format!("{} received no data: {why}", alert.name))
 }
 
-/// The nodes whose data come to a node, the nearest ones first.
-fn before<'a>(node: &NodeStats, stats: &'a TaskStats) -> Vec<&'a NodeStats> {
+/// The ancestors of a node, nearest first.
+fn ancestors<'a>(node: &NodeStats, stats: &'a TaskStats) -> Vec<&'a NodeStats> {
     let mut line: Vec<&NodeStats> = Vec::new();
-    // Parents stand before their children.
+    // Parents are listed before their children.
     for one in stats.nodes.iter().rev() {
         let leads_to = |child: &Str| *child == node.name || line.iter().any(|n| n.name == *child);
         if stats.edges.iter().any(|edge| edge.parent == one.name && leads_to(&edge.child)) {
@@ -214,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_field_is_named_whoever_misses_it() {
+    fn the_missing_field_is_found_in_the_errors_of_all_nodes() {
         for (text, expect) in [
             (
                 "alert2: error evaluating expression for level: left reference value \"v\" is missing value",

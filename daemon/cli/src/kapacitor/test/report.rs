@@ -1,4 +1,4 @@
-//! Outcomes as text: a line for each test that passed, a time line for each that did not.
+//! Formats test results: one line for each passed test, and a timeline for each failed one.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -7,36 +7,36 @@ use std::time::Duration as Elapsed;
 use model::Duration;
 
 use super::check::Verdict;
-use super::run::Logged;
-use super::verdict::Row;
+use super::run::LogLine;
+use super::verdict::TimelineRow;
 
-/// Tests that are listed one by one if all passed.
+/// Passed tests are listed only if there are at most this many tests.
 const MAX_LISTED: usize = 30;
 
-/// Moments of a time line that are all shown; of longer ones only those that are wrong, and no more.
+/// A longer timeline shows only its mismatches, and at most this many of them.
 const MAX_ROWS: usize = 30;
 
-/// Different lines of the log that are shown.
+/// Maximum number of distinct log lines shown.
 const MAX_LOGGED: usize = 10;
 
-/// Characters in a column of the time line; longer texts go on below.
+/// Maximum width of a timeline column, in characters. Longer text is wrapped.
 const WIDTH: usize = 56;
 
-/// A test that was run.
+/// The result of one test.
 pub(super) struct Outcome {
     pub(super) file: String,
-    /// Where it stands in the file.
+    /// The line of the test in the file.
     pub(super) line: Option<usize>,
-    /// Empty when the file itself is wrong.
+    /// Empty if the file itself is invalid.
     pub(super) name: String,
     pub(super) took: Elapsed,
-    /// The error is a mistake in the test or in the script.
+    /// An error means that the test or the script is invalid.
     pub(super) result: Result<Verdict, String>,
 }
 
 impl Outcome {
     pub(super) fn has_passed(&self) -> bool {
-        self.result.as_ref().is_ok_and(Verdict::is_right)
+        self.result.as_ref().is_ok_and(Verdict::is_match)
     }
 
     fn title(&self) -> String {
@@ -45,23 +45,22 @@ impl Outcome {
         if name.is_empty() { format!("{file}{line}") } else { format!("{file}{line}: {name}") }
     }
 
-    /// What is wrong.
+    /// Describes the failure.
     pub(super) fn difference(&self) -> String {
         match &self.result {
             Err(mistake) => format!("  {mistake}\n"),
             Ok(verdict) => {
                 let causes = verdict.causes.iter().map(|cause| format!("  {cause}\n"));
-                causes.chain([time_line(&verdict.rows), notes(verdict)]).collect()
+                causes.chain([timeline(&verdict.rows), notes(verdict)]).collect()
             }
         }
     }
 }
 
-/// All outcomes, the failures last.
+/// Lists all results, failures last.
 pub(super) fn render(outcomes: &[Outcome], took: Elapsed) -> String {
     let mut text = String::new();
     let (passed, failed): (Vec<_>, Vec<_>) = outcomes.iter().partition(|o| o.has_passed());
-    // Writing to a string cannot fail.
     if outcomes.len() <= MAX_LISTED {
         for outcome in &passed {
             let _ = writeln!(text, "ok      {}", outcome.title());
@@ -78,16 +77,18 @@ pub(super) fn render(outcomes: &[Outcome], took: Elapsed) -> String {
     text
 }
 
-/// Both sides, if they differ.
-fn time_line(rows: &[Row]) -> String {
-    if rows.iter().all(|row| row.is_right) {
+/// The expected and actual results side by side. Empty if they match.
+fn timeline(rows: &[TimelineRow]) -> String {
+    if rows.iter().all(|row| row.is_match) {
         return String::new();
     }
     let shows_all = rows.len() <= MAX_ROWS;
-    // A rule that tells the same again and again is shown once.
-    let is_same = |a: &Row, b: &Row| !a.is_right && a.expected == b.expected && a.got == b.got;
-    let runs: Vec<&[Row]> =
-        rows.chunk_by(is_same).filter(|run| shows_all || !run[0].is_right).collect();
+    // Repetitions of the same mismatch are shown once.
+    let is_same = |a: &TimelineRow, b: &TimelineRow| {
+        !a.is_match && a.expected == b.expected && a.got == b.got
+    };
+    let runs: Vec<&[TimelineRow]> =
+        rows.chunk_by(is_same).filter(|run| shows_all || !run[0].is_match).collect();
     let cells: Vec<Cells> = runs.iter().take(MAX_ROWS).map(|run| Cells::of(run)).collect();
     let length = |text: &String| text.chars().count();
     let times = cells.iter().map(|cells| length(&cells.at)).max().unwrap_or(0);
@@ -103,22 +104,22 @@ fn time_line(rows: &[Row]) -> String {
         }
     }
     if !shows_all {
-        let right = rows.iter().filter(|row| row.is_right).count();
+        let right = rows.iter().filter(|row| row.is_match).count();
         let more = runs.len() - cells.len();
-        let more = if more > 0 { format!("{more} more are not, ") } else { String::new() };
-        let _ = writeln!(text, "    {more}{right} are as expected");
+        let more = if more > 0 { format!("{more} more differences, ") } else { String::new() };
+        let _ = writeln!(text, "    {more}{right} as expected");
     }
     text + "\n"
 }
 
-/// What may explain a failure.
+/// Hints and log lines that may explain a failure.
 fn notes(verdict: &Verdict) -> String {
     let notes = verdict.hints.iter().map(|hint| format!("  Note: {hint}\n"));
     let text = notes.chain([log(&verdict.log)]).collect::<String>();
     if text.is_empty() { text } else { text + "\n" }
 }
 
-/// What stands side by side.
+/// The text of one timeline entry.
 struct Cells {
     mark: char,
     at: String,
@@ -127,8 +128,8 @@ struct Cells {
 }
 
 impl Cells {
-    /// Of moments that differ in their time only.
-    fn of(run: &[Row]) -> Self {
+    /// Combines rows that differ only in their time.
+    fn of(run: &[TimelineRow]) -> Self {
         let cell = |lines: &[String]| match lines {
             [] => vec!["-".to_owned()],
             lines => lines.iter().flat_map(|line| wrap(line)).collect(),
@@ -140,17 +141,17 @@ impl Cells {
             let last = time(last.at);
             side.push(match run.len() - 1 {
                 1 => format!("once more at {last}"),
-                more => format!("and {more} times more until {last}"),
+                more => format!("and {more} more times until {last}"),
             });
         }
-        let mark = if first.is_right { ' ' } else { '>' };
+        let mark = if first.is_match { ' ' } else { '>' };
         Self { mark, at: time(first.at), expected, got }
     }
 }
 
-/// What the nodes said, each text once.
-fn log(all: &[Logged]) -> String {
-    let mut texts: Vec<(&Logged, usize)> = Vec::new();
+/// The log, with repeated messages shown once.
+fn log(all: &[LogLine]) -> String {
+    let mut texts: Vec<(&LogLine, usize)> = Vec::new();
     let mut known: BTreeMap<&str, usize> = BTreeMap::new();
     for logged in all {
         let at = *known.entry(&logged.text).or_insert_with(|| {
@@ -160,17 +161,17 @@ fn log(all: &[Logged]) -> String {
         texts[at].1 += 1;
     }
     let mut text = String::new();
-    for (Logged { at, text: said, .. }, times) in texts.iter().take(MAX_LOGGED) {
+    for (LogLine { at, text: said, .. }, times) in texts.iter().take(MAX_LOGGED) {
         let times = if *times > 1 { format!(" ({times} times)") } else { String::new() };
         let _ = writeln!(text, "  Log, {}: {said}{times}", time(*at));
     }
     if texts.len() > MAX_LOGGED {
-        let _ = writeln!(text, "  Log: {} lines more", texts.len() - MAX_LOGGED);
+        let _ = writeln!(text, "  Log: {} more lines", texts.len() - MAX_LOGGED);
     }
     text
 }
 
-/// `1h30m`, `5m10s`: as the test file writes it.
+/// Formats a time as test files write it: `1h30m`, `5m10s`.
 pub(super) fn time(at: Duration) -> String {
     let mut text = at.to_go_string();
     for zero in ["m0s", "h0m"] {
@@ -181,7 +182,7 @@ pub(super) fn time(at: Duration) -> String {
     text
 }
 
-/// Lines that fit into a column; only a word that is longer than one is cut.
+/// Wraps text to the column width. Only words that are longer than a line are split.
 fn wrap(text: &str) -> Vec<String> {
     let mut lines = Vec::new();
     for line in text.split('\n') {

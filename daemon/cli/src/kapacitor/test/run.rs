@@ -1,4 +1,4 @@
-//! Runs a script over the data of a test, and notes what happens and when.
+//! Runs a script on the data of a test, and records its output.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -14,49 +14,48 @@ use replay::{Host, Player, Receiver, Receivers, Told};
 use super::answers::Answers;
 use super::script::Script;
 
-/// Points that a script may write for itself to read.
+/// Maximum number of points that a script may feed back to itself.
 const MAX_LOOPED: usize = 100_000;
 
-/// What a script did.
+/// The output of a script.
 #[derive(Default)]
-pub(super) struct Happened {
-    pub(super) alerts: Vec<Alerted>,
-    /// Points for InfluxDB, and for the member itself.
+pub(super) struct Observations {
+    pub(super) alerts: Vec<SentAlert>,
+    /// Points from `influxDBOut` and `kapacitorLoopback`.
     pub(super) written: Vec<Arc<Point>>,
-    pub(super) log: Vec<Logged>,
-    /// Points that came in and that the script does not read: one of each measurement.
+    pub(super) log: Vec<LogLine>,
+    /// One point of each input measurement that the script does not read.
     pub(super) unread: Vec<Arc<Point>>,
-    /// A query found something.
+    /// True if any query returned data.
     pub(super) has_answered: bool,
 }
 
-/// Somebody was told something.
-pub(super) struct Alerted {
+/// An alert and the receivers that it was sent to.
+pub(super) struct SentAlert {
     pub(super) at: Duration,
     pub(super) event: Arc<Event>,
     pub(super) to: Vec<Receiver>,
 }
 
-/// A node had something to say.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Logged {
+pub(super) struct LogLine {
     pub(super) at: Duration,
-    /// Empty where it was none.
+    /// Empty if the line is not from a node.
     pub(super) node: Str,
     pub(super) level: Level,
     pub(super) text: String,
 }
 
-/// A script that runs, and the world that it sees.
-pub(super) struct Stage {
+/// A running script and its simulated environment.
+pub(super) struct Simulation {
     player: Player,
-    around: Around,
-    /// How many points it has written for itself to read.
+    host: TestHost,
+    /// The number of points that the script has fed back to itself.
     looped: usize,
 }
 
-impl Stage {
-    /// Starts a script. Without `answers` its queries wait for [`Self::answer`].
+impl Simulation {
+    /// Starts a script. Without `answers`, its queries wait for [`Self::answer`].
     pub(super) fn start(
         script: &Script,
         handlers: &[HandlerSpec],
@@ -64,24 +63,24 @@ impl Stage {
         answers: Option<Answers>,
     ) -> Result<Self, String> {
         let (player, receivers) = script.start(handlers, start)?;
-        let around = Around {
+        let host = TestHost {
             start,
             receivers,
             answers,
             open: VecDeque::new(),
             looped: VecDeque::new(),
-            happened: Happened::default(),
+            observed: Observations::default(),
             scaled: BTreeMap::new(),
             is_over: false,
         };
-        Ok(Self { player, around, looped: 0 })
+        Ok(Self { player, host, looped: 0 })
     }
 
-    /// Lets the time pass until `to`, or until a query waits for its answer.
+    /// Advances the time to `to`, or until a query needs a result.
     pub(super) fn pass(&mut self, to: Time) -> Result<(), String> {
-        while self.around.open.is_empty() {
+        while self.host.open.is_empty() {
             let due = self.player.task().poll_timeout().filter(|due| *due <= to);
-            self.player.advance(due.unwrap_or(to), &mut self.around);
+            self.player.advance(due.unwrap_or(to), &mut self.host);
             self.loop_back()?;
             if due.is_none() {
                 break;
@@ -90,89 +89,88 @@ impl Stage {
         Ok(())
     }
 
-    /// Gives a point at its time.
+    /// Advances to the time of a point, then feeds it to the script.
     pub(super) fn point(&mut self, point: &Arc<Point>) -> Result<(), String> {
         self.pass(point.time)?;
         if !self.player.wants(point) {
-            self.around.note_unread(point);
+            self.host.note_unread(point);
             return Ok(());
         }
-        self.player.points(std::slice::from_ref(point), &mut self.around);
+        self.player.points(std::slice::from_ref(point), &mut self.host);
         self.loop_back()
     }
 
     fn loop_back(&mut self) -> Result<(), String> {
-        while let Some(point) = self.around.looped.pop_front() {
+        while let Some(point) = self.host.looped.pop_front() {
             self.looped += 1;
             if self.looped > MAX_LOOPED {
                 return Err(format!(
-                    "the script reads what it writes with kapacitorLoopback, more than {MAX_LOOPED} points"
+                    "the script fed more than {MAX_LOOPED} points back to itself with kapacitorLoopback"
                 ));
             }
-            self.player.points(&[point], &mut self.around);
+            self.player.points(&[point], &mut self.host);
         }
         Ok(())
     }
 
-    /// A query that waits for its answer.
+    /// Takes the next query that needs a result.
     pub(super) fn take_query(&mut self) -> Option<(Token, Query)> {
-        self.around.open.pop_front()
+        self.host.open.pop_front()
     }
 
-    /// Answers a query.
     pub(super) fn answer(&mut self, token: Token, answer: Answer) -> Result<(), String> {
-        self.player.answer(token, answer, &mut self.around);
+        self.player.answer(token, answer, &mut self.host);
         self.loop_back()
     }
 
-    /// What an `httpOut` serves now, as JSON; none if there is no such node.
+    /// The current JSON of an `httpOut` node. `None` if there is no such node.
     pub(super) fn served(&self, name: &str) -> Option<String> {
         self.player.task().http_out(name)
     }
 
-    /// What has happened since this was asked last.
-    pub(super) fn take_happened(&mut self) -> Happened {
-        std::mem::take(&mut self.around.happened)
+    /// Takes the output since the last call.
+    pub(super) fn take_observations(&mut self) -> Observations {
+        std::mem::take(&mut self.host.observed)
     }
 
-    /// Ends the run: what has happened since it was asked last, and what the nodes have counted.
-    pub(super) fn end(mut self) -> (Happened, TaskStats) {
+    /// Ends the run. Returns the remaining output and the statistics of the nodes.
+    pub(super) fn end(mut self) -> (Observations, TaskStats) {
         let now = self.player.now();
-        let summaries = self.around.receivers.advance(now);
-        self.around.tell(summaries);
+        let summaries = self.host.receivers.advance(now);
+        self.host.record_deliveries(summaries);
         let stats = self.player.task().stats(now);
-        // Points on their way to InfluxDB have been written in the eyes of whoever reads the script.
-        self.around.is_over = true;
-        self.player.finish(&mut self.around);
-        for mistake in self.around.receivers.take_mistakes() {
-            self.around.log(now.since(self.around.start), "", Level::Error, mistake);
+        // Flush `influxDBOut`: the author of the script thinks of buffered points as written.
+        self.host.is_over = true;
+        self.player.finish(&mut self.host);
+        for mistake in self.host.receivers.take_mistakes() {
+            self.host.log(now.since(self.host.start), "", Level::Error, mistake);
         }
-        (self.around.happened, stats)
+        (self.host.observed, stats)
     }
 }
 
-/// The world of a test.
-struct Around {
+/// Stands in for the member, InfluxDB and all other services.
+struct TestHost {
     start: Time,
     receivers: Receivers,
     answers: Option<Answers>,
-    /// Queries without an answer.
+    /// Queries that need a result.
     open: VecDeque<(Token, Query)>,
     looped: VecDeque<Arc<Point>>,
-    happened: Happened,
-    /// How many replicas a script has given to what it scales.
+    observed: Observations,
+    /// The replica counts that the script has set.
     scaled: BTreeMap<Resource, i64>,
-    /// Only what is on its way to InfluxDB counts.
+    /// True while the task shuts down. Only writes to InfluxDB are recorded then.
     is_over: bool,
 }
 
-impl World for Around {
+impl World for TestHost {
     fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         self.receivers.state(topic, id)
     }
 }
 
-impl Host for Around {
+impl Host for TestHost {
     fn handle_effect(&mut self, now: Time, effect: Effect) -> Option<Answer> {
         let at = now.since(self.start);
         match effect {
@@ -181,17 +179,17 @@ impl Host for Around {
             _ if self.is_over => {}
             Effect::Raise { topic, body, .. } => {
                 let told = self.receivers.raise(now, Event::new(topic, body));
-                self.tell(told);
+                self.record_deliveries(told);
             }
             Effect::Restore { topic, id, state } => self.receivers.restore(&topic, id, state),
             Effect::Loopback { points, .. } => {
-                self.happened.written.extend(points.iter().cloned());
+                self.observed.written.extend(points.iter().cloned());
                 self.looped.extend(points);
             }
             Effect::Log { node, level, prefix, text } => {
                 self.log(at, &node, level, format!("{node}: {prefix}{text}"));
             }
-            // A script with programs is refused, and the rest is the member's business.
+            // Scripts with UDFs are rejected, and the other effects matter only to a member.
             Effect::Agent { .. }
             | Effect::Remember { .. }
             | Effect::Inhibited { .. }
@@ -201,25 +199,25 @@ impl Host for Around {
     }
 }
 
-impl Around {
+impl TestHost {
     fn note_unread(&mut self, point: &Arc<Point>) {
         let is_same = |known: &Arc<Point>| {
             known.name == point.name
                 && known.database == point.database
                 && known.retention_policy == point.retention_policy
         };
-        if !self.happened.unread.iter().any(is_same) {
-            self.happened.unread.push(Arc::clone(point));
+        if !self.observed.unread.iter().any(is_same) {
+            self.observed.unread.push(Arc::clone(point));
         }
     }
 
-    /// Reads the lines that go to InfluxDB, as it would.
+    /// Parses a write as InfluxDB would.
     fn write(&mut self, now: Time, write: &Write) {
         let Destination { precision, database, retention_policy, .. } = &*write.to;
         let precision = Precision::from_param(precision);
         let (lines, interner) = (write.lines.as_bytes(), &mut Interner::default());
         match parse(lines, now, precision, interner, database, retention_policy) {
-            Ok(points) => self.happened.written.extend(points),
+            Ok(points) => self.observed.written.extend(points),
             Err(errors) => {
                 let text = format!("{}: {errors}", write.node);
                 self.log(now.since(self.start), &write.node, Level::Error, text);
@@ -239,9 +237,9 @@ impl Around {
                     return None;
                 };
                 let series = answers.to(&query.statement);
-                self.happened.has_answered |= !series.is_empty();
+                self.observed.has_answered |= !series.is_empty();
                 if series.is_empty() {
-                    let text = format!("no line answers {}", query.statement);
+                    let text = format!("no result for {}", query.statement);
                     self.log(at, "", Level::Info, text);
                 }
                 Some(Answer::Series(series))
@@ -260,18 +258,18 @@ impl Around {
     }
 
     fn log(&mut self, at: Duration, node: &str, level: Level, text: String) {
-        self.happened.log.push(Logged { at, node: node.into(), level, text });
+        self.observed.log.push(LogLine { at, node: node.into(), level, text });
     }
 
-    /// An alert may go to a topic and to handlers of the script: it is one all the same.
-    fn tell(&mut self, told: Vec<Told>) {
+    /// Records deliveries. An alert that goes to a topic and to handlers in the script counts as one alert.
+    fn record_deliveries(&mut self, told: Vec<Told>) {
         for Told { at, event, receiver } in told {
             let at = at.since(self.start);
-            let latest = self.happened.alerts.iter_mut().rev().take_while(|alert| alert.at == at);
+            let latest = self.observed.alerts.iter_mut().rev().take_while(|alert| alert.at == at);
             let mut same = latest.filter(|alert| Arc::ptr_eq(&alert.event.body, &event.body));
             match same.next() {
                 Some(known) => known.to.push(receiver),
-                None => self.happened.alerts.push(Alerted { at, event, to: vec![receiver] }),
+                None => self.observed.alerts.push(SentAlert { at, event, to: vec![receiver] }),
             }
         }
     }

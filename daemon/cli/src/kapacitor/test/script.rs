@@ -23,8 +23,8 @@ pub(super) struct Script {
 }
 
 impl Script {
-    /// Plans a script; the error says what is wrong with it, or with its vars. `places` are the databases and retention
-    /// policies of a script that names none.
+    /// Plans a script. The error describes a problem in the script or its vars. `places` are the databases and
+    /// retention policies to use if the script declares none.
     pub(super) fn plan(
         task: &str,
         text: &str,
@@ -33,13 +33,11 @@ impl Script {
     ) -> Result<Self, String> {
         let program = tick::parse(text).map_err(|e| e.to_string())?;
         if let Some(udf) = program.udfs().first() {
-            return Err(format!(
-                "@{udf}() is a program that kapacitor.conf names: it is not run without a member"
-            ));
+            return Err(format!("@{udf}() is a user-defined function, which tests cannot run"));
         }
         let task_type = program.task_type();
         let task_type = task_type.ok_or(
-            "a script begins with `stream` or with `batch`: this one has neither of them, or both",
+            "a script must use either `stream` or `batch`, but this one has neither, or both",
         )?;
         let functions = &Functions::new();
         let build = |vars: &BTreeMap<String, Var>, template| {
@@ -57,7 +55,7 @@ impl Script {
             dbrps.extend(places.iter().map(|at| (at.db.as_str().into(), at.rp.as_str().into())));
         }
         if dbrps.is_empty() {
-            dbrps.push(usual_place(&plan));
+            dbrps.push(default_dbrp(&plan));
         }
         let named = |property| named(&program, property, plan.vars());
         let settings = Settings {
@@ -80,7 +78,7 @@ impl Script {
         script.start(&[], Time(0)).map(|_| script)
     }
 
-    /// Starts it at a time, with handlers of topics beside those that stand in it.
+    /// Starts the script at `now`. `handlers` are topic handlers, in addition to those in the script.
     pub(super) fn start(
         &self,
         handlers: &[HandlerSpec],
@@ -97,12 +95,13 @@ impl Script {
         self.plan.task_type()
     }
 
-    /// Its databases and retention policies; there is one at least.
+    /// Never empty.
     pub(super) fn dbrps(&self) -> &[(Str, Str)] {
         &self.settings.dbrps
     }
 
-    /// The measurements that it reads, each with its database and retention policy; an empty name is any.
+    /// The database, retention policy and name of each measurement that it reads. An empty name matches any
+    /// measurement.
     pub(super) fn measurements(&self) -> BTreeSet<(Str, Str, Str)> {
         let is_in = |wanted: &Str, name: &Str| wanted.is_empty() || wanted == name;
         let wanted = self.plan.measurements();
@@ -120,8 +119,8 @@ impl Script {
     }
 }
 
-/// Where the points of a script are that does not say it, nor anybody else.
-fn usual_place(plan: &Plan) -> (Str, Str) {
+/// The default database and retention policy: those of the first `from` that has them, or `telegraf.autogen`.
+fn default_dbrp(plan: &Plan) -> (Str, Str) {
     let wanted = plan.measurements();
     let first = |names: fn(&Filter) -> &Str, usual: &str| {
         let named = wanted.iter().map(names).find(|name| !name.is_empty());
@@ -130,7 +129,8 @@ fn usual_place(plan: &Plan) -> (Str, Str) {
     (first(|w| &w.database, "telegraf"), first(|w| &w.retention_policy, "autogen"))
 }
 
-/// What `kapacitor.conf` would have to name: endpoints of `httpPost` and `post`, clusters of `kafka`.
+/// Makes up the sections of `kapacitor.conf` that the script needs: endpoints for `httpPost` and `post`, clusters for
+/// `kafka`.
 fn sections(endpoints: &[Str], clusters: &[Str]) -> Sections {
     let elements = |key: &'static str, names: &[Str]| {
         let element = |name: &Str| Options::of_section([(key, (&**name).into())].into());
@@ -140,7 +140,7 @@ fn sections(endpoints: &[Str], clusters: &[Str]) -> Sections {
     Sections(all.into_iter().filter(|(_, elements)| !elements.is_empty()).collect())
 }
 
-/// The texts that the script gives a property of that name, in vars or as they stand.
+/// The string arguments that the script passes to a property, as literals or through vars.
 fn named(program: &Program, property: &str, vars: &BTreeMap<String, Var>) -> Vec<Str> {
     let mut names = Vec::new();
     for statement in &program.statements {
@@ -170,7 +170,7 @@ fn named(program: &Program, property: &str, vars: &BTreeMap<String, Var>) -> Vec
     names
 }
 
-/// Gives values the types that the script declares.
+/// Converts values to the types that the script declares.
 fn read_vars(
     given: &Vars,
     declared: &BTreeMap<String, Var>,
@@ -181,7 +181,7 @@ fn read_vars(
         // As in files for `kapacitor define -vars`.
         let value = value.get("value").unwrap_or(value);
         let value = read_value(var.kind, value)
-            .map_err(|why| format!("var {name} must be a {}: {why}", var.kind.word()))?;
+            .map_err(|why| format!("invalid value for {} var {name}: {why}", var.kind.word()))?;
         Ok((name.clone(), Var { kind: var.kind, value: Some(value), description: String::new() }))
     };
     given.iter().map(read).collect()
@@ -216,9 +216,7 @@ fn read_value(kind: VarType, value: &Yaml) -> Result<Value, String> {
         }),
         VarType::Star => Some(Value::Star),
     };
-    found.ok_or_else(|| {
-        format!("{} is none", serde_yaml::to_string(value).unwrap_or_default().trim())
-    })
+    found.ok_or_else(|| serde_yaml::to_string(value).unwrap_or_default().trim().to_owned())
 }
 
 fn lambda(text: &str) -> Result<Lambda, String> {
@@ -247,15 +245,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_script_is_said() {
+    fn errors_in_a_script_are_explained() {
         let alert = "var limit = 1.5\nstream|from()|alert().crit(lambda: \"v\" > limit)";
         for (script, vars, expect) in [
             (alert, "{limt: 2.0}", "the script has no var limt: did you mean limit?"),
-            (alert, "{limit: high}", "var limit must be a float: high is none"),
+            (alert, "{limit: high}", "invalid value for float var limit: high"),
             ("var a int\nstream|from()|log()", "{}", "missing value for var \"a\"."),
-            ("stream|from()@scale()", "{}", "@scale() is a program that kapacitor.conf names"),
+            ("stream|from()@scale()", "{}", "@scale() is a user-defined function"),
             ("stream|fromm()", "{}", "fromm"),
-            ("var a = 5", "{}", "has neither of them, or both"),
+            ("var a = 5", "{}", "has neither, or both"),
             ("stream|log()\nbatch|query('SELECT v FROM d.r.m')|log()", "{}", "or both"),
             ("stream|from()|sideload().source('file:///x')", "{}", "sideload has no files here"),
         ] {
@@ -265,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kapacitor_conf_would_name_is_taken_as_there() {
+    fn sections_of_kapacitor_conf_are_assumed_to_exist() {
         for script in [
             "var e = 'pager'\nstream|from()|httpPost().endpoint(e)",
             "stream|from()|alert().crit(lambda: TRUE).post().endpoint('pager')",

@@ -1,37 +1,36 @@
-//! `WHAT at 5m every 10s for 5m`: how a test file says when something happens.
+//! Parses the timing at the end of a line in a test file: `… at 5m every 10s for 5m`.
 //!
-//! Times count from the start of the test. A range ends before its last moment: `every 10s for 1m` is six times, and
-//! the next range may begin `at 1m`.
+//! Times are relative to the start of the test. A range excludes its end: `every 10s for 1m` is six times, and the next
+//! range can start `at 1m`.
 
 use model::Duration;
 
-/// Most times that one sentence may stand for.
+/// Maximum number of times that one line may expand to.
 const MAX_TIMES: i64 = 1_000_000;
 
-/// When something happens.
+/// The times of a point or an alert.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct When {
-    /// The first time; none if it is not said.
+    /// The first time, if given.
     pub(super) at: Option<Duration>,
-    /// How often, and for how long.
+    /// The interval and the length.
     pub(super) range: Option<(Duration, Duration)>,
 }
 
 impl When {
-    /// All times.
     pub(super) fn times(self) -> impl Iterator<Item = Duration> + Clone {
         let start = self.at.unwrap_or_default();
         let (every, length) = self.range.unwrap_or((Duration(1), Duration(1)));
         (0..length.0).step_by(every.0 as usize).map(move |passed| Duration(start.0 + passed))
     }
 
-    /// When it is over: the end of its range, or its only time.
+    /// The end of its range, or its only time.
     pub(super) fn end(self) -> Duration {
         Duration(self.at.unwrap_or_default().0 + self.range.map_or(0, |(_, length)| length.0))
     }
 }
 
-/// Takes `at`, `every` and `for` off the end of a sentence.
+/// Splits `at`, `every` and `for` off the end of a line.
 pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
     let mut what = sentence.trim();
     let [mut at, mut every, mut length] = [None; 3];
@@ -44,7 +43,7 @@ pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
         };
         let Some(time) = duration(time) else { break };
         if place.replace(time).is_some() {
-            return Err(format!("`{word}` stands twice"));
+            return Err(format!("`{word}` appears twice"));
         }
         what = before;
     }
@@ -58,7 +57,9 @@ pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
             return Err(format!("`every {every}` needs an end: write `every {every} for 5m`"));
         }
         (None, Some(length)) => {
-            return Err(format!("`for {length}` needs a step: write `every 10s for {length}`"));
+            return Err(format!(
+                "`for {length}` needs an interval: write `every 10s for {length}`"
+            ));
         }
         (Some(Duration(..=0)), _) | (_, Some(Duration(..=0))) => {
             return Err("`every` and `for` must be longer than 0s".to_owned());
@@ -71,7 +72,7 @@ pub(super) fn read(sentence: &str) -> Result<(&str, When), String> {
     Ok((what, When { at, range }))
 }
 
-/// The last two words, and what stands before them.
+/// Returns the last two words, and the text before them.
 fn last_words(text: &str) -> Option<(&str, &str, &str)> {
     let (rest, last) = text.trim_end().rsplit_once(char::is_whitespace)?;
     let rest = rest.trim_end();
@@ -79,14 +80,14 @@ fn last_words(text: &str) -> Option<(&str, &str, &str)> {
     Some((word, last, before.trim_end()))
 }
 
-/// A word at the end that has a time behind it, as `at` has, but means nothing.
+/// Finds a word that is followed by a duration at the end of the text, and is probably a misspelled keyword.
 pub(super) fn unknown_word(what: &str) -> Option<(&str, Duration)> {
     let (word, time, _) = last_words(what)?;
     let is_word = word.chars().all(char::is_alphabetic);
     Some((word, duration(time)?)).filter(|_| is_word)
 }
 
-/// `5m`, `1h30m`, `0`. No more than a century, so that sums of two stay in range.
+/// Parses `5m`, `1h30m` or `0`. The limit is a century, so that sums cannot overflow.
 pub(super) fn duration(text: &str) -> Option<Duration> {
     const CENTURY: i64 = 36_525 * 86_400_000_000_000;
     let time = if text == "0" { Some(Duration(0)) } else { Duration::parse_influx(text) };
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_stands_at_the_end_in_any_order() {
+    fn keywords_at_the_end_may_be_in_any_order() {
         let range = Some((secs(10), secs(300)));
         for (sentence, what, at, range) in [
             ("cpu v=1", "cpu v=1", None, None),
@@ -129,13 +130,13 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_with_what_to_write() {
+    fn errors_show_the_correct_syntax() {
         for (sentence, expect) in [
             ("x every 10s", "`every 10s` needs an end: write `every 10s for 5m`"),
-            ("x for 5m", "`for 5m` needs a step: write `every 10s for 5m`"),
+            ("x for 5m", "`for 5m` needs an interval: write `every 10s for 5m`"),
             ("x each 10s for 5m", "unknown word `each`: write `every 10s for 5m`"),
             ("x during 5m every 10s", "unknown word `during`: write `every 10s for 5m`"),
-            ("x at 1m at 2m", "`at` stands twice"),
+            ("x at 1m at 2m", "`at` appears twice"),
             ("x every 0s for 1m", "`every` and `for` must be longer than 0s"),
             ("x every 1u for 1h", "`every 1u for 1h` is more than 1000000 times"),
         ] {

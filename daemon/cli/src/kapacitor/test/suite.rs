@@ -1,4 +1,4 @@
-//! A test file: a script, what comes in, and what is expected to come out. The page is `docs/testing-rules.md`.
+//! The format of a test file: a script, its input, and the expected output. See `docs/testing-rules.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,49 +21,48 @@ use crate::kapacitor::dbrp;
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "keys such as `script:` and `tests:`")]
 pub(super) struct Suite {
-    /// The script, as the file names it.
+    /// Relative to the test file.
     pub(super) script: PathBuf,
-    /// Id of the task; else the name of the script.
+    /// The task id. Defaults to the name of the script.
     pub(super) task: Option<String>,
-    /// Where the points are written to, if the script does not say it.
+    /// The database and retention policy of the points, if the script declares none.
     #[serde(default, deserialize_with = "read_dbrp")]
     pub(super) dbrp: Option<DbRp>,
     /// Values for the `var`s of the script.
     #[serde(default)]
     pub(super) vars: Vars,
-    /// Files of topic handlers that listen.
+    /// Files that define topic handlers.
     #[serde(default)]
     pub(super) handlers: Vec<PathBuf>,
     /// The time at which each test begins.
     #[serde(default, deserialize_with = "read_time")]
     pub(super) start: Option<Time>,
-    /// The tests; there is one at least.
+    /// Never empty.
     pub(super) tests: Vec<Test>,
 }
 
-/// One story.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "keys such as `name:` and `points:`")]
 pub(super) struct Test {
     pub(super) name: String,
-    /// In place of those of the file.
+    /// These override the vars of the file.
     #[serde(default)]
     pub(super) vars: Vars,
-    /// What is written, by database.
+    /// Input points, by database.
     #[serde(default)]
     pub(super) points: Named<Source>,
-    /// What InfluxDB answers to the queries of a batch task, by a part of the statement.
+    /// Query results for a batch task, keyed by a part of the statement.
     #[serde(default)]
     pub(super) answers: Named<Source>,
-    /// How long the test goes on, if that is longer than anything in it.
+    /// The minimum length of the test.
     #[serde(default, deserialize_with = "read_duration")]
     pub(super) until: Option<Duration>,
-    /// All alerts.
+    /// All expected alerts.
     #[serde(default)]
     pub(super) alerts: Vec<Alert>,
-    /// Points that are written by the script, by database; an empty list: none.
+    /// Points that the script must write, by database. An empty list means that it must write none.
     pub(super) written: Option<Named<Line>>,
-    /// What `httpOut` nodes serve, by their name.
+    /// The expected content of `httpOut` nodes, by name.
     #[serde(default, rename = "httpOut")]
     pub(super) served: BTreeMap<String, Vec<Line>>,
 }
@@ -71,19 +70,18 @@ pub(super) struct Test {
 /// Values as users write them.
 pub(super) type Vars = BTreeMap<String, serde_yaml::Value>;
 
-/// A list, or several with a name each.
+/// One list, or a map of named lists.
 #[derive(Debug)]
 pub(super) struct Named<T>(pub(super) Vec<(Option<String>, Vec<T>)>);
 
-/// Where points come from.
+/// A source of input points.
 #[derive(Debug)]
 pub(super) enum Source {
     Line(Line),
     File(File),
 }
 
-/// A file of line protocol or a recording; its first point comes `at` that time, the others as long after it as they
-/// were.
+/// A line protocol file or a recording. Its points are shifted so that the first one is `at` that time.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
@@ -92,7 +90,7 @@ pub(super) struct File {
     pub(super) at: Option<Duration>,
 }
 
-/// An expected alert; what is not said may be anything.
+/// An expected alert. Fields that are `None` match anything.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Alert {
     pub(super) level: Level,
@@ -100,34 +98,33 @@ pub(super) struct Alert {
     pub(super) when: When,
     pub(super) message: Option<String>,
     pub(super) details: Option<String>,
-    /// All who are told.
+    /// The complete list of receivers.
     pub(super) to: Option<Vec<String>>,
 }
 
-/// What is wrong in a file.
+/// An error in a test file.
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(super) struct FileError {
     pub(super) line: Option<usize>,
-    /// Names the key.
+    /// Includes the path of the key.
     pub(super) text: String,
 }
 
 impl Suite {
-    /// Reads the text of a file.
-    pub(super) fn read(text: &str) -> Result<Self, Mistake> {
+    pub(super) fn read(text: &str) -> Result<Self, FileError> {
         let suite: Self = serde_yaml::from_str(text).map_err(|error| explain(&error))?;
         if suite.tests.is_empty() {
-            // It would pass whatever the rule does.
+            // An empty file would always pass.
             let line = text.lines().position(|line| line.starts_with("tests")).map(|at| at + 1);
-            let text = "there is no test: write one, or delete the file".to_owned();
-            return Err(Mistake { line, text });
+            let text = "the file has no tests: add one, or delete the file".to_owned();
+            return Err(FileError { line, text });
         }
         find_lost_target(text).map_or(Ok(suite), Err)
     }
 }
 
 impl Test {
-    /// Nothing happens in it, and nothing is expected: it would pass whatever the rule does.
+    /// True if the test has neither input nor expectations, so that it would always pass.
     pub(super) fn is_empty(&self) -> bool {
         let mut data = self.points.0.iter().chain(&self.answers.0);
         data.all(|(_, sources)| sources.is_empty())
@@ -137,7 +134,7 @@ impl Test {
             && self.served.is_empty()
     }
 
-    /// Files that its data come from.
+    /// The data files that it reads.
     pub(super) fn files(&self) -> impl Iterator<Item = &PathBuf> {
         let sources = self.points.0.iter().chain(&self.answers.0).flat_map(|(_, sources)| sources);
         sources.filter_map(|source| match source {
@@ -156,21 +153,21 @@ impl Alert {
         let level = Level::ALL.into_iter().find(|level| level.name() == word).ok_or_else(|| {
             let names = Level::ALL.map(Level::name);
             let hint = nearest(word, names.into_iter()).map_or_else(
-                || format!("it is one of {}", names.join(", ")),
+                || format!("expected one of {}", names.join(", ")),
                 |near| format!("did you mean {near}?"),
             );
-            format!("{word:?} is no level: {hint} ({form})")
+            format!("unknown level {word:?}: {hint} ({form})")
         })?;
         if when.at.is_none() && when.range.is_none() {
-            return Err(format!("{sentence:?} does not say when: {form}"));
+            return Err(format!("{sentence:?} has no time: {form}"));
         }
         let id = Some(id.trim().to_owned()).filter(|id| !id.is_empty());
         Ok(Self { level, id, when, message: None, details: None, to: None })
     }
 }
 
-/// `to: slack #ops`: YAML takes the channel for a comment, and the test would pass without it.
-fn find_lost_target(text: &str) -> Option<Mistake> {
+/// Detects `to: slack #ops`. YAML treats the channel as a comment, so it would not be checked.
+fn find_lost_target(text: &str) -> Option<FileError> {
     let lost = |line: &str| {
         let (_, to) = line.split_once("to: ").filter(|(before, _)| before.trim().is_empty())?;
         let (kind, target) = to.split_once(" #")?;
@@ -183,17 +180,17 @@ fn find_lost_target(text: &str) -> Option<Mistake> {
         })
     };
     let mut lines = text.lines().enumerate();
-    lines.find_map(|(at, line)| Some(Mistake { line: Some(at + 1), text: lost(line)? }))
+    lines.find_map(|(at, line)| Some(FileError { line: Some(at + 1), text: lost(line)? }))
 }
 
-/// What serde's error says, with the nearest right word for a wrong one.
-fn explain(error: &serde_yaml::Error) -> Mistake {
+/// Rewords serde's error, and suggests the closest valid key for an unknown one.
+fn explain(error: &serde_yaml::Error) -> FileError {
     let text = error.to_string();
-    let Some(at) = error.location() else { return Mistake { line: None, text } };
+    let Some(at) = error.location() else { return FileError { line: None, text } };
     let place = format!(" at line {} column {}", at.line(), at.column());
     let text = text.replacen(&place, "", 1);
     let is_cut = |wrong: &str| wrong.contains(char::is_whitespace);
-    let quote = "a text with a colon and a blank in it must stand in 'single quotes'";
+    let quote = "a string that contains a colon and a space must be in 'single quotes'";
     let text = match text.split_once("unknown field `") {
         Some((place, rest)) => {
             let mut words = rest.split('`').step_by(2);
@@ -210,17 +207,20 @@ fn explain(error: &serde_yaml::Error) -> Mistake {
             "expected a list, in which each entry begins with `- `",
         ),
     };
-    Mistake { line: Some(at.line()), text }
+    FileError { line: Some(at.line()), text }
 }
 
 fn read_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
-    let wrong = |text: &str| format!("{text:?} is no length of time such as 10s, 5m, 1h30m");
+    let wrong =
+        |text: &str| format!("invalid duration {text:?}: expected a value such as 10s or 1h30m");
     let read = |text: &str| sentence::duration(text).ok_or_else(|| wrong(text));
     deserializer.deserialize_any(Word(read)).map(Some)
 }
 
 fn read_time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Time>, D::Error> {
-    let wrong = |text: &str| format!("{text:?} is no time such as 2026-03-01T08:00:00Z");
+    let wrong = |text: &str| {
+        format!("invalid time {text:?}: expected a value such as 2026-03-01T08:00:00Z")
+    };
     let read = |text: &str| text.parse::<Time>().map_err(|_| wrong(text));
     deserializer.deserialize_any(Word(read)).map(Some)
 }
@@ -230,14 +230,14 @@ fn read_dbrp<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<DbRp>,
     deserializer.deserialize_any(Word(read)).map(Some)
 }
 
-/// Reads a text, in which a mistake is told with its line; `0` is a text, too.
+/// Parses a string inside a visitor, so that errors have the right line number. Also accepts a number, such as `0`.
 struct Word<F>(F);
 
 impl<T, F: Fn(&str) -> Result<T, String>> Visitor<'_> for Word<F> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a text")
+        f.write_str("a string")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<T, E> {
@@ -249,10 +249,10 @@ impl<T, F: Fn(&str) -> Result<T, String>> Visitor<'_> for Word<F> {
     }
 }
 
-/// Reads a sentence, or keys.
+/// Visits an [`Entry`].
 struct SentenceOrKeys<T>(&'static str, PhantomData<T>);
 
-/// What may be written as a sentence or with keys.
+/// A list entry that may be a string or a map.
 trait Entry: Sized {
     type Keys: for<'de> Deserialize<'de>;
     fn of_sentence(sentence: &str) -> Result<Self, String>;
@@ -295,7 +295,7 @@ impl<'de> Deserialize<'de> for Source {
     }
 }
 
-/// An alert with more than a sentence.
+/// The map form of an alert.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct AlertKeys {
@@ -332,8 +332,7 @@ impl Entry for Alert {
 
 impl<'de> Deserialize<'de> for Alert {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let expected =
-            "an alert such as `CRITICAL cpu:host=a at 5m`, or that as `alert:` with other keys";
+        let expected = "an alert such as `CRITICAL cpu:host=a at 5m`, or `alert:` with other keys";
         deserializer.deserialize_any(SentenceOrKeys(expected, PhantomData))
     }
 }
@@ -356,7 +355,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListOrNames<T> {
     type Value = Named<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a list, in which each entry begins with `- `, or several with a name each")
+        f.write_str("a list, in which each entry begins with `- `, or a map of named lists")
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Named<T>, A::Error> {

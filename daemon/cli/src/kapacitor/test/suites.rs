@@ -12,40 +12,39 @@ use client::task::DbRp;
 use super::check::check;
 use super::report::Outcome;
 use super::script::Script;
-use super::suite::{Mistake, Suite, Test, Vars};
-use crate::kapacitor::file;
-use crate::tool::Failure;
+use super::suite::{FileError, Suite, Test, Vars};
+use crate::file;
 
-/// How the names of test files end that are looked for in folders.
+/// Folders are searched for files with these endings.
 const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
 
-/// Folders in one another that are looked into.
+/// Maximum depth of that search.
 const MAX_DEPTH: usize = 32;
 
-/// Runs tests, and remembers scripts and which files it has read.
+/// Runs tests. Caches planned scripts, and records the files it reads.
 #[derive(Default)]
 pub(super) struct Suites {
     scripts: BTreeMap<(PathBuf, String), Result<Arc<Script>, String>>,
     read: BTreeSet<PathBuf>,
 }
 
-/// A test file that was read, with those of its handlers.
+/// A parsed test file with its handlers.
 struct Opened {
     text: String,
     suite: Suite,
     handlers: Vec<HandlerSpec>,
 }
 
-/// The test files among paths: files as they are, and those in folders.
-pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, Failure> {
+/// Returns the files among `paths`, and the test files inside the folders.
+pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
     let mut files = Vec::new();
     for path in paths {
-        let missing = |e: std::io::Error| Failure::Failed(format!("{path}: {}", file::plain(&e)));
+        let missing = |e: std::io::Error| format!("{path}: {}", file::plain(&e));
         if fs::metadata(path).map_err(missing)?.is_dir() {
             let before = files.len();
-            look_into(Path::new(path), MAX_DEPTH, &mut files).map_err(missing)?;
+            search(Path::new(path), MAX_DEPTH, &mut files).map_err(missing)?;
             if files.len() == before {
-                return Err(Failure::Failed(format!("{path} holds no file *{}", ENDINGS[0])));
+                return Err(format!("{path} contains no *{} files", ENDINGS[0]));
             }
         } else {
             files.push(path.into());
@@ -54,15 +53,15 @@ pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
-fn look_into(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
+fn search(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
     let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let name = entry.file_name().to_string_lossy().into_owned();
-        // Links are not followed: they may lead in a circle.
+        // Symbolic links are not followed, because they may form a cycle.
         if entry.file_type()?.is_dir() {
             if depth > 0 && !name.starts_with('.') {
-                look_into(&entry.path(), depth - 1, files)?;
+                search(&entry.path(), depth - 1, files)?;
             }
         } else if ENDINGS.iter().any(|ending| name.ends_with(ending)) {
             files.push(entry.path());
@@ -78,7 +77,7 @@ impl Suites {
         let start = Instant::now();
         let Opened { text, suite, handlers } = match self.open(path, &file) {
             Ok(opened) => opened,
-            Err(Mistake { line, text }) => {
+            Err(FileError { line, text }) => {
                 let (name, took) = (String::new(), start.elapsed());
                 return vec![Outcome { file, line, name, took, result: Err(text) }];
             }
@@ -90,7 +89,7 @@ impl Suites {
             let result = self
                 .script(&suite, test, folder)
                 .and_then(|script| check(test, &script, &handlers, suite.start, folder));
-            // One that is not found leaves the others their lines.
+            // If this name is not found, the search for the next one starts from the same line.
             let mut rest = names.clone();
             let line = rest.find(|(_, name)| test.name.starts_with(name)).map(|(line, _)| line);
             if line.is_some() {
@@ -102,10 +101,9 @@ impl Suites {
         suite.tests.iter().map(run).collect()
     }
 
-    fn open(&mut self, path: &Path, name: &str) -> Result<Opened, Mistake> {
+    fn open(&mut self, path: &Path, name: &str) -> Result<Opened, FileError> {
         self.read.insert(path.to_owned());
-        let text = file::read(name)
-            .map_err(|failure| Mistake { line: None, text: failure.to_string() })?;
+        let text = file::read(name).map_err(|text| FileError { line: None, text })?;
         let suite = Suite::read(&text)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         self.read.extend(suite.tests.iter().flat_map(Test::files).map(|file| folder.join(file)));
@@ -113,14 +111,14 @@ impl Suites {
             let path = folder.join(file);
             self.read.insert(path.clone());
             let spec = file::decode_definition(&path.to_string_lossy(), &HandlerSpec::KEYS);
-            let spec: HandlerSpec = spec.map_err(|failure| failure.to_string())?;
+            let spec: HandlerSpec = spec?;
             spec.validate().map_err(|why| format!("{}: {why}", path.display()))?;
-            Ok(spec)
+            Ok::<_, String>(spec)
         };
         let mut handlers = Vec::new();
         for file in &suite.handlers {
             let line = text.lines().position(|line| line.contains(&*file.to_string_lossy()));
-            let mistake = |text: String| Mistake { line: line.map(|at| at + 1), text };
+            let mistake = |text: String| FileError { line: line.map(|at| at + 1), text };
             handlers.push(handler(file).map_err(mistake)?);
         }
         Ok(Opened { text, suite, handlers })
@@ -137,7 +135,7 @@ impl Suites {
         self.scripts.entry((path.clone(), with)).or_insert_with(plan).clone()
     }
 
-    /// Files that the tests were made of.
+    /// All files that the tests have read.
     pub(super) fn files(&self) -> &BTreeSet<PathBuf> {
         &self.read
     }
@@ -152,13 +150,13 @@ fn plan(
 ) -> Result<Script, String> {
     read.insert(path.to_owned());
     let name = path.to_string_lossy();
-    let text = file::read(&name).map_err(|failure| failure.to_string())?;
+    let text = file::read(&name)?;
     let stem = path.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
     let script = Script::plan(task.unwrap_or(&stem), &text, vars, places);
     script.map_err(|why| format!("{name}: {why}"))
 }
 
-/// Where the names of tests stand in a file, as far as their first line goes.
+/// The line number and the first line of text of each `name:` in a file.
 fn names(text: &str) -> impl Iterator<Item = (usize, String)> + Clone {
     text.lines().enumerate().filter(|(_, line)| line.contains("name:")).filter_map(|(at, line)| {
         let keys: Vars = serde_yaml::from_str(line.trim_start_matches([' ', '-'])).ok()?;

@@ -1,4 +1,4 @@
-//! The command as users see it: the examples, the page of the docs, and what a failure looks like.
+//! Runs the command as users do: on the examples, on the page in the docs, and on failing tests.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// Runs `kapacitor test` with files of a folder, and shows what it says without the folder and the time.
+/// Runs `kapacitor test` on files in a folder. Removes the folder and the elapsed time from the output.
 fn run(folder: &Path, words: &[&str]) -> Outcome {
     let path = |word: &&str| match folder.join(word) {
         path if path.exists() => path.to_string_lossy().into_owned(),
@@ -34,7 +34,7 @@ fn run(folder: &Path, words: &[&str]) -> Outcome {
     outcome
 }
 
-/// Tests of a rule that tells when `v` is above 5.
+/// Runs tests against a rule that alerts when `v` is above 5.
 fn check(tests: &str, expect: Expect) {
     let script = "var all = stream|from().measurement('m').groupBy('host')\
                   |eval(lambda: \"v\" * 2.0).as('double').keep()|httpOut('now')\n\
@@ -111,7 +111,7 @@ fn a_failure_shows_both_sides_on_a_time_line() {
 }
 
 #[test]
-fn what_may_explain_a_failure_is_said() {
+fn failures_come_with_explanations() {
     check(
         "
 - name: another measurement
@@ -122,21 +122,21 @@ fn what_may_explain_a_failure_is_said() {
   alerts: [CRITICAL at 0s]
 - name: no such output
   httpOut: {nov: []}
-- name: told once
+- name: sent once
   points: [m v=9 every 1m for 3m]
   alerts: [CRITICAL every 1m for 3m]
-- name: nobody is told
+- name: no alert
   points: [m v=1]",
         expect![[r#"
-            ok      m.test.yaml:15: nobody is told
+            ok      m.test.yaml:15: no alert
             FAILED  m.test.yaml:4: another measurement
-              no point reached the rule: it reads `m`, the points are of `n`
+              no point reached the rule: it reads `m`, but the points are in `n`
 
                     expected  got
               > 0s  CRITICAL  -
 
             FAILED  m.test.yaml:7: no such field
-              `v` is missing in the points that eval2 gets
+              `v` is missing from the points that eval2 receives
 
                     expected  got
               > 0s  CRITICAL  -
@@ -145,7 +145,7 @@ fn what_may_explain_a_failure_is_said() {
 
             FAILED  m.test.yaml:10: no such output
               the script has no httpOut('nov'): did you mean now?
-            FAILED  m.test.yaml:12: told once
+            FAILED  m.test.yaml:12: sent once
 
                     expected         got
                 0s  CRITICAL         CRITICAL
@@ -158,7 +158,7 @@ fn what_may_explain_a_failure_is_said() {
     );
 }
 
-/// It would pass whatever the rule does.
+/// Otherwise the test would always pass.
 #[test]
 fn a_test_without_alerts_fails_if_the_alert_has_no_handler() {
     check_script(
@@ -171,16 +171,16 @@ fn a_test_without_alerts_fails_if_the_alert_has_no_handler() {
         expect![[r#"
             ok      m.test.yaml:6: low
             FAILED  m.test.yaml:4: high
-              alert2 has something to tell, but nobody to tell it to: give it a handler, such as .log('/tmp/alerts.log'), or a .topic('NAME')
+              alert2 raised alerts, but has nowhere to send them: add a handler, such as .log('/tmp/alerts.log'), or a .topic('NAME')
             1 failed, 1 passed in 0.00 s
             exit 1
         "#]],
     );
 }
 
-/// Without this a test that expects no alerts would pass whatever the rule does.
+/// Otherwise a test that expects no alerts would always pass.
 #[test]
-fn a_test_in_which_the_alert_judges_nothing_fails() {
+fn a_test_fails_if_no_data_reach_the_alert() {
     let script = "stream|from().measurement('cpu').where(lambda: \"cpu\" == 'all').groupBy('host')\
                   |window().period(5m).every(5m)|mean('usage_idle').as('idle')\
                   |alert().crit(lambda: \"idle\" < 10.0).log('/tmp/a.log')";
@@ -210,19 +210,19 @@ fn a_test_in_which_the_alert_judges_nothing_fails() {
             ok      m.test.yaml:4: the data come to the alert
             ok      m.test.yaml:6: no points on purpose
             FAILED  m.test.yaml:7: nothing at all
-              the test has neither `points` nor `alerts`: add some, or `until`
+              the test has neither `points` nor `alerts`: add one of them, or `until`
             FAILED  m.test.yaml:8: wrong measurement
-              no point reached the rule: it reads `cpu`, the points are of `cpuu`
+              no point reached the rule: it reads `cpu`, but the points are in `cpuu`
             FAILED  m.test.yaml:10: wrong database
-              no point reached the rule: it reads `cpu` of telegraf.autogen, the points are of `cpu` of other.autogen
+              no point reached the rule: it reads `cpu` of telegraf.autogen, but the points are in `cpu` of other.autogen
             FAILED  m.test.yaml:12: wrong field
-              `usage_idle` is missing in the points that mean3 gets: they have `usage_idel`
+              `usage_idle` is missing from the points that mean3 receives: they have `usage_idel`
               Log, 5m: mean3: field usage_idle missing from point cannot aggregate (5 times)
 
             FAILED  m.test.yaml:14: wrong tag
-              alert4 got nothing to judge: from1 let no point pass: add one that fits its measurement and `where`
+              alert4 received no data: from1 filtered out all points: add one that matches its measurement and `where`
             FAILED  m.test.yaml:16: too short for the window
-              alert4 got nothing to judge: window2 emits when a point comes after its end: add later points
+              alert4 received no data: window2 emits only when a point arrives after its end: add later points
             FAILED  m.test.yaml:18: wrong time
 
                     expected  got
@@ -231,10 +231,10 @@ fn a_test_in_which_the_alert_judges_nothing_fails() {
                               message: cpu:host= is CRITICAL
                               to: log:/tmp/a.log
 
-              Note: a window with a `period` emits when a later point comes, and before it is full unless the script says .fillPeriod()
+              Note: a window with a `period` emits only when a later point arrives, and emits before it is full unless the script has .fillPeriod()
 
             FAILED  m.test.yaml:21: no query
-              a stream task asks InfluxDB nothing: write its data below `points`
+              a stream task runs no queries: put its data under `points`
             8 failed, 2 passed in 0.00 s
             exit 1
         "#]],
@@ -260,16 +260,16 @@ fn a_batch_test_in_which_no_query_finds_a_line_fails() {
             ok      m.test.yaml:4: a line is found
             ok      m.test.yaml:6: InfluxDB has nothing
             FAILED  m.test.yaml:8: wrong measurement
-              no query found a line of `answers`: a query runs whenever its `every` is over, and finds the lines of its measurement in its last `period`
-              Log, 1m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:00:00Z' AND time < '2024-01-01T00:01:00Z'
-              Log, 2m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:01:00Z' AND time < '2024-01-01T00:02:00Z'
-              Log, 3m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:02:00Z' AND time < '2024-01-01T00:03:00Z'
+              no query matched a line in `answers`: a query runs once per `every`, and returns the lines of its measurement in its last `period`
+              Log, 1m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:00:00Z' AND time < '2024-01-01T00:01:00Z'
+              Log, 2m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:01:00Z' AND time < '2024-01-01T00:02:00Z'
+              Log, 3m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:02:00Z' AND time < '2024-01-01T00:03:00Z'
 
             FAILED  m.test.yaml:10: points for a batch
-              a batch task gets no points: write what InfluxDB answers below `answers`
-              Log, 1m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:00:00Z' AND time < '2024-01-01T00:01:00Z'
-              Log, 2m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:01:00Z' AND time < '2024-01-01T00:02:00Z'
-              Log, 3m: no line answers SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:02:00Z' AND time < '2024-01-01T00:03:00Z'
+              a batch task receives no points: put the query results under `answers`
+              Log, 1m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:00:00Z' AND time < '2024-01-01T00:01:00Z'
+              Log, 2m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:01:00Z' AND time < '2024-01-01T00:02:00Z'
+              Log, 3m: no result for SELECT v FROM telegraf.autogen.m WHERE time >= '2024-01-01T00:02:00Z' AND time < '2024-01-01T00:03:00Z'
 
             2 failed, 2 passed in 0.00 s
             exit 1
@@ -278,7 +278,7 @@ fn a_batch_test_in_which_no_query_finds_a_line_fails() {
 }
 
 #[test]
-fn a_dead_man_switch_judges_silence() {
+fn a_dead_man_switch_alerts_without_data() {
     let script = "stream|from().measurement('m').groupBy('host')|deadman(0.0, 10m).id('x').log('/tmp/a.log')";
     check_script(
         script,
@@ -295,9 +295,9 @@ fn a_dead_man_switch_judges_silence() {
             ok      m.test.yaml:4: nothing ever comes
             ok      m.test.yaml:6: a host writes
             FAILED  m.test.yaml:8: too short
-              alert5 got nothing to judge: points are counted from one multiple of the interval to the next: add `until`
+              alert5 received no data: points are counted from one multiple of the interval to the next: add `until`
             FAILED  m.test.yaml:10: wrong measurement
-              no point reached the rule: it reads `m`, the points are of `n`
+              no point reached the rule: it reads `m`, but the points are in `n`
             2 failed, 2 passed in 0.00 s
             exit 1
         "#]],
@@ -366,20 +366,24 @@ fn all_files_of_a_test_are_watched() {
 }
 
 #[test]
-fn what_cannot_be_run_is_said_with_other_exit_codes() {
+fn usage_errors_and_missing_files_have_other_exit_codes() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("a.tick"), "stream|log()").expect("written");
     let folder_name = folder.path().to_string_lossy().into_owned();
     for (words, code, expect) in [
         (&["test"][..], 2, "Must provide a test file"),
         (&["test", "/none"], 3, "Error: /none: no such file or directory"),
-        (&["test", &folder_name], 3, "holds no file *.test.yaml"),
-        (&["test", "a.tick", "b.test.yaml"], 2, "a.tick is a script: run it alone."),
+        (&["test", &folder_name], 3, "contains no *.test.yaml files"),
+        (&["test", "a.tick", "b.test.yaml"], 2, "a.tick is a script: it cannot be combined"),
         (&["test", "a.tick"], 2, "a.tick is a script: write tests for it"),
         (&["test", "a.tick", "-from", "x"], 4, "Unsupported protocol scheme: x"),
         (&["test", "a.tick", "-from", "http://h", "-since", "soon"], 2, "invalid value \"soon\""),
-        (&["test", "a.tick", "-from", "http://h", "-junit", "x"], 2, "-junit is for test files"),
-        (&["test", "b.test.yaml", "-vars", "v.json"], 2, "-vars is for a script"),
+        (
+            &["test", "a.tick", "-from", "http://h", "-junit", "x"],
+            2,
+            "-junit applies to test files",
+        ),
+        (&["test", "b.test.yaml", "-vars", "v.json"], 2, "-vars applies to a script"),
     ] {
         let outcome = run(folder.path(), words);
         assert_eq!(outcome.code, code, "{words:?}: {}", outcome.err);
@@ -433,7 +437,7 @@ fn ci_systems_get_junit() {
     assert!(after.contains("&gt; 0s  -") && after.ends_with("</testsuites>\n"), "{after}");
 }
 
-/// Whoever follows the page sees what stands in it.
+/// A reader who follows the page gets the output that it shows.
 #[test]
 fn the_page_of_the_docs_can_be_followed() {
     let file = root().join("docs/testing-rules.md");
@@ -464,10 +468,7 @@ fn the_page_of_the_docs_can_be_followed() {
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(file, fresh).expect("written");
     } else {
-        assert!(
-            page == fresh,
-            "run this test with UPDATE=1: the page shows something else than\n{said}"
-        );
+        assert!(page == fresh, "run this test with UPDATE=1: the page differs from\n{said}");
     }
 }
 
@@ -484,7 +485,7 @@ fn every_key_is_documented() {
     }
 }
 
-/// Does what a block of the page says: writes files, runs `kapacitor`.
+/// Executes a shell block of the page: writes files and runs `kapacitor`.
 fn follow(folder: &Path, block: &str) -> String {
     let mut said = String::new();
     let mut lines = block.lines();

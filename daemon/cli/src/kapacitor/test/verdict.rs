@@ -1,4 +1,4 @@
-//! Holds what happened against what a test expects: a time line with both sides.
+//! Compares the output of a script with the expectations of a test, as a timeline.
 
 use std::sync::Arc;
 
@@ -7,40 +7,40 @@ use model::{Duration, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 
 use super::line::Line;
-use super::run::Alerted;
+use super::run::SentAlert;
 use super::suite::Alert;
 
-/// Points that are shown where none was expected.
+/// Maximum number of unexpected points shown.
 const MAX_SHOWN: usize = 10;
 
-/// A moment of the time line.
+/// One entry of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Row {
+pub(super) struct TimelineRow {
     pub(super) at: Duration,
-    /// What the test says; nothing, where nothing was expected.
+    /// Empty if nothing was expected.
     pub(super) expected: Vec<String>,
-    /// The same of what came; nothing, where nothing came.
+    /// Empty if there was no output.
     pub(super) got: Vec<String>,
-    pub(super) is_right: bool,
+    pub(super) is_match: bool,
 }
 
-impl Row {
+impl TimelineRow {
     fn unexpected(at: Duration, got: Vec<String>) -> Self {
-        Self { at, expected: Vec::new(), got, is_right: false }
+        Self { at, expected: Vec::new(), got, is_match: false }
     }
 }
 
-/// Alerts: all that came must be expected.
-pub(super) fn alerts(expected: &[Alert], got: &[Alerted]) -> Vec<Row> {
-    let mut left: Vec<&Alerted> = got.iter().collect();
+/// Compares alerts. Every actual alert must be expected.
+pub(super) fn alerts(expected: &[Alert], got: &[SentAlert]) -> Vec<TimelineRow> {
+    let mut left: Vec<&SentAlert> = got.iter().collect();
     let moments = expected.iter().flat_map(|alert| alert.when.times().map(move |at| (at, alert)));
     let mut wrong = Vec::new();
     let mut rows = Vec::new();
-    let row = |at, alert: &Alert, got: Option<&Alerted>, is_right| Row {
+    let row = |at, alert: &Alert, got: Option<&SentAlert>, is_match| TimelineRow {
         at,
         expected: expected_lines(alert),
         got: got.map(|got| got_lines(alert, got)).unwrap_or_default(),
-        is_right,
+        is_match,
     };
     for (at, alert) in moments {
         match left.iter().position(|got| got.at == at && fits(alert, got)) {
@@ -48,10 +48,10 @@ pub(super) fn alerts(expected: &[Alert], got: &[Alerted]) -> Vec<Row> {
             None => wrong.push((at, alert)),
         }
     }
-    // What is left at the same time belongs together, the same id first.
+    // Pair the remaining alerts by time, preferring those with the same id.
     for by_id in [true, false] {
         wrong.retain(|(at, alert)| {
-            let is_like = |got: &&Alerted| got.at == *at && (!by_id || has_id(alert, got));
+            let is_like = |got: &&SentAlert| got.at == *at && (!by_id || has_id(alert, got));
             let found = left.iter().position(is_like);
             rows.extend(found.map(|found| row(*at, alert, Some(left.remove(found)), false)));
             found.is_none()
@@ -61,24 +61,24 @@ pub(super) fn alerts(expected: &[Alert], got: &[Alerted]) -> Vec<Row> {
     rows.extend(left.into_iter().map(|got| {
         let body = &got.event.body;
         let first = format!("{} {}", body.level, body.id);
-        Row::unexpected(got.at, vec![first, format!("message: {}", body.message), to(got)])
+        TimelineRow::unexpected(got.at, vec![first, format!("message: {}", body.message), to(got)])
     }));
     rows
 }
 
-fn to(got: &Alerted) -> String {
+fn to(got: &SentAlert) -> String {
     let to: Vec<_> = got.to.iter().map(ToString::to_string).collect();
     format!("to: {}", to.join(", "))
 }
 
-fn has_id(alert: &Alert, got: &Alerted) -> bool {
+fn has_id(alert: &Alert, got: &SentAlert) -> bool {
     alert.id.as_ref().is_none_or(|id| **id == *got.event.body.id)
 }
 
-/// Whether an alert is what the test says of it.
-fn fits(alert: &Alert, got: &Alerted) -> bool {
+/// True if the alert has all properties that the test specifies.
+fn fits(alert: &Alert, got: &SentAlert) -> bool {
     let body = &got.event.body;
-    let is_told = |names: &Vec<String>| {
+    let has_receivers = |names: &Vec<String>| {
         names.iter().all(|name| got.to.iter().any(|receiver| receiver.is_called(name)))
             && got.to.iter().all(|receiver| names.iter().any(|name| receiver.is_called(name)))
     };
@@ -86,7 +86,7 @@ fn fits(alert: &Alert, got: &Alerted) -> bool {
         && has_id(alert, got)
         && alert.message.as_ref().is_none_or(|text| **text == *body.message)
         && alert.details.as_ref().is_none_or(|text| **text == *body.details())
-        && alert.to.as_ref().is_none_or(is_told)
+        && alert.to.as_ref().is_none_or(has_receivers)
 }
 
 fn expected_lines(alert: &Alert) -> Vec<String> {
@@ -98,8 +98,8 @@ fn expected_lines(alert: &Alert) -> Vec<String> {
     lines
 }
 
-/// What came, as far as the test speaks of it.
-fn got_lines(alert: &Alert, got: &Alerted) -> Vec<String> {
+/// Describes an actual alert, with only the properties that the test specifies.
+fn got_lines(alert: &Alert, got: &SentAlert) -> Vec<String> {
     let body = &got.event.body;
     let mut lines = vec![format!("{} {}", body.level, body.id)];
     lines.extend(alert.message.as_ref().map(|_| format!("message: {}", body.message)));
@@ -108,13 +108,13 @@ fn got_lines(alert: &Alert, got: &Alerted) -> Vec<String> {
     lines
 }
 
-/// Points: those that are expected must be among those that came. No expected ones: none may come.
+/// Compares written points. All expected points must be present. If none are expected, there must be none.
 pub(super) fn points(
     expected: &[Line],
     place: Option<&(Str, Str)>,
     got: &[Arc<Point>],
     start: Time,
-) -> Result<Vec<Row>, String> {
+) -> Result<Vec<TimelineRow>, String> {
     let is_there = |point: &&Arc<Point>| {
         place.is_none_or(|(db, rp)| point.database == *db && point.retention_policy == *rp)
     };
@@ -122,7 +122,7 @@ pub(super) fn points(
     if expected.is_empty() {
         let row = |point: &&Arc<Point>| {
             let line = format!("written: {}", line_of(point));
-            Row::unexpected(point.time.since(start), vec![line])
+            TimelineRow::unexpected(point.time.since(start), vec![line])
         };
         return Ok(got.iter().take(MAX_SHOWN).map(row).collect());
     }
@@ -137,23 +137,30 @@ pub(super) fn points(
     Ok(rows)
 }
 
-/// What an `httpOut` serves at a time: the expected rows must be among it. No expected ones: it serves nothing.
-pub(super) fn served(at: Duration, name: &str, expected: &[Arc<Point>], got: &str) -> Vec<Row> {
+/// Compares the content of an `httpOut` node, by the same rules as [`points`].
+pub(super) fn served(
+    at: Duration,
+    name: &str,
+    expected: &[Arc<Point>],
+    got: &str,
+) -> Vec<TimelineRow> {
     let got = rows_of(got);
     if expected.is_empty() {
-        let row = |got: &Arc<Point>| Row::unexpected(at, vec![format!("{name}: {}", line_of(got))]);
+        let row = |got: &Arc<Point>| {
+            TimelineRow::unexpected(at, vec![format!("{name}: {}", line_of(got))])
+        };
         return got.iter().take(MAX_SHOWN).map(row).collect();
     }
     expected.iter().map(|point| row(at, name, point, got.iter())).collect()
 }
 
-/// The expected point beside the one that is it, or that is most like it; `what` becomes of both.
+/// Pairs an expected point with its match, or else with a point of the same series. `what` is the prefix of both.
 fn row<'a>(
     at: Duration,
     what: &str,
     expected: &Point,
     got: impl Iterator<Item = &'a Arc<Point>> + Clone,
-) -> Row {
+) -> TimelineRow {
     let is_series =
         |got: &&Arc<Point>| got.name == expected.name && has_tags(&got.tags, &expected.tags);
     let mut same = got.filter(is_series);
@@ -163,18 +170,18 @@ fn row<'a>(
             .iter()
             .all(|(name, value)| got.fields.get(name).is_some_and(|g| is_like(g, value)))
     });
-    let is_right = right.is_some();
+    let is_match = right.is_some();
     let line = |point: &Point| format!("{what}: {}", line_of(point));
-    // What the test does not speak of is right, whatever it is.
-    let got = if is_right { Some(line(expected)) } else { same.next().map(|got| line(got)) };
-    Row { at, expected: vec![line(expected)], got: got.into_iter().collect(), is_right }
+    // Fields and tags that the test does not mention are ignored.
+    let got = if is_match { Some(line(expected)) } else { same.next().map(|got| line(got)) };
+    TimelineRow { at, expected: vec![line(expected)], got: got.into_iter().collect(), is_match }
 }
 
 fn has_tags(tags: &Tags, expected: &Tags) -> bool {
     expected.iter().all(|(key, value)| tags.get(key) == Some(value))
 }
 
-/// Numbers are the same if they differ by rounding only; `5` and `5i` are the same number.
+/// Numbers match if they differ only by rounding. `5` matches `5i`.
 fn is_like(got: &Value, expected: &Value) -> bool {
     let number = |value: &Value| match value {
         Value::Int(n) => Some(*n as f64),

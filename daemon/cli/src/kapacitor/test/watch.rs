@@ -1,18 +1,16 @@
-//! Waits until one of the files of the tests has changed.
+//! Waits for a change to one of the files that the tests use.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-/// Time between two looks.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// What files looked like: when they were changed, and their size; none for one that is missing.
-pub(super) type Seen = BTreeMap<PathBuf, Option<(SystemTime, u64)>>;
+/// The modification time and size of each file. `None` if it is missing.
+pub(super) type FileStates = BTreeMap<PathBuf, Option<(SystemTime, u64)>>;
 
-/// Looks at files.
-pub(super) fn look(files: impl IntoIterator<Item = PathBuf>) -> Seen {
+pub(super) fn snapshot(files: impl IntoIterator<Item = PathBuf>) -> FileStates {
     let seen = |path: &PathBuf| {
         let metadata = fs::metadata(path).ok()?;
         Some((metadata.modified().ok()?, metadata.len()))
@@ -20,23 +18,26 @@ pub(super) fn look(files: impl IntoIterator<Item = PathBuf>) -> Seen {
     files.into_iter().map(|path| (path.clone(), seen(&path))).collect()
 }
 
-/// Looks at files that were read after `start`. One that was changed since then counts as unseen: it may have been
-/// read before.
-pub(super) fn look_after(start: SystemTime, files: impl IntoIterator<Item = PathBuf>) -> Seen {
-    let mut seen = look(files);
+/// A snapshot of files that were read after `start`. A file modified since then is recorded as missing, so it counts as
+/// changed: it may have been read before the modification.
+pub(super) fn snapshot_since(
+    start: SystemTime,
+    files: impl IntoIterator<Item = PathBuf>,
+) -> FileStates {
+    let mut seen = snapshot(files);
     for one in seen.values_mut() {
         *one = one.filter(|(changed, _)| *changed <= start);
     }
     seen
 }
 
-/// The first file that looks different from `before`, when it has stayed the same for a moment: one that is being
-/// written is not read half. `files` names those to look at.
-pub(super) async fn changed(before: &Seen, files: impl Fn() -> Vec<PathBuf>) -> PathBuf {
+/// Waits until one of `files` differs from `before`, and returns it. Two equal snapshots in a row are required, so that
+/// a file is not read while it is being written.
+pub(super) async fn changed(before: &FileStates, files: impl Fn() -> Vec<PathBuf>) -> PathBuf {
     let mut last = before.clone();
     loop {
-        tokio::time::sleep(LOOK).await;
-        let now = look(files());
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let now = snapshot(files());
         if now == last
             && let Some(path) = difference(before, &now)
         {
@@ -46,7 +47,7 @@ pub(super) async fn changed(before: &Seen, files: impl Fn() -> Vec<PathBuf>) -> 
     }
 }
 
-fn difference(before: &Seen, now: &Seen) -> Option<PathBuf> {
+fn difference(before: &FileStates, now: &FileStates) -> Option<PathBuf> {
     let other = now.iter().find(|(path, seen)| before.get(*path) != Some(*seen));
     let gone = || before.keys().find(|path| !now.contains_key(*path));
     other.map(|(path, _)| path).or_else(gone).cloned()

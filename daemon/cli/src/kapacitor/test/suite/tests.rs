@@ -1,9 +1,9 @@
-//! What a file may say, and how mistakes are told.
+//! The syntax of test files, and their error messages.
 
 use super::*;
 
 #[test]
-fn what_an_alert_does_not_say_may_be_anything() {
+fn most_fields_of_an_alert_are_optional() {
     let read = |text: &str| serde_yaml::from_str::<Vec<Alert>>(text).expect(text).remove(0);
     let at = |secs| When { at: Some(Duration::from_secs(secs)), range: None };
     let alert = Alert {
@@ -22,25 +22,25 @@ fn what_an_alert_does_not_say_may_be_anything() {
 }
 
 #[test]
-fn a_mistake_is_told_with_file_line_key_and_the_right_word() {
+fn errors_have_a_line_a_key_and_a_suggestion() {
     let file = "script: a.tick\ntests:\n- name: x\n  points:\n  - cpu v=1\n";
     for (more, expect) in [
         ("  alrets: []", "6: tests[0]: unknown key `alrets`: did you mean `alerts`?"),
         ("  zzzzzz: []", "6: tests[0]: unknown key `zzzzzz`, expected one of `name`, "),
         (
             "  alerts:\n  - CRITCAL x at 5m",
-            "7: tests[0].alerts[0]: \"CRITCAL\" is no level: did you mean CRITICAL?",
+            "7: tests[0].alerts[0]: unknown level \"CRITCAL\": did you mean CRITICAL?",
         ),
-        ("  alerts:\n  - OK x", "7: tests[0].alerts[0]: \"OK x\" does not say when"),
+        ("  alerts:\n  - OK x", "7: tests[0].alerts[0]: \"OK x\" has no time"),
         ("  alerts:\n  - alert: OK x at 5m\n    mesage: m", "did you mean `message`?"),
-        ("  - cpu v=1 for 5m", "6: tests[0].points[1]: `for 5m` needs a step"),
+        ("  - cpu v=1 for 5m", "6: tests[0].points[1]: `for 5m` needs an interval"),
         (
             "  alerts:\n  - alert: OK x at 5m\n    to: smpt:a@b",
             "7: tests[0].alerts[0]: unknown receiver `smpt`: did you mean `smtp`?",
         ),
         ("  - cpu m=\"a: b\"", "6: "),
-        ("  - cpu m=\"a: b\"", "must stand in 'single quotes'"),
-        ("  until: soon", "6: tests[0].until: \"soon\" is no length of time"),
+        ("  - cpu m=\"a: b\"", "must be in 'single quotes'"),
+        ("  until: soon", "6: tests[0].until: invalid duration \"soon\""),
         (
             "  alerts: OK x at 5m",
             "6: tests[0].alerts: invalid type: string \"OK x at 5m\", expected a list, in which",
@@ -49,7 +49,7 @@ fn a_mistake_is_told_with_file_line_key_and_the_right_word() {
             "  alerts:\n  - alert: OK x at 5m\n    to: slack #ops",
             "8: #ops is a comment here: write `to: slack:#ops`",
         ),
-        ("start: soon", "\"soon\" is no time such as"),
+        ("start: soon", "invalid time \"soon\""),
         ("dbrp: telegraf", "does not contain a '.'"),
     ] {
         let mistake = Suite::read(&format!("{file}{more}\n")).expect_err(more);
@@ -61,8 +61,8 @@ fn a_mistake_is_told_with_file_line_key_and_the_right_word() {
 #[test]
 fn a_file_without_tests_is_a_mistake() {
     for (file, line, expect) in [
-        ("script: a.tick\ntests: []", 2, "there is no test"),
-        ("script: a.tick\ntests:\n# - name: x", 2, "there is no test"),
+        ("script: a.tick\ntests: []", 2, "the file has no tests"),
+        ("script: a.tick\ntests:\n# - name: x", 2, "the file has no tests"),
         ("script: a.tick\ntests: [x]", 2, "expected keys such as `name:`"),
         ("- script: a.tick", 1, "expected keys such as `script:`"),
     ] {

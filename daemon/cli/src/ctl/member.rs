@@ -1,0 +1,122 @@
+//! `kapacitorctl member (list|add|invite|remove)`
+
+use client::MemberId;
+use client::cluster::{Cluster, Invitation, Member};
+
+use crate::command::{Call, Command, CommandResult, FORMAT, Output};
+use crate::flags::Flag;
+use crate::table::{self, left};
+
+pub(crate) const LIST: Command = Command {
+    name: "member list",
+    arguments: "",
+    about: "Lists the members of the cluster.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(list(call)),
+};
+
+pub(crate) const ADD: Command = Command {
+    name: "member add",
+    arguments: "<host:port>",
+    about: "Adds a member to the cluster.\n\
+            Give the new member's RPC address (port 9091 by default). Run `member invite` on the new member\n\
+            first, unless all members have the same [cluster] keys-file.",
+    flags: &[Flag::value("code", "CODE", "the code that `member invite` printed")],
+    run: |call| Box::pin(add(call)),
+};
+
+pub(crate) const INVITE: Command = Command {
+    name: "member invite",
+    arguments: "",
+    about: "Prints the command that adds this member to a cluster.\n\
+            Run `member invite` on the new member, then run the printed command on a member of the cluster.\n\
+            This is not needed if all members have the same [cluster] keys-file.",
+    flags: &[],
+    run: |call| Box::pin(invite(call)),
+};
+
+pub(crate) const REMOVE: Command = Command {
+    name: "member remove",
+    arguments: "<member ID or address>",
+    about: "Removes a member from the cluster.\n\
+            The member may be up or down. You can run this on any member, including the one to remove.",
+    flags: &[],
+    run: |call| Box::pin(remove(call)),
+};
+
+async fn list(call: Call) -> CommandResult {
+    let cluster = call.client()?.cluster().await?;
+    Ok(call.show(&cluster, || render(&cluster)))
+}
+
+/// Scripts parse this output, so it is byte for byte that of the original.
+pub(super) fn render(cluster: &Cluster) -> String {
+    let columns = [
+        left("Member ID", 40),
+        left("Gossip Address", 15).gap(3),
+        left("RPC Address", 12).gap(3),
+        left("API Address", 12).gap(3),
+        left("Roles", 6),
+        left("Status", 0),
+    ];
+    let row = |Member { id, gossip_address, rpc_address, api_address, roles, status, .. }| {
+        [
+            id.to_string(),
+            gossip_address,
+            rpc_address,
+            api_address,
+            roles.join(","),
+            status.to_string(),
+        ]
+    };
+    heading(cluster) + &table::render(columns, cluster.members.iter().cloned().map(row))
+}
+
+pub(super) fn heading(Cluster { state, cluster_id, member_id, .. }: &Cluster) -> String {
+    format!("State: {state}\nCluster ID: {cluster_id}\nLocal Member ID: {member_id}\n")
+}
+
+async fn add(call: Call) -> CommandResult {
+    let [address] = call.exactly("Must provide the RPC address of the new member: host:port")?;
+    // Catch the common mistakes here. The member checks the rest.
+    let has_port = address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    if address.contains("://") || !has_port {
+        let expected = "the host:port of the new member's RPC service (port 9091 by default)";
+        return Err(format!("invalid address {address:?}: expected {expected}").into());
+    }
+    let client = call.client()?;
+    client.add_member(address, call.line.flag("code")).await?;
+    Ok(format!("Added {address} to the cluster of {}.\n", client.address()).into())
+}
+
+async fn invite(call: Call) -> CommandResult {
+    let Invitation { rpc_address, code } = call.client()?.invite().await?;
+    let config = call.value("config").map(|file| format!(" -config {file}")).unwrap_or_default();
+    Ok(Output {
+        out: format!("kapacitorctl{config} member add {rpc_address} -code {code}\n"),
+        note: "Run this on a member of the cluster within an hour. It works once.\n".to_owned(),
+    })
+}
+
+async fn remove(call: Call) -> CommandResult {
+    let [name] = call.exactly("Must provide the ID or an address of the member to remove")?;
+    let client = call.client()?;
+    let id = match name.parse() {
+        Ok(id) => id,
+        Err(_) => find_by_address(&client.cluster().await?, name)?,
+    };
+    client.remove_member(id).await?;
+    Ok(format!("Removed member {id}.\n").into())
+}
+
+/// An address can be ambiguous: a new member may have reused that of a failed one.
+fn find_by_address(cluster: &Cluster, address: &str) -> Result<MemberId, String> {
+    let has_address =
+        |m: &&Member| [&*m.gossip_address, &m.rpc_address, &m.api_address].contains(&address);
+    let who = match cluster.members.iter().filter(has_address).collect::<Vec<_>>()[..] {
+        [member] => return Ok(member.id),
+        [] => "no member has",
+        _ => "several members have",
+    };
+    Err(format!("{who} the address {address:?}: use the ID from `member list`"))
+}

@@ -1,0 +1,92 @@
+//! `kapacitorctl silence (add|list|end)`
+
+use alert::Silence;
+
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
+use crate::dates::{self, rfc822};
+use crate::flags::Flag;
+use crate::table::left;
+
+pub(crate) const ADD: Command = Command {
+    name: "silence add",
+    arguments: "",
+    about: "Stops matching alerts from being sent for a while.\n\
+            An alert must match all given options. In patterns, * matches any text and ? any character.",
+    flags: &[
+        Flag::value("topic", "PATTERN", "match the alert's topic"),
+        Flag::value("task", "PATTERN", "match the task that raised the alert"),
+        Flag::value("alert", "PATTERN", "match the alert's ID"),
+        Flag::value("tag", "NAME=PATTERN", "match a tag of the alert; may be repeated"),
+        Flag::value("for", "DURATION", "length of the silence, such as 2h (default: 1h)"),
+        Flag::value("comment", "TEXT", "reason for the silence"),
+    ],
+    run: |call| Box::pin(add(call)),
+};
+
+pub(crate) const LIST: Command = Command {
+    name: "silence list",
+    arguments: "",
+    about: "Lists silences, including those that ended in the last day.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(list(call)),
+};
+
+pub(crate) const END: Command = Command {
+    name: "silence end",
+    arguments: "<silence ID>",
+    about: "Ends a silence now.\nAlerts that it held back are sent if they are still active.",
+    flags: &[],
+    run: |call| Box::pin(end(call)),
+};
+
+async fn add(call: Call) -> CommandResult {
+    // An empty pattern would match everything, and is probably an unset shell variable.
+    let text = |flag| match call.line.flag(flag) {
+        Some("") => Err(Failure::Usage(format!("-{flag} is empty"))),
+        given => Ok(given.unwrap_or_default().to_owned()),
+    };
+    let tag = |text: &str| match text.split_once('=') {
+        Some((name, pattern)) => Ok((name.to_owned(), pattern.to_owned())),
+        None => Err(Failure::Usage(format!("invalid tag {text:?}: expected NAME=PATTERN"))),
+    };
+    let begin = dates::now();
+    let silence = Silence {
+        id: String::new(),
+        topic: text("topic")?,
+        task: text("task")?,
+        alert: text("alert")?,
+        tags: call.line.all("tag").map(tag).collect::<Result<_, _>>()?,
+        begin,
+        end: begin.plus(dates::duration(call.line.flag("for").unwrap_or("1h"))?),
+        author: call.environment.var("USER").unwrap_or_default().to_owned(),
+        comment: text("comment")?,
+    };
+    silence.validate().map_err(|why| Failure::Usage(why.to_string()))?;
+    let added = call.client()?.add_silence(&silence).await?;
+    let plural = if added.alerts == 1 { "" } else { "s" };
+    let note = format!("It matches {} alert{plural} now.\n", added.alerts);
+    Ok(Output { out: added.id + "\n", note })
+}
+
+async fn list(call: Call) -> CommandResult {
+    let silences = call.client()?.get_list(&["silences"], &[]).await?;
+    let columns = ["ID", "Begin", "End", "Author", "Alerts", "Comment"].map(|title| left(title, 0));
+    Ok(call.show_list("silences", silences, columns, |silence: Silence| {
+        let time = |at: model::Time| rfc822(&at.to_string(), &call.environment.zone);
+        let alerts = silence.to_string();
+        [
+            silence.id,
+            time(silence.begin),
+            time(silence.end),
+            silence.author,
+            alerts,
+            silence.comment,
+        ]
+    }))
+}
+
+async fn end(call: Call) -> CommandResult {
+    let [id] = call.exactly("Must provide the ID of the silence to end")?;
+    call.client()?.delete(&["silences", id]).await?;
+    Ok(Output::default())
+}

@@ -1,0 +1,54 @@
+//! Reads the files that users name: scripts, variables, task files and handler files. Errors are complete messages.
+
+use std::path::Path;
+use std::{fs, io};
+
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+/// Maximum size of a script or definition, in bytes.
+const LIMIT: u64 = 16 << 20;
+
+pub(crate) fn read(name: &str) -> Result<String, String> {
+    read_at_most(Path::new(name), LIMIT)
+}
+
+pub(crate) fn read_at_most(path: &Path, limit: u64) -> Result<String, String> {
+    let fail = |error| format!("open {}: {}", path.display(), plain(&error));
+    let size = fs::metadata(path).map_err(fail)?.len();
+    if size > limit {
+        return Err(format!("{} is too large: {size} bytes, limit {limit}", path.display()));
+    }
+    let text = fs::read_to_string(path).map_err(fail)?;
+    // Notepad and PowerShell start a file with a byte order mark.
+    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// Reads a definition. Unknown keys are errors, because a misspelled key would otherwise be ignored.
+pub(crate) fn decode_definition<T: DeserializeOwned>(
+    name: &str,
+    keys: &[&str],
+) -> Result<T, String> {
+    let text = read(name)?;
+    if parse::<Vec<Value>>(name, &text).is_ok() {
+        return Err(format!("{name} contains a list: put each definition in a separate file"));
+    }
+    let definition = parse(name, &text)?;
+    let found: Map<String, Value> = parse(name, &text)?;
+    let unknown = model::unknown_key(found.keys().map(String::as_str), keys);
+    unknown.map_or(Ok(definition), |error| Err(format!("{name}: {error}")))
+}
+
+/// Parses JSON if the file name ends in `.json`, and YAML (a superset of JSON) otherwise.
+pub(crate) fn parse<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, String> {
+    if Path::new(name).extension().is_some_and(|e| e.eq_ignore_ascii_case("json")) {
+        serde_json::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
+    } else {
+        serde_yaml::from_str(text).map_err(|e| format!("failed to decode {name}: {e}"))
+    }
+}
+
+/// The system's message as Go prints it: `no such file or directory`.
+pub(crate) fn plain(error: &io::Error) -> String {
+    error.to_string().split(" (os error").next().unwrap_or("").to_lowercase()
+}

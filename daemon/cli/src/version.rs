@@ -1,0 +1,17 @@
+//! `version`, for both tools.
+
+use crate::command::{Call, Command};
+
+pub(crate) const COMMAND: Command = Command {
+    name: "version",
+    arguments: "",
+    about: "Prints the version of this tool.",
+    flags: &[],
+    run: |call| Box::pin(async move { Ok(version(&call).into()) }),
+};
+
+fn version(call: &Call) -> String {
+    let branch = option_env!("KAPACITOR_GIT_BRANCH").unwrap_or("unknown");
+    let commit = option_env!("KAPACITOR_GIT_COMMIT").unwrap_or("unknown");
+    format!("{} {} (git: {branch} {commit})\n", call.tool.product, env!("CARGO_PKG_VERSION"))
+}
