@@ -1,7 +1,7 @@
 script: cpu.tick
 
 tests:
-- name: a busy host is told once, and once more when it is over
+- name: a busy host raises one alert, then recovers
   points:
   - cpu,cpu=cpu-total,host=a usage_idle=5 every 10s for 5m
   - cpu,cpu=cpu-total,host=a usage_idle=80 at 5m every 10s for 5m
@@ -11,7 +11,7 @@ tests:
     to: slack:#ops
   - OK cpu/a at 5m
 
-- name: each host has a level of its own
+- name: each host has its own level
   points:
   - cpu,cpu=cpu-total,host=a usage_idle=15 every 10s for 1m
   - cpu,cpu=cpu-total,host=b usage_idle=5 every 10s for 1m
@@ -20,14 +20,14 @@ tests:
   - WARNING cpu/a at 0s
   - CRITICAL cpu/b at 0s
 
-- name: a host that gets busier is told at each level
+- name: a host that gets busier raises an alert at each level
   points:
   - cpu,cpu=cpu-total,host=a usage_idle=100..0 every 1s for 100s
   alerts:
   - WARNING cpu/a at 81s
   - CRITICAL cpu/a at 91s
 
-- name: nobody hears of one busy processor in a host that is idle
+- name: one busy processor in an idle host raises no alert
   points:
   - cpu,cpu=cpu-total,host=a usage_idle=80 every 10s for 1h
   - cpu,cpu=cpu0,host=a usage_idle=5 every 10s for 1h

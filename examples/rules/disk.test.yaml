@@ -2,7 +2,7 @@ script: disk.tick
 handlers: [pager.yaml]
 
 tests:
-- name: the pager hears when a disk is nearly full, and not before
+- name: the pager is alerted only when a disk is nearly full
   answers:
   - disk,host=a,path=/ used=70 every 10m for 30m
   - disk,host=a,path=/ used=85 at 30m every 10m for 30m

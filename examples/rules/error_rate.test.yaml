@@ -1,7 +1,7 @@
 script: error_rate.tick
 
 tests:
-- name: errors count in proportion to the requests
+- name: errors are measured relative to requests
   points:
   - requests,service=cart count=100i every 10s for 4m
   - requests,service=search count=1000i every 10s for 4m

@@ -1,7 +1,7 @@
 script: heartbeat.tick
 
 tests:
-- name: a host that falls silent is told at the second multiple of ten minutes, and told again when it is back
+- name: a silent host raises an alert after a full ten-minute interval, and recovers when it is back
   points:
   - system,host=a load1=0.5 every 1m for 2h
   - system,host=b load1=0.5 every 1m for 34m

@@ -7,7 +7,7 @@ vars:
   minutes: 2m
 
 tests:
-- name: memory counts in production only, and a short peak does not
+- name: only production hosts raise alerts, and short peaks are ignored
   points:
   - mem,env=production,host=a used_percent=95 every 10s for 10m
   - mem,env=production,host=b used_percent=50 every 10s for 10m
@@ -17,7 +17,7 @@ tests:
   - alert: CRITICAL mem env=production,host=a at 1m
     to: slack:#ops
 
-- name: a database has a limit and a channel of its own
+- name: a database has its own threshold and channel
   vars:
     crit: 97.0
     channel: '#databases'
