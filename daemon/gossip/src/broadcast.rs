@@ -1,4 +1,4 @@
-//! Small broadcasts that ride on the detector's packets: each is handed over once.
+//! Small broadcasts that piggyback on the detector's packets. Each is delivered at most once.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -11,19 +11,18 @@ use crate::identity::Identity;
 use crate::packet::Window;
 use crate::roster::{MAX_MEMBERS, decode};
 
-/// Longest payload, bytes (Serf's limit for a user event).
+/// Longest payload, in bytes (Serf's limit for a user event).
 pub const BROADCAST_LIMIT: usize = 512;
-/// Broadcasts that wait for being sent often enough; more are refused or not forwarded.
+/// Most broadcasts that may wait for retransmission. Further ones are refused or not forwarded.
 pub const BROADCAST_BACKLOG: usize = 1024;
 
-/// Why a broadcast is not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BroadcastError {
-    /// Longer than [`BROADCAST_LIMIT`]; send it by RPC.
+    /// Send such data by RPC instead.
     #[error("longer than {BROADCAST_LIMIT} bytes")]
     TooLong,
-    /// [`BROADCAST_BACKLOG`] are on their way; sync repairs what is not sent.
-    #[error("{BROADCAST_BACKLOG} broadcasts are on their way already")]
+    /// A later sync repairs the loss.
+    #[error("{BROADCAST_BACKLOG} broadcasts are already waiting to be sent")]
     Full,
 }
 
@@ -31,7 +30,7 @@ pub enum BroadcastError {
 pub(crate) enum Message {
     /// The origin is about to stop.
     Leaving,
-    /// Of the member.
+    /// A payload from [`crate::Gossip::broadcast`].
     Data(Vec<u8>),
 }
 
@@ -40,12 +39,12 @@ pub(crate) enum Message {
 pub(crate) struct Item {
     pub(crate) origin: MemberId,
     pub(crate) boot: BootGeneration,
-    /// Counts the broadcasts since the start from 1.
+    /// Numbers the broadcasts since the origin's start, from 1.
     pub(crate) number: u64,
     pub(crate) message: Message,
 }
 
-/// Identifies a broadcast; a newer one never replaces an older.
+/// Identifies a broadcast. A newer broadcast never replaces an older one.
 #[derive(PartialEq, Eq)]
 pub(crate) struct ItemKey(MemberId, BootGeneration, u64);
 
@@ -81,8 +80,8 @@ impl Inbox {
     }
 }
 
-/// Takes broadcasts out of packets. The detector owns one handle and shows it to nobody, so the
-/// machine shares the inbox through a second one; there is one thread, the lock never waits.
+/// Collects broadcasts from packets. The detector owns its handler and gives no access to it, so the
+/// inbox is shared through a second handle. There is only one thread, so the lock is never contended.
 #[derive(Clone, Default)]
 pub(crate) struct Broadcasts(Arc<Mutex<Inbox>>);
 
@@ -91,12 +90,12 @@ impl Broadcasts {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// To be told before each packet, so that the backlog stays bounded.
+    /// Call this before each packet, so that the backlog stays bounded.
     pub(crate) fn note_backlog(&self, backlog: usize) {
         self.inbox().backlog = backlog;
     }
 
-    /// What came since the last call, and how many were dropped since then.
+    /// Returns the broadcasts that arrived and the number that were dropped since the last call.
     pub(crate) fn take(&self) -> (Vec<Item>, u64) {
         let mut inbox = self.inbox();
         (std::mem::take(&mut inbox.arrived), std::mem::take(&mut inbox.dropped))
@@ -151,7 +150,7 @@ mod tests {
         MemberId::from_uuid(Uuid::from_u128(number as u128))
     }
 
-    /// Whether it is passed on.
+    /// Returns true if the broadcast is forwarded.
     fn receive(broadcasts: &mut Broadcasts, origin: usize, boot: u64, number: u64) -> bool {
         let (origin, boot) = (member(origin), BootGeneration(boot));
         let item = Item { origin, boot, number, message: Message::Leaving };
@@ -161,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broadcast_of_the_latest_life_is_taken_once() {
+    fn each_broadcast_of_the_latest_boot_is_accepted_once() {
         let mut broadcasts = Broadcasts::default();
         let cases =
             [(5, 2, true), (5, 2, false), (5, 1, true), (4, 3, false), (6, 2, true), (5, 3, false)];
@@ -185,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_counted_and_not_passed_on() {
+    fn malformed_broadcasts_are_counted_and_not_forwarded() {
         let mut broadcasts = Broadcasts::default();
         let key = foca::BroadcastHandler::receive_item(&mut broadcasts, b"", None);
         assert!(key.is_ok_and(|key| key.is_none()));
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_read_and_not_passed_on() {
+    fn broadcasts_beyond_the_backlog_are_read_but_not_forwarded() {
         let mut broadcasts = Broadcasts::default();
         broadcasts.note_backlog(BROADCAST_BACKLOG - 2);
         let passed_on: Vec<_> =
@@ -211,7 +210,7 @@ mod tests {
             broadcasts.note_backlog(0);
             assert_eq!(receive(&mut broadcasts, origin, 1, 1), origin < MAX_MEMBERS);
         }
-        assert!(receive(&mut broadcasts, 0, 1, 2), "of those that are, more is taken");
+        assert!(receive(&mut broadcasts, 0, 1, 2), "known origins are still accepted");
         assert_eq!(broadcasts.take().1, 1);
     }
 }

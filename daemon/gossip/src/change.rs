@@ -1,24 +1,20 @@
-//! Adding and removing members: the decisions, as pure plans. The RPC exchange is `member`'s.
+//! The rules for adding and removing members, as pure functions. The crate `member` makes the calls.
 
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
 use crate::roster::{Addresses, Entry, MAX_MEMBERS, MAX_TEXT, Roster};
 
-/// What the dialled joiner says of itself. Both sides have proven the cluster key before.
+/// A joining member's description of itself. Both sides have already proven that they have the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The joiner.
     pub member: MemberId,
-    /// Its boot generation.
     pub boot: BootGeneration,
-    /// The cluster it is in, or its own when it is alone.
+    /// A standalone member has a cluster id too.
     pub cluster: ClusterId,
-    /// It was added to a cluster (or added others to its own).
+    /// True if it was added to a cluster, or has added other members.
     pub initialized: bool,
-    /// What it advertises.
     pub addresses: Addresses,
-    /// Its roles.
     pub roles: Vec<Str>,
 }
 
@@ -34,19 +30,9 @@ pub enum Service {
 }
 
 impl Service {
-    /// All, in the order they are dialled.
+    /// In the order in which they are dialled.
     pub const ALL: [Self; 3] = [Self::Gossip, Self::Rpc, Self::Api];
 
-    /// The word for it in messages.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Gossip => "gossip",
-            Self::Rpc => "RPC",
-            Self::Api => "API",
-        }
-    }
-
-    /// Its address.
     pub fn address(self, addresses: &Addresses) -> &Str {
         match self {
             Self::Gossip => &addresses.gossip,
@@ -58,33 +44,35 @@ impl Service {
 
 impl std::fmt::Display for Service {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.as_str())
+        f.write_str(match self {
+            Self::Gossip => "gossip",
+            Self::Rpc => "RPC",
+            Self::Api => "API",
+        })
     }
 }
 
-/// What came of dialling the advertised addresses back, so far.
+/// The results so far of dialling the joining member's advertised addresses.
 pub type Dialled = std::collections::BTreeMap<Service, Result<(), String>>;
 
-/// What to do next for an `add`.
+/// The next step of a `member add`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AddStep {
-    /// It is in our cluster already: success, nothing to do.
+    /// The member is already in this cluster, which counts as success.
     AlreadyMember,
-    /// Dial this address (expecting the joiner to answer there), note the result in the
-    /// [`Dialled`] map, and plan again.
+    /// Check that the joining member responds at this address, record the result in [`Dialled`],
+    /// and plan again.
     Dial(Service, Str),
-    /// Everything is in order: the joiner persists first, then we, then push to all.
+    /// All checks passed. The joining member persists first, then this one, then all others.
     Admit(Admission),
 }
 
-/// What admitting changes in the roster.
+/// The roster changes that admit a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Admission {
-    /// The joiner.
     pub member: MemberId,
-    /// Its entry.
     pub entry: Entry,
-    /// Members that had one of its addresses, with their tombstones: their disk was lost.
+    /// Tombstones for members that had one of its addresses, and so must have lost their disk.
     pub replaced: Vec<(MemberId, Entry)>,
 }
 
@@ -97,58 +85,27 @@ impl Admission {
     }
 }
 
-/// Why a member cannot be added.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddError {
-    /// The address given is our own.
     #[error("{0} is the contacted member itself")]
     OwnId(MemberId),
-    /// It has to be removed there first.
     #[error("{member} is already in another cluster, {cluster}; remove it there first")]
-    InAnotherCluster {
-        /// The joiner.
-        member: MemberId,
-        /// Its cluster.
-        cluster: ClusterId,
-    },
-    /// It was removed while it was away and has not noticed yet.
+    InAnotherCluster { member: MemberId, cluster: ClusterId },
+    /// The member was removed while it was away, and has not noticed yet.
     #[error("{member} was removed from this cluster and has not reset itself yet; try again soon")]
-    NotYetReset {
-        /// The joiner.
-        member: MemberId,
-    },
-    /// An advertised address is no `host:port`.
-    #[error("its advertised {service} address {address:?} is not host:port")]
-    BadAddress {
-        /// Which one.
-        service: Service,
-        /// As advertised.
-        address: Str,
-    },
-    /// An advertised address leads nowhere, or to somebody else.
-    #[error("its advertised {service} address {address} cannot be dialled back: {reason}")]
-    CannotDialBack {
-        /// Which one.
-        service: Service,
-        /// As advertised.
-        address: Str,
-        /// What the dial said.
-        reason: String,
-    },
-    /// It advertises an address of the contacted member.
-    #[error("its advertised {service} address {address} is our own")]
-    OwnAddress {
-        /// Which one.
-        service: Service,
-        /// As advertised.
-        address: Str,
-    },
-    /// The roster is full.
-    #[error("the cluster has its limit of {MAX_MEMBERS} members, removed ones included")]
+    NotYetReset { member: MemberId },
+    #[error("its advertised {service} address {address:?} is invalid: expected host:port")]
+    BadAddress { service: Service, address: Str },
+    /// The address does not respond, or leads to a different member.
+    #[error("its advertised {service} address {address} is not reachable: {reason}")]
+    CannotDialBack { service: Service, address: Str, reason: String },
+    #[error("its advertised {service} address {address} belongs to the contacted member")]
+    OwnAddress { service: Service, address: Str },
+    #[error("the cluster has reached its limit of {MAX_MEMBERS} members, including removed ones")]
     Full,
 }
 
-/// Decides the next step of adding the member that said `hello`. Call until it says
+/// Decides the next step of adding the member that sent `hello`. Call it until it returns
 /// [`AddStep::Admit`] or [`AddStep::AlreadyMember`], dialling in between.
 pub fn plan_add(
     roster: &Roster,
@@ -175,8 +132,13 @@ pub fn plan_add(
         return Err(AddError::Full);
     }
     for service in Service::ALL {
-        let address = service.address(&hello.addresses);
-        check_address(roster, own, service, address)?;
+        let address = service.address(&hello.addresses).clone();
+        if !is_host_port(&address) {
+            return Err(AddError::BadAddress { service, address });
+        }
+        if roster.live(&own).is_some_and(|entry| *service.address(&entry.addresses) == address) {
+            return Err(AddError::OwnAddress { service, address });
+        }
     }
     for service in Service::ALL {
         let address = service.address(&hello.addresses).clone();
@@ -192,27 +154,13 @@ pub fn plan_add(
     Ok(AddStep::Admit(admission(roster, own, hello)))
 }
 
-fn check_address(
-    roster: &Roster,
-    own: MemberId,
-    service: Service,
-    address: &Str,
-) -> Result<(), AddError> {
-    let is_host_port = address.len() <= MAX_TEXT
+fn is_host_port(address: &str) -> bool {
+    address.len() <= MAX_TEXT
         && address.rsplit_once(':').is_some_and(|(host, port)| {
             !host.is_empty()
                 && !host.contains(char::is_whitespace)
                 && port.parse::<u16>().is_ok_and(|port| port != 0)
-        });
-    if !is_host_port {
-        return Err(AddError::BadAddress { service, address: address.clone() });
-    }
-    let is_ours =
-        roster.live(&own).is_some_and(|entry| service.address(&entry.addresses) == address);
-    if is_ours {
-        return Err(AddError::OwnAddress { service, address: address.clone() });
-    }
-    Ok(())
+        })
 }
 
 fn admission(roster: &Roster, own: MemberId, hello: &Hello) -> Admission {
@@ -245,19 +193,16 @@ fn tombstone(roster: &Roster, by: MemberId, entry: &Entry) -> Entry {
     }
 }
 
-/// Why a member cannot be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RemoveError {
-    /// Nobody of that id.
     #[error("no member has the ID {0}")]
     UnknownId(MemberId),
-    /// A cluster of one has nobody to remove it from.
     #[error("{0} is the last member of its cluster")]
     LastMember(MemberId),
 }
 
-/// The tombstone to merge into every roster, so that `id` is removed; none when it is removed already. `own` is the
-/// contacted member (it may be the same).
+/// Returns the tombstone that removes `id`, or `None` if it is already removed. `own` is the
+/// contacted member, which may be `id` itself.
 pub fn plan_remove(
     roster: &Roster,
     own: MemberId,

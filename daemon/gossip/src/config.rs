@@ -1,4 +1,4 @@
-//! Settings of the machine, validated by the daemon.
+//! Gossip settings, which the daemon has already validated.
 
 use std::time::Duration;
 
@@ -7,18 +7,16 @@ use model::{BootGeneration, ClusterId, MemberId, Str};
 use crate::packet::KeyRing;
 use crate::roster::Addresses;
 
-/// Settings of one member's gossip. The own roster entry is created or brought up to date from it.
+/// Gossip settings of one member. Its roster entry is created or updated from them.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// This member.
     pub member: MemberId,
-    /// The boot generation of this start, saved before the machine is made.
+    /// The boot generation of this start, which must already be saved.
     pub boot: BootGeneration,
-    /// The cluster this member is in.
     pub cluster: ClusterId,
-    /// What peers are told.
+    /// Addresses advertised to peers.
     pub addresses: Addresses,
-    /// Roles told to peers; only `worker` has a meaning.
+    /// Roles advertised to peers; only `worker` has a meaning.
     pub roles: Vec<Str>,
     /// `[cluster] gossip-members`: neighbours per gossip round; 0 means 3.
     pub gossip_members: u32,
@@ -26,12 +24,12 @@ pub struct Config {
     pub gossip_interval: Duration,
     /// `[cluster] gossip-sync-interval`: time between push/pulls over TCP; zero means 30 s.
     pub gossip_sync_interval: Duration,
-    /// Sealing keys; without any the cluster is plain.
+    /// Encryption keys. Without any, packets are sent unencrypted.
     pub keys: KeyRing,
 }
 
 impl Config {
-    /// Defaults for everything that is not an identity.
+    /// Uses defaults for all other settings.
     pub fn new(
         member: MemberId,
         boot: BootGeneration,

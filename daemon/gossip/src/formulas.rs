@@ -1,19 +1,19 @@
-//! Formulas over the number of members: memberlist's, but for the retransmits.
+//! Timings that depend on the number of members. All but the retransmits follow memberlist.
 
 use std::time::Duration;
 
-/// Of so many updates one may miss a member.
+/// One in this many updates may miss a member.
 const MISSED_ONCE_IN: f64 = 1000.0;
 /// memberlist's `SuspicionMult` of the LAN profile.
 const SUSPICION_MULT: f64 = 4.0;
-/// Rounds of probes in which loss alone does not keep two members from hearing each other.
+/// Packet loss alone does not keep two members from hearing each other for this many probe rounds.
 const SILENT_ROUNDS: u32 = 5;
 /// Above this many members push/pulls become rarer.
 const PUSH_PULL_SCALE: u32 = 32;
 
-/// How often each member sends one update: ceil(ln(1000 × N)). When all N members send it r times to somebody, one is
-/// left out with the chance e^-r, so any is with at most N × e^-r. memberlist's 4 × ceil(log10(N + 1)) steps at 10 and
-/// 100 members, and is too few between.
+/// How often each member sends one update: ceil(ln(1000 × N)). If all N members send it to r random
+/// peers, a given member misses it with probability e^-r, and some member with at most N × e^-r.
+/// memberlist's 4 × ceil(log10(N + 1)) steps up at 10 and 100 members, and is too low in between.
 pub(crate) fn retransmits(members: usize) -> u8 {
     (MISSED_ONCE_IN * members.max(1) as f64).ln().ceil() as u8
 }
@@ -21,12 +21,12 @@ pub(crate) fn retransmits(members: usize) -> u8 {
 /// How long a suspect has to refute: 4 × max(1, log10 N) × probe interval.
 pub(crate) fn suspicion_minimum(members: usize, probe_interval: Duration) -> Duration {
     let nodes = (members.max(1) as f64).log10().max(1.0);
-    // Rounded to milliseconds so that platforms with other last bits agree.
+    // Rounded to milliseconds so that all platforms get the same result.
     let millis = (SUSPICION_MULT * nodes * probe_interval.as_secs_f64() * 1000.0).round();
     Duration::from_millis(millis as u64)
 }
 
-/// How long an active member may send us nothing by itself: in each round of probes we ask each other once.
+/// Longest normal time without a packet from an active member. Two members probe each other once per round.
 pub(crate) fn silence_limit(members: usize, probe_interval: Duration) -> Duration {
     let rounds = SILENT_ROUNDS * u32::try_from(members).unwrap_or(u32::MAX);
     probe_interval.saturating_mul(rounds.max(10))

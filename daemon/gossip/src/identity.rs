@@ -1,17 +1,14 @@
-//! The lean identity that every packet of the failure detector carries.
+//! The compact identity that every packet of the failure detector carries.
 //!
-//! The address is not in it: the roster resolves the member id. Order of conflict is (boot,
-//! renewals); `renew` raises renewals only, so that an identity renewed often never beats the next
-//! boot's.
-
-use std::fmt;
+//! It has no address, because the roster maps member ids to addresses. Conflicts are decided by
+//! (boot, renewals), so the next boot always wins, however often an identity was renewed.
 
 use model::{BootGeneration, MemberId};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
-/// A member since one of its starts, as the failure detector knows it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// One run of a member, as the failure detector knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Identity {
     pub(crate) id: MemberId,
     pub(crate) boot: BootGeneration,
@@ -19,25 +16,14 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// The member, whatever its boot generation is: only good as receiver of an announce.
+    /// Matches any boot generation of a member. Only valid as the receiver of an announce.
     pub(crate) fn any(id: MemberId) -> Self {
         Self { id, boot: BootGeneration(0), renewals: 0 }
     }
 
-    /// How the detector's packets begin. The envelope has the same, so it is cut off before they are sent.
-    pub(crate) fn opening(id: MemberId, boot: BootGeneration) -> Vec<u8> {
+    /// The first bytes of the detector's packets. They are not sent, because the header has the same data.
+    pub(crate) fn prefix(id: MemberId, boot: BootGeneration) -> Vec<u8> {
         postcard::to_allocvec(&(id.as_uuid().as_bytes(), boot.0)).expect("plain data")
-    }
-
-    /// What decides between two identities of one member; the greater stays.
-    pub(crate) fn rank(&self) -> (BootGeneration, u32) {
-        (self.boot, self.renewals)
-    }
-}
-
-impl fmt::Debug for Identity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}.{}", self.id, self.boot.0, self.renewals)
     }
 }
 
@@ -53,11 +39,11 @@ impl foca::Identity for Identity {
     }
 
     fn win_addr_conflict(&self, adversary: &Self) -> bool {
-        self.rank() > adversary.rank()
+        (self.boot, self.renewals) > (adversary.boot, adversary.renewals)
     }
 }
 
-// The UUID as 16 bare bytes: its own serde form spends one more on the length.
+// Writes the UUID as 16 bare bytes. Its default form has an extra length byte.
 impl Serialize for Identity {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (self.id.as_uuid().as_bytes(), self.boot.0, self.renewals).serialize(serializer)

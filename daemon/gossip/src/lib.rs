@@ -1,12 +1,13 @@
-//! Who is there: membership over foca, the roster, sealed packets, join and remove.
+//! Cluster membership: failure detection with foca, the roster, encrypted packets, and the rules for
+//! adding and removing members.
 //!
-//! Layer 1. Sans-IO: datagrams, sync bodies, time and seeds come in as values; packets, events and
-//! things to persist go out as [`Output`]. It is not failure handling of alerts (`dedup`), not the
-//! RPC exchange of a join (`rpc`, `member`), and it never dials, reads a clock or a file.
+//! Layer 1, without I/O: packets, time and seeds come in as values, and packets, events and data to
+//! persist go out as [`Output`]. Delivering alerts despite failures is the job of `dedup`; the calls
+//! that make up a join are in `rpc` and `member`.
 //!
-//! Invariant: nothing that is not addressed to our cluster, fresh, and sent by a member of the
-//! roster reaches the failure detector. Start with [`Gossip`]; the protocol is in `GOSSIP.md`.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Invariant: a packet reaches the failure detector only if it is for this cluster, is not a replay,
+//! and comes from a member of the roster. Start with [`Gossip`]; `GOSSIP.md` describes the protocol.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod broadcast;
 mod change;
@@ -34,9 +35,6 @@ pub use counters::Counters;
 pub use log_rate_limit::LogRateLimit;
 pub use machine::{DIGESTS_LIMIT, Gossip, SYNC_LIMIT};
 pub use output::{Destination, Event, Output};
-pub use packet::{Key, KeyRing, NonceSource, PACKET_LIMIT, RANDOM_LEN, SeededNonces, Window};
+pub use packet::{Key, KeyRing, NonceSource, PACKET_LIMIT, RANDOM_LEN, SeededNonces};
 pub use presence::{MemberView, Status};
-pub use roster::{
-    Addresses, DecodeError, Entry, MAX_MEMBERS, MAX_ROLES, MAX_TEXT, MergeReport, Rank, Roster,
-    Stamp, TOMBSTONE_AGE, TOMBSTONES_KEPT,
-};
+pub use roster::{Addresses, DecodeError, Entry, MergeReport, Roster, Stamp};

@@ -1,46 +1,32 @@
-//! Telling a thing at most once a minute, so that nobody outside can fill a log.
+//! Limits a log message to once a minute, so that outsiders cannot flood the log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The minute.
 const PERIOD: Duration = Duration::from_mins(1);
 
-/// What was told when. As many as there are kinds: a kind is a word of the program, never of a peer.
+/// Keeps one entry per kind of message, so kinds must never come from a peer's input.
 #[derive(Clone, Debug)]
 pub struct LogRateLimit<K> {
-    told: BTreeMap<K, Told>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Told {
-    at: Duration,
-    since: u64,
+    /// The time at which each kind may be logged again, and its count since it was last logged.
+    kinds: BTreeMap<K, (Duration, u64)>,
 }
 
 impl<K: Ord> LogRateLimit<K> {
-    /// Nothing was told yet.
     pub const fn new() -> Self {
-        Self { told: BTreeMap::new() }
+        Self { kinds: BTreeMap::new() }
     }
 
-    /// It happened again. When it is to be told now: how often it happened since it was last told, this
-    /// time included.
+    /// Counts an occurrence. If it should be logged now, returns the number of occurrences since the
+    /// last log line, including this one.
     pub fn note(&mut self, now: Duration, kind: K) -> Option<u64> {
-        match self.told.get_mut(&kind) {
-            None => {
-                self.told.insert(kind, Told { at: now, since: 0 });
-                Some(1)
-            }
-            Some(told) => {
-                told.since += 1;
-                if now.saturating_sub(told.at) < PERIOD {
-                    return None;
-                }
-                told.at = now;
-                Some(std::mem::take(&mut told.since))
-            }
+        let (next, count) = self.kinds.entry(kind).or_default();
+        *count += 1;
+        if now < *next {
+            return None;
         }
+        *next = now + PERIOD;
+        Some(std::mem::take(count))
     }
 }
 
@@ -55,19 +41,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_is_told_at_once_and_then_once_a_minute_with_its_count() {
+    fn each_kind_is_logged_at_once_and_then_once_a_minute_with_its_count() {
         let mut log_rate_limit = LogRateLimit::new();
-        let mut told = Vec::new();
+        let mut logged = Vec::new();
         for second in 0..=120 {
             for kind in ["key", "replay"] {
                 if kind == "key" || second % 50 == 0 {
                     let count = log_rate_limit.note(Duration::from_secs(second), kind);
-                    told.extend(count.map(|count| (second, kind, count)));
+                    logged.extend(count.map(|count| (second, kind, count)));
                 }
             }
         }
         assert_eq!(
-            told,
+            logged,
             [
                 (0, "key", 1),
                 (0, "replay", 1),

@@ -1,11 +1,11 @@
-//! The envelope around everything that gossip sends: clear header, then a sealed or plain body.
+//! The envelope around every gossip message: a cleartext header, then a sealed (encrypted) or plain body.
 //!
 //! ```text
 //! version 1 | flags 1 | sender 16 | boot ≤ 10 | counter ≤ 10 | sealed: random 8, ciphertext, tag 16
 //!                                                            | plain:  cluster id 16, body
 //! ```
-//! The header is postcard. Boot generation, counter and random bytes make the nonce. Associated data is the header and
-//! the cluster id, so that a packet of another cluster fails to open. The counter runs over all packets of a start.
+//! The header is postcard. Boot generation, counter and random bytes form the nonce. The header and the cluster
+//! id are associated data, so a packet for another cluster fails to decrypt. One counter numbers all packets since the start.
 
 mod keys;
 mod replay;
@@ -23,50 +23,36 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 pub use keys::{Key, KeyRing, NonceSource, RANDOM_LEN, SeededNonces};
-pub use replay::Window;
+pub(crate) use replay::Window;
 
-/// Longest datagram, bytes; fits the usual MTU with IP and UDP headers.
+/// Longest datagram, in bytes. It fits the usual MTU with IP and UDP headers.
 pub const PACKET_LIMIT: usize = 1400;
-/// Longest header, bytes; that of most packets has 27.
+/// Longest header, in bytes. A typical header has 27.
 const HEADER_LIMIT: usize = 38;
 const TAG_LEN: usize = 16;
 const CLUSTER_LEN: usize = 16;
-/// Longest body of a datagram, the same sealed and plain.
+/// Longest body of a datagram, sealed or plain.
 pub(crate) const BODY_LIMIT: usize = PACKET_LIMIT - HEADER_LIMIT - RANDOM_LEN - TAG_LEN;
 
 const SEALED: u8 = 1;
 const KIND_SHIFT: u8 = 1;
 
-/// What the body is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum PacketKind {
     /// A packet of the failure detector.
     Gossip,
-    /// Push/pull over a stream.
     SyncRequest,
-    /// Its answer.
     SyncReply,
-    /// Why a packet was refused.
+    /// Explains why a packet was refused.
     Notice,
 }
 
-impl Kind {
-    fn from_flags(flags: u8) -> Option<Self> {
-        match flags >> KIND_SHIFT {
-            0 => Some(Self::Gossip),
-            1 => Some(Self::SyncRequest),
-            2 => Some(Self::SyncReply),
-            3 => Some(Self::Notice),
-            _ => None,
-        }
-    }
-
-    fn is_stream(self) -> bool {
-        matches!(self, Self::SyncRequest | Self::SyncReply)
-    }
+impl PacketKind {
+    /// Indexed by the number in the flags.
+    const ALL: [Self; 4] = [Self::Gossip, Self::SyncRequest, Self::SyncReply, Self::Notice];
 }
 
-/// What is readable without a key.
+/// The part that is readable without a key.
 #[derive(Serialize, Deserialize)]
 struct Header {
     version: u8,
@@ -77,8 +63,8 @@ struct Header {
 }
 
 impl Header {
-    /// Never the same under one key: a sender counts its packets, and where two begin alike, be they copies of one
-    /// machine, the random bytes differ.
+    /// Never repeats under one key. Each sender counts its packets, and the random bytes separate senders
+    /// with the same boot generation and counter, such as copies of one virtual machine.
     fn nonce(&self, random: [u8; RANDOM_LEN]) -> XNonce {
         let parts = [self.boot.to_le_bytes(), self.counter.to_le_bytes(), random];
         let nonce: [u8; 24] = parts.as_flattened().try_into().expect("three times eight bytes");
@@ -86,30 +72,41 @@ impl Header {
     }
 }
 
-/// Why a packet is not read.
+/// The reason why a packet is not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
+    TooLong,
+    /// This member has stopped, or is saving a new boot generation.
+    Silent,
     Malformed,
     Version(u8),
     Own,
     Cluster,
     Key,
     Unsealed,
+    Removed {
+        epoch: u32,
+    },
+    UnknownSender,
+    OldBoot {
+        known: BootGeneration,
+    },
     Replay,
-    OldBoot { known: BootGeneration },
+    Misdirected,
 }
 
-/// An authentic packet of our cluster; freshness is checked by [`Envelope::accept`].
+/// An authentic packet for this cluster. [`Envelope::accept`] checks that it is not a replay.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Opened {
-    pub(crate) kind: Kind,
+    pub(crate) kind: PacketKind,
     pub(crate) sender: MemberId,
     pub(crate) boot: BootGeneration,
     pub(crate) counter: u64,
     pub(crate) body: Vec<u8>,
 }
 
-/// What was received from one sender since its latest start. Streams arrive out of step with datagrams.
+/// Counters received from one sender since its latest start. Streams have a separate window, because
+/// they can arrive much later than datagrams.
 #[derive(Debug, Default)]
 struct Heard {
     boot: BootGeneration,
@@ -117,7 +114,7 @@ struct Heard {
     streams: Window,
 }
 
-/// Wraps what we send, opens what we receive.
+/// Wraps outgoing packets and opens incoming ones.
 pub(crate) struct Envelope {
     pub(crate) member: MemberId,
     pub(crate) boot: BootGeneration,
@@ -140,10 +137,10 @@ impl Envelope {
         Self { member, boot, cluster, keys, nonces, counter: 0, heard }
     }
 
-    /// Makes a packet of `body`, sealed by the first key if the ring says so.
-    pub(crate) fn wrap(&mut self, kind: Kind, body: &[u8]) -> Vec<u8> {
+    /// Wraps `body` in a packet, sealed with the first key if there is one.
+    pub(crate) fn wrap(&mut self, kind: PacketKind, body: &[u8]) -> Vec<u8> {
         self.counter += 1;
-        let key = self.keys.outgoing().cloned();
+        let key = self.keys.all().first();
         let header = Header {
             version: VERSION,
             flags: (kind as u8) << KIND_SHIFT | if key.is_some() { SEALED } else { 0 },
@@ -151,25 +148,19 @@ impl Envelope {
             boot: self.boot.0,
             counter: self.counter,
         };
-        let room = HEADER_LIMIT + RANDOM_LEN + body.len() + TAG_LEN;
-        let mut packet =
-            postcard::to_extend(&header, Vec::with_capacity(room)).expect("plain data");
+        let head = postcard::to_allocvec(&header).expect("plain data");
         let Some(key) = key else {
-            packet.extend_from_slice(self.cluster.as_uuid().as_bytes());
-            packet.extend_from_slice(body);
-            return packet;
+            return [&head[..], self.cluster.as_uuid().as_bytes(), body].concat();
         };
-        let aad = self.associated_data(&packet);
+        let aad = self.associated_data(&head);
         let random = self.nonces.random();
         let sealed = XChaCha20Poly1305::new(&key.0.into())
             .encrypt(&header.nonce(random), Payload { msg: body, aad: &aad })
             .expect("bodies are far below the cipher's limit of 256 GiB");
-        packet.extend_from_slice(&random);
-        packet.extend_from_slice(&sealed);
-        packet
+        [&head[..], &random, &sealed].concat()
     }
 
-    /// The sender that the clear header claims, for a refusal before anything else is read.
+    /// Returns the sender in the header, without authenticating it.
     pub(crate) fn claimed_sender(packet: &[u8]) -> Option<MemberId> {
         let bytes = packet.get(2..18)?.try_into().ok()?;
         Some(MemberId::from_uuid(Uuid::from_bytes(bytes)))
@@ -182,7 +173,8 @@ impl Envelope {
             return Err(Refusal::Version(version));
         }
         let (header, rest) = wire::take::<Header>(packet).map_err(|_| Refusal::Malformed)?;
-        let kind = Kind::from_flags(header.flags).ok_or(Refusal::Malformed)?;
+        let kind = PacketKind::ALL.get(usize::from(header.flags >> KIND_SHIFT));
+        let kind = *kind.ok_or(Refusal::Malformed)?;
         let sender = MemberId::from_uuid(Uuid::from_bytes(header.sender));
         if sender == self.member {
             return Err(Refusal::Own);
@@ -193,13 +185,8 @@ impl Envelope {
             let aad = self.associated_data(&packet[..packet.len() - rest.len()]);
             self.unseal(&header, &aad, rest)?
         };
-        Ok(Opened {
-            kind,
-            sender,
-            boot: BootGeneration(header.boot),
-            counter: header.counter,
-            body,
-        })
+        let (boot, counter) = (BootGeneration(header.boot), header.counter);
+        Ok(Opened { kind, sender, boot, counter, body })
     }
 
     fn plain(&self, rest: &[u8]) -> Result<Vec<u8>, Refusal> {
@@ -231,8 +218,8 @@ impl Envelope {
         [header, self.cluster.as_uuid().as_bytes()].concat()
     }
 
-    /// Accepts each packet of a sender once, and none from before its latest start. `known` is the boot generation that
-    /// the detector has heard of.
+    /// Accepts each packet of a sender once, and none from before its latest start. `known` is the sender's boot
+    /// generation according to the detector.
     pub(crate) fn accept(
         &mut self,
         opened: &Opened,
@@ -246,17 +233,17 @@ impl Envelope {
         if opened.boot > heard.boot {
             *heard = Heard { boot: opened.boot, ..Heard::default() };
         }
-        let window =
-            if opened.kind.is_stream() { &mut heard.streams } else { &mut heard.datagrams };
+        let is_stream = matches!(opened.kind, PacketKind::SyncRequest | PacketKind::SyncReply);
+        let window = if is_stream { &mut heard.streams } else { &mut heard.datagrams };
         if window.accept(opened.counter) { Ok(()) } else { Err(Refusal::Replay) }
     }
 
-    /// Forgets senders that are not `kept`, so that the table is no longer than the roster.
+    /// Forgets senders that are not `kept`, so that the table never outgrows the roster.
     pub(crate) fn retain(&mut self, kept: impl Fn(&MemberId) -> bool) {
         self.heard.retain(|sender, _| kept(sender));
     }
 
-    /// Takes part in another cluster from now on; the counter goes on.
+    /// Switches to another cluster. The counter is not reset.
     pub(crate) fn change_cluster(&mut self, cluster: ClusterId) {
         self.cluster = cluster;
         self.heard.clear();

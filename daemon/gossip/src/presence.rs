@@ -1,4 +1,4 @@
-//! How each roster member is seen: the roster's entries with the detector's verdict.
+//! The status of each member: its roster entry combined with the state of the failure detector.
 
 use std::time::Duration;
 
@@ -6,21 +6,21 @@ use model::{BootGeneration, MemberId};
 
 use crate::roster::Entry;
 
-/// What `member list` shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The status that `member list` shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
-    /// Active; a suspect too.
+    /// Active, including suspects.
     Alive,
-    /// Declared down, or never heard of since we started.
+    /// Declared down, or not heard from since this member started.
+    #[default]
     Failed,
-    /// Active, and announced that it will stop.
+    /// Active, and has announced that it will stop.
     Leaving,
     /// Removed from the cluster.
     Left,
 }
 
 impl Status {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Alive => "alive",
@@ -30,7 +30,7 @@ impl Status {
         }
     }
 
-    /// Takes part: alive or leaving.
+    /// True if alive or leaving.
     pub fn is_active(self) -> bool {
         matches!(self, Self::Alive | Self::Leaving)
     }
@@ -39,51 +39,39 @@ impl Status {
 /// One member as this one sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
-    /// The member.
     pub id: MemberId,
-    /// Its roster entry.
     pub entry: Entry,
-    /// Its status.
     pub status: Status,
-    /// Some probe failed and was not refuted yet; the status is alive still.
+    /// A probe failed and the member has not refuted it yet. The status is still alive.
     pub suspect: bool,
-    /// When the status became what it is, on the machine's clock.
+    /// Time of the last status change.
     pub since: Duration,
-    /// Its boot generation; none if it was never heard of since we started.
+    /// `None` if it was not heard from since this member started.
     pub boot: Option<BootGeneration>,
 }
 
-/// What is known of one other member, apart from its entry.
-#[derive(Clone, Debug)]
+/// Local knowledge of another member, apart from its roster entry.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Presence {
-    /// Highest boot generation heard of.
+    /// Highest known boot generation.
     pub(crate) boot: Option<BootGeneration>,
-    /// The detector has it as active.
+    /// True if the detector considers it active.
     pub(crate) active: bool,
     pub(crate) suspect: bool,
-    /// The boot generation with which it said that it leaves.
+    /// Its boot generation when it announced that it is leaving.
     pub(crate) leaving: Option<BootGeneration>,
     /// Its boot generation when it was last declared down.
     pub(crate) lost: Option<BootGeneration>,
-    /// Status as last told by an event.
-    pub(crate) told: Status,
+    /// The status that the last event reported.
+    pub(crate) reported: Status,
     pub(crate) since: Duration,
-    /// When its last packet came, not passed on by another member.
+    /// Time of the last packet that came directly from it.
     pub(crate) heard: Duration,
 }
 
 impl Presence {
     pub(crate) fn new(now: Duration) -> Self {
-        Self {
-            boot: None,
-            active: false,
-            suspect: false,
-            leaving: None,
-            lost: None,
-            told: Status::Failed,
-            since: now,
-            heard: now,
-        }
+        Self { since: now, heard: now, ..Self::default() }
     }
 
     pub(crate) fn status(&self) -> Status {

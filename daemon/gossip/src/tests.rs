@@ -8,7 +8,7 @@ mod join;
 mod removal;
 mod restart;
 mod spread;
-mod told;
+mod views;
 mod wire;
 mod world;
 

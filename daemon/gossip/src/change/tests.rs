@@ -1,4 +1,4 @@
-//! Tables of the decisions.
+//! The rules for adding and removing members.
 
 use uuid::Uuid;
 
@@ -105,7 +105,7 @@ fn every_advertised_address_is_dialled_back_and_the_failing_one_is_named() {
     let error = plan(&roster(), &hello, &dialled).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "its advertised API address c:9092 cannot be dialled back: connection refused"
+        "its advertised API address c:9092 is not reachable: connection refused"
     );
 }
 
@@ -113,7 +113,7 @@ fn every_advertised_address_is_dialled_back_and_the_failing_one_is_named() {
 fn adding_a_member_twice_is_success() {
     let again = Hello { cluster: cluster(1), initialized: true, ..hello(2, "b") };
     assert_eq!(plan(&roster(), &again, &Dialled::new()), Ok(AddStep::AlreadyMember));
-    // It persisted and the adder crashed before it did.
+    // The joining member persisted the join, but the adding member crashed before it could.
     let half = Hello { cluster: cluster(1), initialized: true, ..hello(3, "c") };
     assert!(matches!(plan(&roster(), &half, &all_answer()), Ok(AddStep::Admit(_))));
 }

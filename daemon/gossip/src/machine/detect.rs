@@ -1,75 +1,47 @@
-//! The detector behind a small interface: what it wants sent, timed and told, and what that means
-//! for the roster's members.
+//! Drives foca, the failure detector, and turns its results into packets, timers and events.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU8, NonZeroUsize};
 use std::time::Duration;
 
 use foca::{
-    Foca, Member, Notification, OwnedNotification, PeriodicParams, PostcardCodec, Runtime, State,
-    Timer,
+    AccumulatingRuntime, Foca, Member, OwnedNotification, PeriodicParams, PostcardCodec, State,
 };
 use model::MemberId;
+use rand::SeedableRng;
 use rand::rngs::StdRng;
 
+use super::periodic::RECONNECTS;
 use super::{Detector, Gossip, Phase};
 use crate::broadcast::{Broadcasts, Message};
 use crate::config::Config;
 use crate::formulas::{retransmits, suspicion_minimum};
 use crate::identity::Identity;
 use crate::output::{Event, Output};
-use crate::packet::{BODY_LIMIT, Kind};
+use crate::packet::{BODY_LIMIT, PacketKind};
 use crate::presence::{Presence, Status};
-use crate::roster::MergeReport;
-use crate::timers::Task;
+use crate::roster::{Entry, Roster};
+use crate::timers::TimerTask;
 
 pub(super) const PROBE_PERIOD: Duration = Duration::from_secs(1);
 const PROBE_ROUND_TRIP: Duration = Duration::from_millis(500);
 const INDIRECT_PROBES: usize = 3;
-/// The same identity may not come back for this long; members renew theirs instead.
+/// An identity that is down cannot come back for this long. Members renew their identity instead.
 const REMEMBER_DOWN: Duration = Duration::from_hours(24);
 const ANNOUNCE_TO_DOWN: Duration = Duration::from_secs(10);
 const ANNOUNCE_TO_DOWN_MEMBERS: usize = 2;
-/// Least time between two announces because a member came up.
+/// Minimum time between two reconnects that are caused by a member coming up.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
-/// Members that are announced to then.
-const RECONNECTS: usize = 3;
 
-/// What has changed during a call of the detector, and is acted on at its end.
+/// Status changes during a call of the detector, which are acted on after the call.
 #[derive(Debug, Default)]
-pub(super) struct News {
-    found_down: bool,
-    /// A member came up.
-    back: bool,
-    /// One that came up without having been restarted: the network was cut.
+pub(super) struct FollowUp {
+    went_down: bool,
+    came_up: bool,
+    /// A member that came up without a restart, which indicates a healed partition.
     was_apart: Option<MemberId>,
-    /// When members were last announced to for that reason.
+    /// Time of the last reconnect that `came_up` caused.
     reconnected: Duration,
-}
-
-/// What the detector produced in one call.
-#[derive(Default)]
-pub(super) struct Effects {
-    sends: Vec<(Identity, Vec<u8>)>,
-    timers: Vec<(Timer<Identity>, Duration)>,
-    notes: Vec<OwnedNotification<Identity>>,
-}
-
-impl Runtime<Identity> for &mut Effects {
-    fn notify(&mut self, notification: Notification<'_, Identity>) {
-        // One of these comes with every packet and nothing asks for them.
-        if !matches!(notification, Notification::DataReceived(_) | Notification::DataSent(_)) {
-            self.notes.push(notification.to_owned());
-        }
-    }
-
-    fn send_to(&mut self, to: Identity, data: &[u8]) {
-        self.sends.push((to, data.to_vec()));
-    }
-
-    fn submit_after(&mut self, event: Timer<Identity>, after: Duration) {
-        self.timers.push((event, after));
-    }
 }
 
 /// Settings of the detector for a cluster of this size.
@@ -84,7 +56,7 @@ fn tuning(config: &Config, members: usize) -> foca::Config {
         remove_down_after: Some(REMEMBER_DOWN),
         max_packet_size: count(BODY_LIMIT),
         notify_down_members: true,
-        // A push/pull brings more than the answer to an announce.
+        // Push/pull does the same job better.
         periodic_announce: None,
         periodic_announce_to_down_members: Some(PeriodicParams {
             frequency: ANNOUNCE_TO_DOWN,
@@ -97,72 +69,73 @@ fn tuning(config: &Config, members: usize) -> foca::Config {
     }
 }
 
-pub(super) fn detector(
-    own: Identity,
+/// Returns a new detector and a handle to the broadcasts that it receives.
+pub(super) fn new_detector(
     config: &Config,
+    renewals: u32,
     members: usize,
-    rng: StdRng,
-    broadcasts: Broadcasts,
-) -> Detector {
-    Foca::with_custom_broadcast(own, tuning(config, members), rng, PostcardCodec, broadcasts)
+    rng: &mut StdRng,
+) -> (Detector, Broadcasts) {
+    let own = Identity { id: config.member, boot: config.boot, renewals };
+    let (tuning, rng, inbox) =
+        (tuning(config, members), StdRng::from_rng(rng), Broadcasts::default());
+    (Foca::with_custom_broadcast(own, tuning, rng, PostcardCodec, inbox.clone()), inbox)
 }
 
 impl Gossip {
-    /// One call of the detector, and everything that follows from it.
+    /// Calls the detector once and handles all its effects.
     pub(super) fn detect(
         &mut self,
         now: Duration,
-        call: impl FnOnce(&mut Detector, &mut Effects) -> Result<(), foca::Error>,
+        call: impl FnOnce(&mut Detector, &mut AccumulatingRuntime<Identity>) -> Result<(), foca::Error>,
     ) {
-        let mut effects = std::mem::take(&mut self.effects);
-        let backlog = self.detector.custom_broadcast_backlog();
-        self.broadcasts.note_backlog(backlog);
-        if let Err(error) = call(&mut self.detector, &mut effects) {
+        let mut effects = AccumulatingRuntime::new();
+        let before = *self.detector.identity();
+        self.broadcasts.note_backlog(self.detector.custom_broadcast_backlog());
+        let mut result = call(&mut self.detector, &mut effects);
+        if *self.detector.identity() != before {
+            // A renewal stops the detector's timers until it hears from another member. Without this
+            // call, a member that was paused would never find out that all others are down.
+            result = result.and(self.detector.apply_many(std::iter::empty(), false, &mut effects));
+        }
+        if let Err(error) = result {
             self.count_error(&error);
         }
-        if effects.notes.iter().any(|note| matches!(note, OwnedNotification::Rejoin(_))) {
-            // A renewal stops the detector's timers until another member is heard. Without this call a member that was
-            // paused would never find out that all others are down.
-            if let Err(error) = self.detector.apply_many(std::iter::empty(), false, &mut effects) {
-                self.count_error(&error);
-            }
+        while let Some((after, timer)) = effects.to_schedule() {
+            self.timers.submit(now.saturating_add(after), TimerTask::Detector(timer));
         }
-        for (timer, after) in effects.timers.drain(..) {
-            self.timers.submit(now.saturating_add(after), Task::Detector(timer));
-        }
-        let opening = Identity::opening(self.config.member, self.config.boot);
-        for (to, packet) in effects.sends.drain(..) {
-            if to.id == self.config.member {
+        let prefix = Identity::prefix(self.config.member, self.config.boot);
+        while let Some((to, packet)) = effects.to_send() {
+            let Some(to) = self.destination(&to.id).filter(|to| to.member != self.config.member)
+            else {
                 continue;
-            }
-            match (self.destination(&to.id), packet.strip_prefix(&*opening)) {
-                (Some(destination), Some(body)) => self.send(destination, Kind::Gossip, body),
-                (Some(_), None) => self.counters.detector_errors += 1,
-                (None, _) => self.counters.dropped_no_address += 1,
+            };
+            match packet.strip_prefix(&*prefix) {
+                Some(body) => self.send(to, PacketKind::Gossip, body),
+                None => self.counters.detector_errors += 1,
             }
         }
-        for note in effects.notes.drain(..) {
-            self.take_note(now, &note);
+        while let Some(notification) = effects.to_notify() {
+            self.handle_notification(now, &notification);
         }
-        self.effects = effects;
         self.take_broadcasts(now);
-        self.follow_up(now);
+        self.run_follow_up(now);
     }
 
-    /// What is done at once when the status of a member has changed.
-    fn follow_up(&mut self, now: Duration) {
-        if std::mem::take(&mut self.news.found_down) {
-            // The next gossip round is up to a fifth of a second away.
+    fn run_follow_up(&mut self, now: Duration) {
+        if std::mem::take(&mut self.follow_up.went_down) {
+            // Do not wait up to 200 ms for the next gossip round.
             self.detect(now, |detector, effects| detector.gossip(effects));
         }
-        let was_apart = self.news.was_apart.take();
-        if std::mem::take(&mut self.news.back) && self.news.reconnected + RECONNECT_PAUSE <= now {
-            // The network was cut, it seems, and others are there again as well.
-            self.news.reconnected = now;
+        let FollowUp { came_up, was_apart, reconnected, .. } = &mut self.follow_up;
+        let was_apart = was_apart.take();
+        if std::mem::take(came_up) && *reconnected + RECONNECT_PAUSE <= now {
+            // If a partition has healed, other members are reachable again too.
+            *reconnected = now;
             self.reconnect(now, RECONNECTS);
             if let Some(id) = was_apart {
-                // Each half may have added and removed members.
-                self.pull_out_of_turn(now, id);
+                // Each side may have added and removed members.
+                self.sync_roster(now, id);
             }
         }
     }
@@ -180,8 +153,8 @@ impl Gossip {
         *counter += 1;
     }
 
-    fn take_note(&mut self, now: Duration, note: &OwnedNotification<Identity>) {
-        match note {
+    fn handle_notification(&mut self, now: Duration, notification: &OwnedNotification<Identity>) {
+        match notification {
             OwnedNotification::MemberUp(identity) => self.note_seen(now, *identity, true),
             OwnedNotification::MemberDown(identity) => self.note_seen(now, *identity, false),
             OwnedNotification::Rename(_, newer) => self.note_boot(now, *newer),
@@ -193,12 +166,12 @@ impl Gossip {
                 self.counters.probes_failed += 1;
                 self.scan_suspects();
             }
-            // Idle is what the reconnect duty is for; defunct follows only from `stop`.
+            // `reconnect` covers `Idle`, and `Defunct` follows only from `stop`.
             _ => {}
         }
     }
 
-    /// A newer identity of a member replaced an older one, its liveness unchanged.
+    /// Records the boot generation of a member's newer identity, without changing its liveness.
     fn note_boot(&mut self, now: Duration, identity: Identity) {
         if self.roster.live(&identity.id).is_none() || identity.id == self.config.member {
             return;
@@ -213,7 +186,7 @@ impl Gossip {
         if before.is_some() {
             self.event(Event::Rejoined(identity.id, identity.boot));
         }
-        self.tell(now, identity.id);
+        self.report_status(now, identity.id);
     }
 
     fn note_seen(&mut self, now: Duration, identity: Identity, active: bool) {
@@ -221,25 +194,25 @@ impl Gossip {
         if let Some(seen) = self.presence.get_mut(&identity.id) {
             seen.active = active;
             seen.suspect &= active;
-            self.tell(now, identity.id);
+            self.report_status(now, identity.id);
         }
     }
 
-    /// Emits what changed in a member's status since the last time.
-    fn tell(&mut self, now: Duration, id: MemberId) {
+    /// Emits the events for a change in a member's status.
+    fn report_status(&mut self, now: Duration, id: MemberId) {
         let Some(seen) = self.presence.get_mut(&id) else { return };
         let (status, boot) = (seen.status(), seen.boot.unwrap_or_default());
-        if status == seen.told {
+        if status == seen.reported {
             return;
         }
-        let was_active = seen.told.is_active();
-        (seen.told, seen.since) = (status, now);
+        let was_active = seen.reported.is_active();
+        (seen.reported, seen.since) = (status, now);
         match status {
             Status::Alive if was_active => {}
             Status::Alive => {
-                self.news.back = true;
+                self.follow_up.came_up = true;
                 if seen.lost == Some(boot) {
-                    self.news.was_apart = Some(id);
+                    self.follow_up.was_apart = Some(id);
                 }
                 self.event(Event::Up(id, boot));
             }
@@ -251,7 +224,7 @@ impl Gossip {
             }
             Status::Failed | Status::Left => {
                 seen.lost = seen.boot;
-                self.news.found_down = true;
+                self.follow_up.went_down = true;
                 self.event(Event::Down(id));
             }
         }
@@ -269,7 +242,7 @@ impl Gossip {
                 Message::Leaving => {
                     let seen = self.presence.entry(from).or_insert_with(|| Presence::new(now));
                     seen.leaving = seen.leaving.max(Some(item.boot));
-                    self.tell(now, from);
+                    self.report_status(now, from);
                 }
                 Message::Data(bytes) => {
                     self.outputs.push_back(Output::Broadcast { from, boot: item.boot, bytes });
@@ -278,60 +251,49 @@ impl Gossip {
         }
     }
 
-    /// Finds members that have become suspects, or are none any more. The detector reports only its own suspicions.
+    /// Reports members that have become suspects or have refuted. This needs a scan because the
+    /// detector only notifies of its own suspicions.
     pub(super) fn scan_suspects(&mut self) {
-        let mut events = Vec::new();
-        for member in self.detector.iter_members() {
-            let id = member.id().id;
-            let Some(seen) = self.presence.get_mut(&id) else { continue };
-            let suspect = member.state() == State::Suspect;
-            if suspect != seen.suspect {
+        let suspects: BTreeMap<_, _> = (self.detector.iter_members())
+            .map(|member| (member.id().id, member.state() == State::Suspect))
+            .collect();
+        for (id, suspect) in suspects {
+            if let Some(seen) = self.presence.get_mut(&id).filter(|seen| seen.suspect != suspect) {
                 seen.suspect = suspect;
-                events.push(if suspect { Event::Suspect(id) } else { Event::Refuted(id) });
+                self.event(if suspect { Event::Suspect(id) } else { Event::Refuted(id) });
             }
-        }
-        // The detector keeps its members in random order.
-        events.sort_by_key(|event| match event {
-            Event::Suspect(id) | Event::Refuted(id) => *id,
-            _ => self.config.member,
-        });
-        for event in events {
-            self.event(event);
         }
     }
 
-    /// Acts on what a merge has changed in the roster.
-    pub(super) fn after_merge(
+    /// Merges roster records from a push/pull or from an RPC (a join, an add or a removal).
+    pub fn merge_roster(
         &mut self,
         now: Duration,
-        live_before: &BTreeSet<MemberId>,
-        report: &MergeReport,
+        records: impl IntoIterator<Item = (MemberId, Entry)>,
     ) {
+        let live_before: BTreeSet<_> = self.roster.live_members().map(|(id, _)| *id).collect();
+        let report = self.roster.merge(records);
         self.counters.dropped_entries += report.refused as u64;
         if report.changed.is_empty() {
             return;
         }
         self.outputs.push_back(Output::RosterChanged);
-        for id in &report.changed {
-            let Some(entry) = self.roster.get(id) else { continue };
-            let (removed, epoch) = (entry.removed, entry.epoch);
-            let was_live = live_before.contains(id);
-            if *id == self.config.member {
-                if removed {
-                    self.event(Event::OwnRemoval { epoch, by: None });
-                } else {
-                    // Others remember how we were before our disk was restored.
-                    self.correct_own();
+        for id in report.changed {
+            let (is_own, was_live) = (id == self.config.member, live_before.contains(&id));
+            match self.roster.removed(&id) {
+                Some(epoch) if is_own => self.event(Event::OwnRemoval { epoch, by: None }),
+                // Others remember the entry from before this member's disk was restored.
+                None if is_own => self.correct_own_entry(),
+                Some(epoch) if was_live => {
+                    self.presence.remove(&id);
+                    self.event(Event::Removed(id, epoch));
                 }
-            } else if removed {
-                self.presence.remove(id);
-                if was_live {
-                    self.event(Event::Removed(*id, epoch));
+                None if !was_live => {
+                    self.event(Event::Added(id));
+                    self.learn_presence(now, id);
+                    self.announce(now, id);
                 }
-            } else if !was_live {
-                self.event(Event::Added(*id));
-                self.learn_presence(now, *id);
-                self.announce(now, *id);
+                _ => {}
             }
         }
         self.declare_removed_down(now);
@@ -340,33 +302,26 @@ impl Gossip {
 
     /// The detector may know a member before the roster does.
     fn learn_presence(&mut self, now: Duration, id: MemberId) {
-        let known = self
-            .detector
-            .iter_membership_state()
-            .find(|member| member.id().id == id)
-            .map(|member| (*member.id(), member.state()));
-        if let Some((identity, state)) = known {
-            self.note_seen(now, identity, state != State::Down);
+        let known = self.detector.iter_membership_state().find(|member| member.id().id == id);
+        if let Some(member) = known {
+            self.note_seen(now, *member.id(), member.state() != State::Down);
         }
     }
 
-    /// Declares members down that the roster has as removed.
     pub(super) fn declare_removed_down(&mut self, now: Duration) {
-        let removed: BTreeSet<MemberId> = self
-            .detector
-            .iter_members()
-            .map(|member| member.id().id)
-            .filter(|id| self.roster.removed(id).is_some())
-            .collect();
-        self.forget_members(now, |identity| removed.contains(&identity.id));
+        self.forget_members(now, |roster, identity| roster.removed(&identity.id).is_some());
     }
 
-    /// Declares active members down.
-    pub(super) fn forget_members(&mut self, now: Duration, which: impl Fn(&Identity) -> bool) {
+    /// Declares the active members down that meet a condition.
+    pub(super) fn forget_members(
+        &mut self,
+        now: Duration,
+        which: impl Fn(&Roster, &Identity) -> bool,
+    ) {
         let down: Vec<_> = self
             .detector
             .iter_members()
-            .filter(|member| which(member.id()))
+            .filter(|member| which(&self.roster, member.id()))
             .map(|member| Member::new(*member.id(), member.incarnation(), State::Down))
             .collect();
         if !down.is_empty() {
@@ -389,13 +344,13 @@ impl Gossip {
         }
     }
 
-    /// How often one update is sent at the present tuning.
+    /// How often one update is sent with the current tuning.
     #[cfg(test)]
     pub(crate) fn transmissions(&self) -> u8 {
         tuning(&self.config, self.tuned_for).max_transmissions.get()
     }
 
-    /// Announces this member to another one, whatever the boot generation of that one is.
+    /// Announces this member to another one, regardless of that member's boot generation.
     pub(super) fn announce(&mut self, now: Duration, id: MemberId) {
         if id != self.config.member && self.phase != Phase::Stopped {
             let any = Identity::any(id);

@@ -1,195 +1,163 @@
-//! Datagrams: what is refused, counted and answered, and what reaches the detector.
+//! Incoming packets: the checks that they must pass, and the counters and notices for refusals.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use model::MemberId;
+use serde::de::DeserializeOwned;
 
-use super::wire::{Notice, Reason};
-use super::{Gossip, Phase};
+use super::Gossip;
+use super::wire::Notice;
 use crate::identity::Identity;
 use crate::output::{Destination, Event};
-use crate::packet::{Envelope, Kind, Opened, PACKET_LIMIT, Refusal};
+use crate::packet::{Envelope, Opened, PACKET_LIMIT, PacketKind, Refusal};
 use crate::roster::{decode, encode};
 
-/// Least time between two notices to one member.
+/// Minimum time between two notices to one member, and between two unscheduled push/pulls with it.
 pub(super) const NOTICE_INTERVAL: Duration = Duration::from_secs(1);
-/// Members remembered as answered; more are not answered for now.
-const NOTICES_KEPT: usize = 1024;
-/// Addresses remembered for unknown versions.
-const STRANGE_VERSIONS_KEPT: usize = 256;
-
-/// What to do with a packet.
-pub(super) enum Verdict {
-    Read(Opened),
-    /// Not in the roster; only a push of its own entry may be read.
-    Stranger(Opened),
-    Answer(MemberId, Reason),
-    Drop,
-}
+/// Most members that get a notice within one interval.
+const MAX_NOTICES: usize = 1024;
+/// Most addresses for which an unknown version is logged.
+const MAX_UNKNOWN_VERSIONS: usize = 256;
 
 impl Gossip {
-    /// Reads one datagram. Hostile input is counted, never an error.
+    /// Reads one datagram. Invalid or hostile input is counted and dropped.
     pub fn handle_datagram(&mut self, now: Duration, from: SocketAddr, bytes: &[u8]) {
-        self.counters.datagrams_in += 1;
         self.counters.bytes_in += bytes.len() as u64;
-        if bytes.len() > PACKET_LIMIT {
-            self.counters.dropped_too_long += 1;
-            return;
-        }
-        match self.judge(now, from, bytes, |kind| matches!(kind, Kind::Gossip | Kind::Notice)) {
-            Verdict::Drop => {}
-            Verdict::Answer(sender, reason) => self.answer(now, from, sender, reason),
-            Verdict::Stranger(opened) => {
-                self.counters.dropped_unknown_sender += 1;
-                if opened.kind == Kind::Gossip {
-                    self.answer(now, from, opened.sender, Reason::Unknown);
-                }
-            }
-            Verdict::Read(opened) if opened.kind == Kind::Notice => {
-                self.take_notice(now, opened.sender, &opened.body);
-            }
-            Verdict::Read(opened) => {
-                if let Some(seen) = self.presence.get_mut(&opened.sender) {
-                    seen.heard = now;
-                }
-                let mut packet = Identity::opening(opened.sender, opened.boot);
-                packet.extend_from_slice(&opened.body);
-                self.detect(now, |detector, effects| detector.handle_data(&packet, effects));
-            }
+        if let Err(refusal) = self.read_datagram(now, from, bytes) {
+            self.refuse(now, from, refusal);
         }
     }
 
-    /// Version, cluster, key, removal, sender, boot generation, replay: in this order, before anything reads
-    /// the body.
-    pub(super) fn judge(
+    fn read_datagram(
         &mut self,
         now: Duration,
         from: SocketAddr,
         bytes: &[u8],
-        wanted: impl FnOnce(Kind) -> bool,
-    ) -> Verdict {
-        if self.is_silent() {
-            self.counters.dropped_muted += 1;
-            return Verdict::Drop;
+    ) -> Result<(), Refusal> {
+        let packet = self.open(bytes, PACKET_LIMIT, &[PacketKind::Gossip, PacketKind::Notice])?;
+        if packet.kind == PacketKind::Notice {
+            return self.read_notice(now, &packet);
         }
-        let opened = match self.envelope.open(bytes) {
-            Ok(opened) if wanted(opened.kind) => opened,
-            Ok(_) => return self.refuse(now, from, Refusal::Malformed),
-            Err(refusal) => {
-                let claimed = Envelope::claimed_sender(bytes);
-                if claimed.is_some_and(|id| self.roster.removed(&id).is_some()) {
-                    self.refuse_removed(now, from);
-                    return Verdict::Drop;
-                }
-                return self.refuse(now, from, refusal);
-            }
-        };
-        let sender = opened.sender;
-        if let Some(epoch) = self.roster.removed(&sender) {
-            self.refuse_removed(now, from);
-            // Two members that hold each other as removed must not answer answers.
-            return if opened.kind == Kind::Notice {
-                Verdict::Drop
-            } else {
-                Verdict::Answer(sender, Reason::Removed { epoch })
-            };
+        if let Err(refusal) = self.check_sender(&packet) {
+            self.send_notice(now, from, packet.sender, refusal);
+            return Err(refusal);
         }
-        if self.roster.live(&sender).is_none() {
-            return Verdict::Stranger(opened);
+        if let Some(seen) = self.presence.get_mut(&packet.sender) {
+            seen.heard = now;
         }
-        let known = self.presence.get(&sender).and_then(|seen| seen.boot);
-        match self.envelope.accept(&opened, known) {
-            Ok(()) => Verdict::Read(opened),
-            Err(refusal @ Refusal::OldBoot { known }) => {
-                self.refuse(now, from, refusal);
-                if opened.kind == Kind::Notice {
-                    Verdict::Drop
-                } else {
-                    Verdict::Answer(sender, Reason::OldBoot { known })
-                }
-            }
-            Err(refusal) => self.refuse(now, from, refusal),
-        }
+        let data = [Identity::prefix(packet.sender, packet.boot), packet.body].concat();
+        self.detect(now, |detector, effects| detector.handle_data(&data, effects));
+        Ok(())
     }
 
-    pub(super) fn refuse(&mut self, now: Duration, from: SocketAddr, refusal: Refusal) -> Verdict {
+    /// Checks the length, version, cluster, key and kind of a packet.
+    pub(super) fn open(
+        &self,
+        bytes: &[u8],
+        limit: usize,
+        kinds: &[PacketKind],
+    ) -> Result<Opened, Refusal> {
+        if bytes.len() > limit {
+            return Err(Refusal::TooLong);
+        }
+        if self.is_silent() {
+            return Err(Refusal::Silent);
+        }
+        let packet = self.envelope.open(bytes).map_err(|refusal| {
+            // A removed member soon has a different key. Report its removal rather than the key.
+            let epoch = Envelope::claimed_sender(bytes).and_then(|id| self.roster.removed(&id));
+            epoch.map_or(refusal, |epoch| Refusal::Removed { epoch })
+        })?;
+        if kinds.contains(&packet.kind) { Ok(packet) } else { Err(Refusal::Malformed) }
+    }
+
+    /// Checks that the sender is a member, and that the packet is neither outdated nor a replay.
+    pub(super) fn check_sender(&mut self, packet: &Opened) -> Result<(), Refusal> {
+        let entry = self.roster.get(&packet.sender).ok_or(Refusal::UnknownSender)?;
+        if entry.removed {
+            return Err(Refusal::Removed { epoch: entry.epoch });
+        }
+        self.envelope.accept(packet, self.boot_of(&packet.sender))
+    }
+
+    /// Decodes a body and checks that it is addressed to this member.
+    pub(super) fn body<T: DeserializeOwned>(&self, packet: &Opened) -> Result<T, Refusal> {
+        let (to, body): (MemberId, T) = decode(&packet.body).map_err(|_| Refusal::Malformed)?;
+        if to == self.config.member { Ok(body) } else { Err(Refusal::Misdirected) }
+    }
+
+    /// Counts a refusal, and reports those that may be an attack.
+    pub(super) fn refuse(&mut self, now: Duration, from: SocketAddr, refusal: Refusal) {
         let counters = &mut self.counters;
-        // An old boot generation or another version is no attack, and is logged elsewhere.
         let (counter, reason) = match refusal {
+            Refusal::Silent => return,
+            Refusal::TooLong => (&mut counters.dropped_too_long, None),
             Refusal::Malformed => (&mut counters.dropped_malformed, Some("malformed")),
             Refusal::Version(_) => (&mut counters.dropped_version, None),
             Refusal::Own => (&mut counters.dropped_own, None),
             Refusal::Cluster => (&mut counters.dropped_cluster, Some("cluster")),
             Refusal::Key => (&mut counters.dropped_key, Some("key")),
             Refusal::Unsealed => (&mut counters.dropped_unsealed, Some("unsealed")),
-            Refusal::Replay => (&mut counters.dropped_replay, Some("replay")),
+            Refusal::Removed { .. } => (&mut counters.dropped_removed, Some("removed")),
+            Refusal::UnknownSender => (&mut counters.dropped_unknown_sender, None),
             Refusal::OldBoot { .. } => (&mut counters.dropped_old_boot, None),
+            Refusal::Replay => (&mut counters.dropped_replay, Some("replay")),
+            Refusal::Misdirected => (&mut counters.dropped_not_for_us, None),
         };
         *counter += 1;
-        if let Some(reason) = reason {
-            self.tell_refused(now, from, reason);
+        if let Some(reason) = reason
+            && let Some(count) = self.refused.note(now, reason)
+        {
+            self.event(Event::Refused { reason, from, count });
         }
         if let Refusal::Version(version) = refusal
-            && self.strange_versions.len() < STRANGE_VERSIONS_KEPT
-            && self.strange_versions.insert(from.ip())
+            && self.unknown_versions.len() < MAX_UNKNOWN_VERSIONS
+            && self.unknown_versions.insert(from.ip())
         {
             self.event(Event::UnknownVersion { from: from.ip(), version });
         }
-        Verdict::Drop
     }
 
-    fn refuse_removed(&mut self, now: Duration, from: SocketAddr) {
-        self.counters.dropped_removed += 1;
-        self.tell_refused(now, from, "removed");
-    }
-
-    fn tell_refused(&mut self, now: Duration, from: SocketAddr, reason: &'static str) {
-        if let Some(count) = self.refused.note(now, reason) {
-            self.event(Event::Refused { reason, from, count });
-        }
-    }
-
-    fn answer(&mut self, now: Duration, from: SocketAddr, to: MemberId, reason: Reason) {
+    fn send_notice(&mut self, now: Duration, from: SocketAddr, to: MemberId, refusal: Refusal) {
+        let Some(notice) = Notice::of(refusal) else { return };
         let recent = self.noticed.get(&to).is_some_and(|at| now < *at + NOTICE_INTERVAL);
-        let full = self.noticed.len() >= NOTICES_KEPT && !self.noticed.contains_key(&to);
+        let full = self.noticed.len() >= MAX_NOTICES && !self.noticed.contains_key(&to);
         if recent || full {
             self.counters.dropped_notices += 1;
             return;
         }
         self.noticed.insert(to, now);
-        // The address that it has now: the roster has none of a removed or unknown sender, and may have an old one.
+        // Use the source address, because the roster may have an old address or none.
         let destination = Destination { member: to, address: from.to_string().into() };
-        self.send(destination, Kind::Notice, &encode(&Notice { to, reason }));
+        self.send(destination, PacketKind::Notice, &encode(&(to, notice)));
     }
 
-    /// A member of our roster refuses what we send.
-    pub(super) fn take_notice(&mut self, now: Duration, by: MemberId, body: &[u8]) {
-        let Ok(notice) = decode::<Notice>(body) else {
-            self.counters.dropped_malformed += 1;
-            return;
-        };
-        if notice.to != self.config.member {
-            self.counters.dropped_not_for_us += 1;
-            return;
-        }
-        match notice.reason {
-            Reason::Removed { epoch } => {
-                let own = self.roster.get(&self.config.member).map_or(0, |entry| entry.epoch);
-                if epoch > own {
-                    self.event(Event::OwnRemoval { epoch, by: Some(by) });
+    /// A refused notice never gets a notice in return. Otherwise two members that have removed each
+    /// other would exchange notices forever.
+    pub(super) fn read_notice(&mut self, now: Duration, packet: &Opened) -> Result<(), Refusal> {
+        self.check_sender(packet)?;
+        match self.body(packet)? {
+            Notice::Removed { epoch } => {
+                if epoch > self.roster.get(&self.config.member).map_or(0, |entry| entry.epoch) {
+                    self.event(Event::OwnRemoval { epoch, by: Some(packet.sender) });
                 }
             }
-            Reason::OldBoot { known } => self.adopt_boot_above(known),
-            Reason::Unknown => self.pull_out_of_turn(now, by),
+            Notice::OldBoot { known } => self.adopt_boot_above(known),
+            Notice::Unknown => self.sync_roster(now, packet.sender),
         }
+        Ok(())
     }
+}
 
-    pub(super) fn pull_out_of_turn(&mut self, now: Duration, from: MemberId) {
-        let recent = self.pulled.get(&from).is_some_and(|at| now < *at + NOTICE_INTERVAL);
-        if !recent && self.phase != Phase::Stopped {
-            self.pulled.insert(from, now);
-            self.request_sync(from, &[]);
+impl Notice {
+    /// Returns the notice for a refusal, if the sender can act on it.
+    pub(super) fn of(refusal: Refusal) -> Option<Self> {
+        match refusal {
+            Refusal::Removed { epoch } => Some(Self::Removed { epoch }),
+            Refusal::OldBoot { known } => Some(Self::OldBoot { known }),
+            Refusal::UnknownSender => Some(Self::Unknown),
+            _ => None,
         }
     }
 }

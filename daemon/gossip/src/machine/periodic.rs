@@ -1,4 +1,4 @@
-//! What happens by the clock: the detector's timers, reconnect, push/pull, housekeeping.
+//! Timed work: the detector's timers, reconnects, push/pulls and housekeeping.
 
 use std::time::Duration;
 
@@ -9,110 +9,91 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use super::inbound::NOTICE_INTERVAL;
 use super::{Gossip, Phase};
 use crate::formulas::push_pull_period;
-use crate::timers::Task;
+use crate::output::Output;
+use crate::timers::TimerTask;
 
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
-/// The first push/pull comes within this time, so that a restart does not wait for the interval.
-const FIRST_PUSH_PULL_WITHIN: Duration = Duration::from_millis(500);
-/// Members that are announced to at a start; the feed of one names the others.
-const FIRST_ANNOUNCES: usize = 3;
-/// Push/pull periods vary by this much to either side, in percent.
+/// The first push/pull starts within this time, so that a restart does not wait a whole interval.
+const FIRST_PUSH_PULL_MILLIS: u64 = 500;
+/// Members to announce to after a start or a partition. The response of one names all others.
+pub(super) const RECONNECTS: usize = 3;
+/// Push/pull periods vary by this much in either direction.
 const JITTER_PERCENT: u32 = 10;
 
 impl Gossip {
-    /// Runs what is due, in the order (due, kind, arrival). Read waiting packets first.
+    /// Runs the timers that are due. Pass in all waiting packets first.
     pub fn handle_timeout(&mut self, now: Duration) {
         while self.phase != Phase::Stopped
             && let Some(task) = self.timers.pop(now)
         {
             match task {
-                Task::Detector(timer) => {
+                TimerTask::Detector(timer) => {
                     self.detect(now, |detector, effects| detector.handle_timer(timer, effects));
                 }
-                Task::Reconnect => {
-                    self.timers.submit(now + RECONNECT_INTERVAL, Task::Reconnect);
+                TimerTask::Reconnect => {
+                    self.timers.submit(now + RECONNECT_INTERVAL, task);
                     self.reconnect(now, 1);
                 }
-                Task::PushPull => {
-                    let period = self.jittered_push_pull();
-                    self.timers.submit(now + period, Task::PushPull);
-                    self.push_pull();
+                TimerTask::PushPull => {
+                    let period = push_pull_period(self.roster.size(), self.config.sync_interval());
+                    let percent =
+                        self.rng.random_range(100 - JITTER_PERCENT..=100 + JITTER_PERCENT);
+                    self.timers.submit(now + period * percent / 100, task);
+                    self.sync_with_random_member();
                 }
-                Task::Housekeeping => {
-                    self.timers.submit(now + HOUSEKEEPING_INTERVAL, Task::Housekeeping);
+                TimerTask::Housekeeping => {
+                    self.timers.submit(now + HOUSEKEEPING_INTERVAL, task);
                     self.housekeeping(now);
                 }
             }
         }
     }
 
-    /// First announces and timers: after a start, in a new cluster, or with a new boot generation.
+    /// Sends the first announces and starts the timers, after a start or in a new cluster.
     pub(super) fn begin(&mut self, now: Duration) {
-        let mut others = self.missing();
-        others.shuffle(&mut self.rng);
-        for id in others.into_iter().take(FIRST_ANNOUNCES) {
-            self.announce(now, id);
-        }
-        if !self.timers.has_driver_tasks() {
-            let within = FIRST_PUSH_PULL_WITHIN.as_millis() as u64;
-            let first = Duration::from_millis(self.rng.random_range(0..within));
-            self.timers.submit(now + RECONNECT_INTERVAL, Task::Reconnect);
-            self.timers.submit(now + first, Task::PushPull);
-            self.timers.submit(now + HOUSEKEEPING_INTERVAL, Task::Housekeeping);
-        }
+        self.reconnect(now, RECONNECTS);
+        let first = Duration::from_millis(self.rng.random_range(0..FIRST_PUSH_PULL_MILLIS));
+        self.timers.submit(now + RECONNECT_INTERVAL, TimerTask::Reconnect);
+        self.timers.submit(now + first, TimerTask::PushPull);
+        self.timers.submit(now + HOUSEKEEPING_INTERVAL, TimerTask::Housekeeping);
     }
 
-    fn others(&self) -> Vec<MemberId> {
-        self.roster
-            .live_members()
-            .map(|(id, _)| *id)
-            .filter(|id| *id != self.config.member)
-            .collect()
+    /// Returns the other members of the roster: the active ones, and the rest.
+    fn peers(&self) -> (Vec<MemberId>, Vec<MemberId>) {
+        let ids = self.roster.live_members().map(|(id, _)| *id);
+        ids.filter(|id| *id != self.config.member).partition(|id| self.is_active(id))
     }
 
-    /// Roster members that the detector does not have as active.
-    fn missing(&self) -> Vec<MemberId> {
-        let is_active = |id: &MemberId| self.presence.get(id).is_some_and(|seen| seen.active);
-        self.others().into_iter().filter(|id| !is_active(id)).collect()
-    }
-
-    /// At zero active members the detector goes idle and voids all its timers, its own announces to
-    /// members that are down included; and a member that it never heard of it never looks for.
-    pub(super) fn reconnect(&mut self, now: Duration, to: usize) {
-        let mut missing = self.missing();
+    /// Announces this member to `count` random members that are not active. The detector does not do
+    /// this reliably: without active members it cancels all its timers, and it never looks for a
+    /// member that it has not heard from.
+    pub(super) fn reconnect(&mut self, now: Duration, count: usize) {
+        let (_, mut missing) = self.peers();
         missing.shuffle(&mut self.rng);
-        for id in missing.into_iter().take(to) {
+        for id in missing.into_iter().take(count) {
             self.announce(now, id);
         }
     }
 
-    fn push_pull(&mut self) {
-        let (all, missing) = (self.others(), self.missing());
-        let active: Vec<_> = all.iter().copied().filter(|id| !missing.contains(id)).collect();
-        let choice = if active.is_empty() { &all } else { &active };
-        if let Some(id) = choice.choose(&mut self.rng).copied() {
-            self.request_sync(id, &[]);
+    fn sync_with_random_member(&mut self) {
+        let (active, missing) = self.peers();
+        let candidates = if active.is_empty() { missing } else { active };
+        if let Some(id) = candidates.choose(&mut self.rng) {
+            self.request_sync(*id, self.roster.records([self.config.member]));
         }
-    }
-
-    fn jittered_push_pull(&mut self) -> Duration {
-        let period = push_pull_period(self.roster.size(), self.config.sync_interval());
-        let percent = self.rng.random_range(100 - JITTER_PERCENT..=100 + JITTER_PERCENT);
-        period * percent / 100
     }
 
     fn housekeeping(&mut self, now: Duration) {
         self.scan_suspects();
         self.declare_removed_down(now);
         self.retune();
-        if self.roster.collect_tombstones(now, self.config.member) {
-            self.outputs.push_back(crate::output::Output::RosterChanged);
+        if self.roster.collect_tombstones() {
+            self.outputs.push_back(Output::RosterChanged);
         }
         self.noticed.retain(|_, at| now < *at + NOTICE_INTERVAL);
-        self.pulled.retain(|_, at| now < *at + NOTICE_INTERVAL);
-        let roster = &self.roster;
-        self.envelope.retain(|id| roster.live(id).is_some());
-        self.broadcasts.retain(|id| roster.live(id).is_some());
+        self.synced.retain(|_, at| now < *at + NOTICE_INTERVAL);
+        self.envelope.retain(|id| self.roster.live(id).is_some());
+        self.broadcasts.retain(|id| self.roster.live(id).is_some());
     }
 }

@@ -1,7 +1,7 @@
-//! Push/pull over TCP: membership, roster and the member's digests, both ways in one exchange.
+//! Push/pull over TCP: exchanges liveness, the roster and the member's digests in both directions.
 //!
-//! The request carries the ranks of all entries; the answer brings what the asker lacks and names
-//! what the answerer lacks; a second request pushes that.
+//! The request carries a digest of the roster. If it differs, the reply carries the whole roster.
+//! If the digests still differ after merging that, a second request pushes the whole roster.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,178 +9,128 @@ use std::time::Duration;
 use foca::{Member, State};
 use model::MemberId;
 
-use super::inbound::Verdict;
-use super::wire::{Notice, Reply, Request};
+use super::inbound::NOTICE_INTERVAL;
+use super::wire::{Notice, PushPull};
 use super::{DIGESTS_LIMIT, Gossip, SYNC_LIMIT};
 use crate::identity::Identity;
 use crate::output::Output;
-use crate::packet::{Kind, Refusal};
-use crate::roster::{Rank, decode, encode};
+use crate::packet::{PacketKind, Refusal};
+use crate::roster::{Entry, encode};
 
 impl Gossip {
-    /// Answers a push/pull that came over a stream. None: close the stream without an answer. The
-    /// answer is [`SYNC_LIMIT`] long at most, and so may the request be.
+    /// Returns the reply to a push/pull request, or `None` if the stream should just be closed.
+    /// Request and reply are at most [`SYNC_LIMIT`] bytes long.
     pub fn handle_sync(
         &mut self,
         now: Duration,
         from: SocketAddr,
         bytes: &[u8],
     ) -> Option<Vec<u8>> {
-        if bytes.len() > SYNC_LIMIT {
-            self.counters.dropped_too_long += 1;
-            return None;
-        }
-        let wanted = |kind| kind == Kind::SyncRequest;
-        let (opened, is_stranger) = match self.judge(now, from, bytes, wanted) {
-            Verdict::Read(opened) => (opened, false),
-            Verdict::Stranger(opened) => (opened, true),
-            Verdict::Answer(to, reason) => {
-                let notice = encode(&Notice { to, reason });
-                return Some(self.envelope.wrap(Kind::Notice, &notice));
+        self.read_request(now, from, bytes).map_err(|refusal| self.refuse(now, from, refusal)).ok()
+    }
+
+    fn read_request(
+        &mut self,
+        now: Duration,
+        from: SocketAddr,
+        bytes: &[u8],
+    ) -> Result<Vec<u8>, Refusal> {
+        let packet = self.open(bytes, SYNC_LIMIT, &[PacketKind::SyncRequest])?;
+        let sender = packet.sender;
+        let is_stranger = match self.check_sender(&packet) {
+            Ok(()) => false,
+            Err(Refusal::UnknownSender) => true,
+            Err(refusal) => {
+                let notice = Notice::of(refusal).ok_or(refusal)?;
+                self.refuse(now, from, refusal);
+                return Ok(self.envelope.wrap(PacketKind::Notice, &encode(&(sender, notice))));
             }
-            Verdict::Drop => return None,
         };
-        let Ok(request) = decode::<Request>(&opened.body) else {
-            self.counters.dropped_malformed += 1;
-            return None;
-        };
-        if request.to != self.config.member {
-            self.counters.dropped_not_for_us += 1;
-            return None;
+        let PushPull { roster_digest, entries, members, digests } = self.body(&packet)?;
+        // A sender that is not in the roster must introduce itself with its entry.
+        if is_stranger && !entries.iter().any(|(id, entry)| *id == sender && !entry.removed) {
+            return Err(Refusal::UnknownSender);
         }
-        let sender = opened.sender;
-        if is_stranger && !request.push.iter().any(|(id, entry)| *id == sender && !entry.removed) {
-            self.counters.dropped_unknown_sender += 1;
-            return None;
-        }
-        self.counters.syncs_in += 1;
-        self.merge_roster(now, request.push);
+        self.merge_roster(now, entries);
         if is_stranger {
-            if self.roster.live(&sender).is_none() {
-                self.counters.dropped_unknown_sender += 1;
-                return None;
-            }
-            if self.envelope.accept(&opened, None).is_err() {
-                self.refuse(now, from, Refusal::Replay);
-                return None;
-            }
+            self.check_sender(&packet)?;
         }
-        self.roster.acknowledge(now, sender, &request.ranks);
-        let reply = Reply {
-            to: sender,
-            tombstones: self.tombstones(),
-            push: self.roster.delta(&request.ranks),
-            lacking: self.roster.lacking(&request.ranks),
-            members: self.membership(),
-            digests: self.digests.clone(),
-        };
-        let reply = self.envelope.wrap(Kind::SyncReply, &encode(&reply));
-        self.take_peer(now, sender, request.members, request.digests);
-        Some(reply)
+        let differs = roster_digest != self.roster.digest();
+        let reply = self.push_pull(sender, if differs { self.roster.to_records() } else { vec![] });
+        let reply = self.envelope.wrap(PacketKind::SyncReply, &reply);
+        self.apply_peer_state(now, sender, members, digests);
+        Ok(reply)
     }
 
-    /// Takes the answer of a push/pull that we asked for.
+    /// Reads the reply to an [`Output::Sync`].
     pub fn handle_sync_reply(&mut self, now: Duration, from: SocketAddr, bytes: &[u8]) {
-        if bytes.len() > SYNC_LIMIT {
-            self.counters.dropped_too_long += 1;
-            return;
-        }
-        let wanted = |kind| matches!(kind, Kind::SyncReply | Kind::Notice);
-        let opened = match self.judge(now, from, bytes, wanted) {
-            Verdict::Read(opened) => opened,
-            Verdict::Stranger(_) => {
-                self.counters.dropped_unknown_sender += 1;
-                return;
-            }
-            Verdict::Answer(..) | Verdict::Drop => return,
-        };
-        if opened.kind == Kind::Notice {
-            self.take_notice(now, opened.sender, &opened.body);
-            return;
-        }
-        let Ok(reply) = decode::<Reply>(&opened.body) else {
-            self.counters.dropped_malformed += 1;
-            return;
-        };
-        if reply.to != self.config.member {
-            self.counters.dropped_not_for_us += 1;
-            return;
-        }
-        let sender = opened.sender;
-        self.merge_roster(now, reply.push);
-        self.roster.acknowledge(now, sender, &reply.tombstones);
-        self.take_peer(now, sender, reply.members, reply.digests);
-        // Our own entry went with the request.
-        let lacking: Vec<_> =
-            reply.lacking.into_iter().filter(|id| *id != self.config.member).collect();
-        if !lacking.is_empty() {
-            self.request_sync(sender, &lacking);
+        if let Err(refusal) = self.read_reply(now, bytes) {
+            self.refuse(now, from, refusal);
         }
     }
 
-    /// A push/pull that was asked for has failed.
+    fn read_reply(&mut self, now: Duration, bytes: &[u8]) -> Result<(), Refusal> {
+        let packet = self.open(bytes, SYNC_LIMIT, &[PacketKind::SyncReply, PacketKind::Notice])?;
+        if packet.kind == PacketKind::Notice {
+            return self.read_notice(now, &packet);
+        }
+        self.check_sender(&packet)?;
+        let PushPull { roster_digest, entries, members, digests } = self.body(&packet)?;
+        self.merge_roster(now, entries);
+        self.apply_peer_state(now, packet.sender, members, digests);
+        if roster_digest != self.roster.digest() {
+            self.sync_roster(now, packet.sender);
+        }
+        Ok(())
+    }
+
+    /// Reports that an [`Output::Sync`] got no reply.
     pub fn handle_sync_failed(&mut self) {
         self.counters.syncs_failed += 1;
     }
 
-    /// Asks a member for a push/pull and pushes the entries it lacks.
-    pub(super) fn request_sync(&mut self, to: MemberId, lacking: &[MemberId]) {
-        let Some(destination) = self.destination(&to) else { return };
-        let push = lacking.iter().copied().chain([self.config.member]);
-        let request = Request {
-            to,
-            ranks: self.roster.ranks(),
-            push: self.roster.records(push),
-            members: self.membership(),
-            digests: self.digests.clone(),
-        };
-        self.send(destination, Kind::SyncRequest, &encode(&request));
+    /// Starts an unscheduled push/pull with the whole roster. The rate limit also ends the exchange
+    /// between two rosters that cannot become equal because one of them is full.
+    pub(super) fn sync_roster(&mut self, now: Duration, with: MemberId) {
+        if self.synced.get(&with).is_none_or(|at| now >= *at + NOTICE_INTERVAL) {
+            self.synced.insert(with, now);
+            self.request_sync(with, self.roster.to_records());
+        }
     }
 
-    fn tombstones(&self) -> Vec<(MemberId, Rank)> {
-        self.roster
-            .entries()
-            .filter(|(_, entry)| entry.removed)
-            .map(|(id, entry)| (*id, entry.rank()))
-            .collect()
+    pub(super) fn request_sync(&mut self, to: MemberId, entries: Vec<(MemberId, Entry)>) {
+        if let Some(destination) = self.destination(&to) {
+            self.send(destination, PacketKind::SyncRequest, &self.push_pull(to, entries));
+        }
     }
 
-    /// The detector's state and ourselves, as alive.
-    fn membership(&self) -> Vec<Member<Identity>> {
-        let own = Member::alive(*self.detector.identity());
-        let mut members: Vec<_> = self
-            .detector
-            .iter_membership_state()
-            .filter(|member| member.id().id != self.config.member)
-            .cloned()
-            .collect();
-        members.push(own);
+    /// Encodes the body of a request or a reply.
+    fn push_pull(&self, to: MemberId, entries: Vec<(MemberId, Entry)>) -> Vec<u8> {
+        let others = self.detector.iter_membership_state().cloned();
+        let mut members: Vec<_> = others.filter(|m| m.id().id != self.config.member).collect();
+        members.push(Member::alive(*self.detector.identity()));
         members.sort_by_key(|member| *member.id());
-        members
+        let (roster_digest, digests) = (self.roster.digest(), self.digests.clone());
+        encode(&(to, PushPull { roster_digest, entries, members, digests }))
     }
 
-    fn take_peer(
+    fn apply_peer_state(
         &mut self,
         now: Duration,
         peer: MemberId,
         members: Vec<Member<Identity>>,
         digests: Vec<u8>,
     ) {
-        let own = *self.detector.identity();
-        let newest_of_us =
-            members.iter().map(Member::id).filter(|id| id.id == own.id).map(|id| id.boot).max();
-        if let Some(known) = newest_of_us {
-            self.adopt_boot_above(known);
-        }
-        let updates: Vec<_> =
-            members.into_iter().filter_map(|member| self.update_from(&own, member)).collect();
+        let own = members.iter().map(Member::id).filter(|own| own.id == self.config.member);
+        self.adopt_boot_above(own.map(|own| own.boot).max().unwrap_or_default());
+        let updates: Vec<_> = members.into_iter().filter_map(|m| self.local_update(m)).collect();
         self.detect(now, |detector, effects| {
             detector.apply_many(updates.into_iter(), true, effects)
         });
         self.retune();
-        if self.presence.get(&peer).is_none_or(|seen| !seen.active) {
-            // It is there, so the status is wrong here or there. The announce has the one that counts as down renew its
-            // identity.
+        if !self.is_active(&peer) {
+            // The peer is running, so one side wrongly has the other as down. After an announce,
+            // that member renews its identity.
             self.announce(now, peer);
         }
         if digests.len() > DIGESTS_LIMIT {
@@ -190,18 +140,19 @@ impl Gossip {
         }
     }
 
-    /// What the status that a member has at a peer changes here. A push/pull declares no member down: one that is down
-    /// there and active here becomes a suspect, and may refute. If we are down there, we renew our identity.
-    fn update_from(&self, own: &Identity, member: Member<Identity>) -> Option<Member<Identity>> {
-        let id = *member.id();
-        if id.id == own.id {
-            return (id == *own).then_some(member);
+    /// Turns a peer's view of a member into an update for the local detector. A push/pull never
+    /// declares a member down: one that is down there and active here becomes a suspect, so it can
+    /// refute. If the peer has this member as down, the detector renews its identity.
+    fn local_update(&self, member: Member<Identity>) -> Option<Member<Identity>> {
+        let identity = *member.id();
+        if identity.id == self.config.member {
+            return (identity == *self.detector.identity()).then_some(member);
         }
-        self.roster.live(&id.id)?;
+        self.roster.live(&identity.id)?;
         if member.state() != State::Down {
             return Some(member);
         }
-        let active = self.presence.get(&id.id).is_some_and(|seen| seen.active);
-        active.then(|| Member::new(id, member.incarnation(), State::Suspect))
+        let suspect = Member::new(identity, member.incarnation(), State::Suspect);
+        self.is_active(&identity.id).then_some(suspect)
     }
 }

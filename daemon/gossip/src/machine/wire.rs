@@ -1,48 +1,36 @@
-//! Bodies of our own messages; any change of a struct is a new version.
+//! The bodies of notices and push/pulls. Any change to these types needs a new protocol version.
+//!
+//! On the wire each body is a pair of the receiver's id and one of these types, so that a message
+//! has no effect on any other member.
 
 use foca::Member;
 use model::{BootGeneration, MemberId};
 use serde::{Deserialize, Serialize};
 
 use crate::identity::Identity;
-use crate::roster::{Entry, Rank};
+use crate::roster::Entry;
 
-/// Tells a sender why we refuse its packets.
+/// Explains to a sender why its packets are refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Notice {
-    pub(crate) to: MemberId,
-    pub(crate) reason: Reason,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Reason {
+pub(crate) enum Notice {
     /// The cluster removed the sender with this epoch.
     Removed { epoch: u32 },
     /// A later boot generation of the sender is known.
     OldBoot { known: BootGeneration },
-    /// The sender is not in our roster: it should push.
+    /// The sender is not in the roster and should push its entry.
     Unknown,
 }
 
-/// What the asker of a push/pull sends.
+/// The request or the reply of a push/pull.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Request {
-    pub(crate) to: MemberId,
-    pub(crate) ranks: Vec<(MemberId, Rank)>,
-    /// Our own entry always; more in a second request.
-    pub(crate) push: Vec<(MemberId, Entry)>,
+pub(crate) struct PushPull {
+    /// Digest of the sender's whole roster.
+    pub(crate) roster_digest: u128,
+    /// The whole roster if the two rosters may differ. Otherwise a request has only the sender's
+    /// entry, and a reply has none.
+    pub(crate) entries: Vec<(MemberId, Entry)>,
+    /// The state of the sender's failure detector.
     pub(crate) members: Vec<Member<Identity>>,
-    pub(crate) digests: Vec<u8>,
-}
-
-/// What it gets.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Reply {
-    pub(crate) to: MemberId,
-    /// Ranks of the tombstones the answerer has: its acks.
-    pub(crate) tombstones: Vec<(MemberId, Rank)>,
-    pub(crate) push: Vec<(MemberId, Entry)>,
-    pub(crate) lacking: Vec<MemberId>,
-    pub(crate) members: Vec<Member<Identity>>,
+    /// The bytes from [`crate::Gossip::set_digests`].
     pub(crate) digests: Vec<u8>,
 }

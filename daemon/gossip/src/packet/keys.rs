@@ -1,4 +1,4 @@
-//! Keys that seal and open, and where the random part of nonces comes from.
+//! Encryption keys, and the source of the random part of nonces.
 
 use std::fmt;
 
@@ -6,20 +6,19 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 
-/// Random bytes of a nonce; the others are the boot generation and the counter of its packet.
+/// Number of random bytes in a nonce. The rest is the packet's boot generation and counter.
 pub const RANDOM_LEN: usize = 8;
 
-/// A 256-bit key; never printed.
+/// A 256-bit key. `Debug` does not print it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Key(pub(crate) [u8; 32]);
 
 impl Key {
-    /// Takes 32 secret random bytes.
+    /// `bytes` must be random and secret.
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The secret, for the cipher.
     pub const fn expose(&self) -> &[u8; 32] {
         &self.0
     }
@@ -31,37 +30,30 @@ impl fmt::Debug for Key {
     }
 }
 
-/// The first key seals, all open. Roll: add the new one last everywhere, move it first everywhere,
-/// drop the old one.
+/// The first key encrypts, and all keys decrypt. To roll a key, add the new one last on all members,
+/// then move it first on all members, then drop the old one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRing(Vec<Key>);
 
 impl KeyRing {
-    /// No keys: everything is sent and read in the clear.
+    /// No keys: all packets are unencrypted.
     pub const fn plain() -> Self {
         Self(Vec::new())
     }
 
-    /// Seals with the first key and reads only what is sealed by one of them.
+    /// Accepts only packets that are encrypted with one of these keys.
     pub const fn sealed(keys: Vec<Key>) -> Self {
         Self(keys)
     }
 
-    /// What seals what is sent; none: it is sent in the clear.
-    pub fn outgoing(&self) -> Option<&Key> {
-        self.0.first()
-    }
-
-    /// What may have sealed what is received.
     pub fn all(&self) -> &[Key] {
         &self.0
     }
 }
 
-/// Gives the random part of nonces. The daemon's is the system's entropy: a generator in memory would
-/// repeat after a machine snapshot is resumed, and so does the counter.
+/// Supplies the random part of nonces. The daemon uses the system's entropy, because both the counter
+/// and a generator in memory would repeat after a virtual machine resumes from a snapshot.
 pub trait NonceSource: Send {
-    /// Random bytes.
     fn random(&mut self) -> [u8; RANDOM_LEN];
 }
 
@@ -76,7 +68,6 @@ impl<F: FnMut() -> [u8; RANDOM_LEN] + Send> NonceSource for F {
 pub struct SeededNonces(StdRng);
 
 impl SeededNonces {
-    /// The same seed gives the same nonces.
     pub fn new(seed: u64) -> Self {
         Self(StdRng::seed_from_u64(seed))
     }

@@ -1,20 +1,20 @@
 //! The replay window: each counter is accepted once, in any order within the window.
 
 const WORDS: u64 = 17;
-/// Counters behind the highest that are still accepted.
+/// Number of counters below the highest one that are still accepted.
 pub(crate) const WINDOW: u64 = (WORDS - 1) * 64;
 
-/// Which counters of one sender were seen; a ring of bits behind the highest.
+/// The counters seen from one sender, as a ring of bits that ends at the highest one.
 #[derive(Clone, Debug, Default)]
-pub struct Window {
+pub(crate) struct Window {
     highest: u64,
     seen: [u64; WORDS as usize],
 }
 
 impl Window {
-    /// True the first time a counter comes, false for a repeat or one that is too old. Counters
+    /// Returns true for a new counter, and false for a repeat or one that is too old. Counters
     /// start at 1.
-    pub fn accept(&mut self, counter: u64) -> bool {
+    pub(crate) fn accept(&mut self, counter: u64) -> bool {
         if counter == 0 {
             return false;
         }
@@ -23,7 +23,6 @@ impl Window {
             for word in (from + 1..=to).take(WORDS as usize) {
                 self.seen[(word % WORDS) as usize] = 0;
             }
-            // More than the ring was passed over: its words repeat, all are cleared above.
             self.highest = counter;
         } else if self.highest - counter >= WINDOW {
             return false;

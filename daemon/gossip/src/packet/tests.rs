@@ -25,22 +25,22 @@ fn sealed() -> KeyRing {
 
 #[test]
 fn wire_bytes_of_version_1_stay_as_they_are() {
-    let plain = envelope(1, 2, 3, KeyRing::plain()).wrap(Kind::Gossip, b"hi");
+    let plain = envelope(1, 2, 3, KeyRing::plain()).wrap(PacketKind::Gossip, b"hi");
     expect_test::expect![
         "0100000000000000000000000000000000010201000000000000000000000000000000036869"
     ]
     .assert_eq(&hex(&plain));
-    let sealed = envelope(1, 2, 3, sealed()).wrap(Kind::SyncReply, b"hi");
+    let sealed = envelope(1, 2, 3, sealed()).wrap(PacketKind::SyncReply, b"hi");
     expect_test::expect!["010500000000000000000000000000000001020105050505050505057b748277c37719bb4c778754457acb1f92c7"].assert_eq(&hex(&sealed));
 }
 
 #[test]
 fn sealed_packet_opens_with_any_key_of_the_ring_and_only_then() {
-    let packet = envelope(1, 2, 3, sealed()).wrap(Kind::Notice, b"body");
+    let packet = envelope(1, 2, 3, sealed()).wrap(PacketKind::Notice, b"body");
     let open = |cluster, ring| envelope(9, 1, cluster, ring).open(&packet);
     let opened = open(3, sealed()).unwrap();
     let expected = Opened {
-        kind: Kind::Notice,
+        kind: PacketKind::Notice,
         sender: member(1),
         boot: BootGeneration(2),
         counter: 1,
@@ -57,7 +57,7 @@ fn sealed_packet_opens_with_any_key_of_the_ring_and_only_then() {
 
 #[test]
 fn every_bit_of_a_sealed_packet_is_protected() {
-    let packet = envelope(1, 2, 3, sealed()).wrap(Kind::Gossip, b"body");
+    let packet = envelope(1, 2, 3, sealed()).wrap(PacketKind::Gossip, b"body");
     let reader = envelope(9, 1, 3, sealed());
     for bit in 0..packet.len() * 8 {
         let mut flipped = packet.clone();
@@ -71,7 +71,7 @@ fn every_bit_of_a_sealed_packet_is_protected() {
 
 #[test]
 fn plain_packets_name_their_cluster_and_are_refused_where_sealing_is_required() {
-    let packet = envelope(1, 2, 3, KeyRing::plain()).wrap(Kind::Gossip, b"body");
+    let packet = envelope(1, 2, 3, KeyRing::plain()).wrap(PacketKind::Gossip, b"body");
     let open = |cluster, ring| envelope(9, 1, cluster, ring).open(&packet).map(|o| o.body);
     assert_eq!(open(3, KeyRing::plain()), Ok(b"body".to_vec()));
     assert_eq!(open(4, KeyRing::plain()), Err(Refusal::Cluster));
@@ -79,8 +79,8 @@ fn plain_packets_name_their_cluster_and_are_refused_where_sealing_is_required() 
 }
 
 #[test]
-fn unknown_versions_and_flags_are_told_apart() {
-    let mut packet = envelope(1, 2, 3, KeyRing::plain()).wrap(Kind::Gossip, b"body");
+fn unknown_versions_and_flags_are_distinguished() {
+    let mut packet = envelope(1, 2, 3, KeyRing::plain()).wrap(PacketKind::Gossip, b"body");
     let reader = envelope(9, 1, 3, KeyRing::plain());
     packet[0] = 99;
     assert_eq!(reader.open(&packet), Err(Refusal::Version(99)));
@@ -91,7 +91,7 @@ fn unknown_versions_and_flags_are_told_apart() {
 }
 
 #[test]
-fn each_packet_is_accepted_once_and_older_lives_never() {
+fn each_packet_is_accepted_once_and_older_boots_never() {
     let mut reader = envelope(9, 1, 3, KeyRing::plain());
     let opened = |boot, counter, kind| Opened {
         kind,
@@ -102,27 +102,27 @@ fn each_packet_is_accepted_once_and_older_lives_never() {
     };
     let old = |known| Err(Refusal::OldBoot { known: BootGeneration(known) });
     let cases = [
-        (5, 10, Kind::Gossip, Ok(())),
-        (5, 10, Kind::Gossip, Err(Refusal::Replay)),
-        (5, 10, Kind::SyncReply, Ok(())),
-        (5, 8, Kind::Gossip, Ok(())),
-        (5, 0, Kind::Gossip, Err(Refusal::Replay)),
-        (4, 11, Kind::Gossip, old(5)),
-        (6, 1, Kind::Gossip, Ok(())),
-        (6, 10, Kind::SyncReply, Ok(())),
-        (5, 12, Kind::Gossip, old(6)),
+        (5, 10, PacketKind::Gossip, Ok(())),
+        (5, 10, PacketKind::Gossip, Err(Refusal::Replay)),
+        (5, 10, PacketKind::SyncReply, Ok(())),
+        (5, 8, PacketKind::Gossip, Ok(())),
+        (5, 0, PacketKind::Gossip, Err(Refusal::Replay)),
+        (4, 11, PacketKind::Gossip, old(5)),
+        (6, 1, PacketKind::Gossip, Ok(())),
+        (6, 10, PacketKind::SyncReply, Ok(())),
+        (5, 12, PacketKind::Gossip, old(6)),
     ];
     for (row, (boot, counter, kind, expected)) in cases.into_iter().enumerate() {
         assert_eq!(reader.accept(&opened(boot, counter, kind), None), expected, "row {row}");
     }
     let heard_elsewhere = Some(BootGeneration(7));
-    assert_eq!(reader.accept(&opened(6, 50, Kind::Gossip), heard_elsewhere), old(7));
+    assert_eq!(reader.accept(&opened(6, 50, PacketKind::Gossip), heard_elsewhere), old(7));
 }
 
 #[test]
-fn who_is_no_member_any_more_is_forgotten() {
+fn former_members_are_forgotten() {
     let mut reader = envelope(9, 1, 3, KeyRing::plain());
-    let packet = envelope(1, 2, 3, KeyRing::plain()).wrap(Kind::Gossip, b"");
+    let packet = envelope(1, 2, 3, KeyRing::plain()).wrap(PacketKind::Gossip, b"");
     let opened = reader.open(&packet).unwrap();
     assert_eq!(reader.accept(&opened, None), Ok(()));
     reader.retain(|id| *id == member(1));
@@ -135,7 +135,7 @@ fn who_is_no_member_any_more_is_forgotten() {
 fn longest_body_fits_a_datagram() {
     let mut sender = envelope(1, u64::MAX, 3, sealed());
     sender.counter = u64::MAX - 1;
-    assert_eq!(sender.wrap(Kind::Gossip, &[0; BODY_LIMIT]).len(), PACKET_LIMIT);
+    assert_eq!(sender.wrap(PacketKind::Gossip, &[0; BODY_LIMIT]).len(), PACKET_LIMIT);
 }
 
 #[test]

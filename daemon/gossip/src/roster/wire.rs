@@ -1,35 +1,26 @@
-//! The roster as bytes, for the disk, and the form of all bodies: the version, then postcard.
+//! The encoding of the roster on disk and of all message bodies: a version byte, then postcard.
 
 use model::MemberId;
 use model::wire::{Unopened, begin, open};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::{Entry, Roster};
 
-/// Why bytes are not what they should be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// Empty, or of another release.
+    /// The input is empty, or has another protocol version.
     #[error(transparent)]
     Unopened(#[from] Unopened),
-    /// Cut, or not ours.
     #[error("malformed")]
     Malformed,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Stored {
-    highest: u64,
-    entries: Vec<(MemberId, Entry)>,
-}
-
-/// Writes a body.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_extend(value, begin()).expect("wire types always serialise")
 }
 
-/// The reverse of [`encode`]; refuses trailing bytes.
+/// The reverse of [`encode`]. Trailing bytes are an error.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     match model::wire::take(open(bytes)?) {
         Ok((value, [])) => Ok(value),
@@ -38,18 +29,14 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError
 }
 
 impl Roster {
-    /// The form that is persisted.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let entries = self.entries.iter().map(|(id, entry)| (*id, entry.clone())).collect();
-        encode(&Stored { highest: self.highest, entries })
+        encode(&self.to_records())
     }
 
-    /// Reads [`Roster::to_bytes`]. Entries over a limit are left out.
+    /// Reads the output of [`Roster::to_bytes`]. Skips entries that exceed a limit.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let stored: Stored = decode(bytes)?;
         let mut roster = Self::new();
-        roster.merge(stored.entries);
-        roster.highest = roster.highest.max(stored.highest);
+        roster.merge(decode::<Vec<(MemberId, Entry)>>(bytes)?);
         Ok(roster)
     }
 }

@@ -30,7 +30,7 @@ fn suspect_shows_as_alive_until_it_is_down() {
 }
 
 #[test]
-fn nobody_is_declared_down_at_five_percent_loss() {
+fn no_member_is_declared_down_at_five_percent_loss() {
     let mut world = World::formed(6, 5, |_| {});
     world.loss_percent = 5;
     world.run(secs(300));
@@ -39,7 +39,7 @@ fn nobody_is_declared_down_at_five_percent_loss() {
 }
 
 #[test]
-fn who_is_known_by_way_of_others_only_is_unheard() {
+fn a_member_that_is_only_heard_indirectly_is_unheard() {
     let mut world = World::formed(10, 3, |_| {});
     world.loss_percent = 5;
     world.run(secs(60));
@@ -82,21 +82,21 @@ fn stopped_member_shows_leaving_and_then_failed_and_stays_in_the_roster() {
     assert_eq!(world.status(0, 2), Some(Status::Failed));
     assert_eq!(world.status(1, 2), Some(Status::Failed));
     assert_eq!(world.gossip(0).members().len(), 3);
-    // Its next life is no longer leaving.
+    // After a restart it is no longer leaving.
     world.crash(2);
     world.restart(2);
     world.run(secs(8));
     assert_eq!(world.status(0, 2), Some(Status::Alive));
 }
 
-/// A member pauses while an answer to its probe is on the way. Probes that it holds for failed afterwards.
+/// Pauses a member while the response to its probe is in flight. Returns the number of failed probes.
 fn false_suspicions_after_a_pause(packets_first: bool) -> u64 {
     let mut failed = 0;
     for seed in 0..10 {
         let mut world = World::formed(seed, 2, |_| {});
-        let sent = world.gossip(0).counters().datagrams_out;
+        let sent = world.gossip(0).counters().bytes_out;
         // Until its ping is out, but not answered.
-        while world.gossip(0).counters().datagrams_out == sent {
+        while world.gossip(0).counters().bytes_out == sent {
             world.run(std::time::Duration::from_micros(100));
         }
         let before = world.gossip(0).counters().probes_failed;

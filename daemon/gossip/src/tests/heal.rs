@@ -105,7 +105,7 @@ fn chaos_then_calm(seed: u64) -> World {
     }
     let healed = world.run_until(secs(15), |world| world.agrees());
     assert!(healed.is_some(), "seed {seed} does not heal");
-    // Four push/pulls of each: whom one is made with is chance, and two do not always reach all five.
+    // Four push/pulls of each: partners are random, so two rounds do not always reach all five.
     let converged = world.run_until(secs(130), |world| {
         let digests: Vec<_> = (0..5).map(|at| world.gossip(at).roster().digest()).collect();
         digests.iter().all(|digest| *digest == digests[0])
@@ -122,10 +122,9 @@ fn members_agree_again_after_any_chaos() {
     assert!(downs > 60, "the chaos was too tame: {downs}");
 }
 
-/// Who changes what members tell each other sees here what it costs, and takes the new numbers with
-/// UPDATE_EXPECT=1.
+/// Shows the cost of a protocol change. UPDATE_EXPECT=1 records the new numbers.
 #[test]
-fn this_is_what_a_chaos_takes() {
+fn traffic_and_events_under_chaos() {
     let mut counts = BTreeMap::<String, u64>::new();
     for seed in 0..6 {
         let mut world = chaos_then_calm(seed);
@@ -135,6 +134,8 @@ fn this_is_what_a_chaos_takes() {
             *counts.entry(kind).or_default() += 1;
         }
         *counts.entry("broadcasts heard".to_owned()).or_default() += world.broadcasts.len() as u64;
+        *counts.entry("datagrams".to_owned()).or_default() += world.sent;
+        *counts.entry("push/pulls".to_owned()).or_default() += world.syncs;
         for index in 0..5 {
             for (name, count) in world.counts(index) {
                 *counts.entry(name).or_default() += count;
@@ -153,18 +154,15 @@ fn this_is_what_a_chaos_takes() {
         Suspect                      214
         Up                           240
         broadcasts heard              30
-        bytes_in                  747648
-        bytes_out                 908261
-        datagrams_in                8217
-        datagrams_out              10042
+        bytes_in                  746942
+        bytes_out                 907699
+        datagrams                  13296
         detector_errors                0
         dropped_broadcast              0
         dropped_cluster                0
         dropped_entries                0
         dropped_key                    0
         dropped_malformed              0
-        dropped_muted                  0
-        dropped_no_address             0
         dropped_not_for_us             0
         dropped_notices                0
         dropped_old_boot               0
@@ -176,10 +174,9 @@ fn this_is_what_a_chaos_takes() {
         dropped_unsealed               0
         dropped_version                0
         probes_failed                293
+        push/pulls                   160
         renewals                      56
         syncs_failed                  18
-        syncs_in                     117
-        syncs_out                    130
     "#]]
     .assert_eq(&text);
 }

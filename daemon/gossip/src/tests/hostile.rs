@@ -1,11 +1,11 @@
-//! Whatever comes at the port is counted and dropped.
+//! Hostile input is counted and dropped.
 
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 
 use super::counted::{LATER, writer};
 use super::world::{World, secs, socket};
-use crate::packet::Kind;
+use crate::packet::PacketKind;
 use crate::{Key, KeyRing};
 
 fn sealed_pair() -> World {
@@ -58,8 +58,8 @@ fn noise_truncations_and_foreign_protocols_change_nothing() {
         inputs.push(noise);
     }
     inputs.push(b"GET / HTTP/1.1\r\nHost: m0:9090\r\n\r\n".to_vec());
-    let count = inputs.len() as u64;
-    let before = world.gossip(0).counters().datagrams_in;
+    let count: u64 = inputs.iter().map(|input| input.len() as u64).sum();
+    let before = world.gossip(0).counters().bytes_in;
     for input in inputs {
         world.command(0, |gossip, now| {
             gossip.handle_datagram(now, socket(1), &input);
@@ -68,7 +68,7 @@ fn noise_truncations_and_foreign_protocols_change_nothing() {
         });
     }
     let counters = world.gossip(0).counters().clone();
-    assert_eq!(counters.datagrams_in, before + count);
+    assert_eq!(counters.bytes_in, before + count);
     for counter in [
         counters.dropped_malformed,
         counters.dropped_version,
@@ -88,7 +88,8 @@ fn noise_truncations_and_foreign_protocols_change_nothing() {
 fn garbage_inside_an_authentic_packet_of_a_plain_cluster_is_harmless() {
     let mut world = World::formed(2, 2, |_| {});
     let mut sender = writer(1, LATER, 1, KeyRing::plain());
-    let kinds = [Kind::Gossip, Kind::SyncRequest, Kind::SyncReply, Kind::Notice];
+    let kinds =
+        [PacketKind::Gossip, PacketKind::SyncRequest, PacketKind::SyncReply, PacketKind::Notice];
     let mut rng = StdRng::seed_from_u64(4);
     for kind in kinds.into_iter().cycle().take(5000) {
         let mut body = vec![0; rng.random_range(0..200)];
@@ -108,7 +109,7 @@ fn garbage_inside_an_authentic_packet_of_a_plain_cluster_is_harmless() {
 }
 
 #[test]
-fn no_more_than_so_many_strangers_are_answered_at_a_time() {
+fn notices_to_unknown_senders_are_limited() {
     let mut world = World::formed(5, 2, |_| {});
     let packet = world.overheard[&1].clone();
     let mut packet_of = |number: u128| {
@@ -124,7 +125,7 @@ fn no_more_than_so_many_strangers_are_answered_at_a_time() {
 }
 
 #[test]
-fn addresses_of_an_unknown_version_are_told_up_to_a_limit() {
+fn addresses_of_an_unknown_version_are_logged_up_to_a_limit() {
     let mut world = World::formed(5, 2, |_| {});
     let mut packet = world.overheard[&1].clone();
     packet[0] = 99;
@@ -165,13 +166,13 @@ fn a_key_is_rolled_without_a_stop() {
 }
 
 #[test]
-fn what_is_refused_is_counted_each_time_and_told_once_a_minute_by_reason() {
+fn refusals_are_always_counted_and_logged_once_a_minute_per_reason() {
     let mut world = sealed_pair();
     let packet = world.overheard[&1].clone();
     world.run(secs(1));
     let mut foreign = packet.clone();
     foreign[40] ^= 1;
-    let told = |world: &World, reason: &str| -> Vec<u64> {
+    let logged = |world: &World, reason: &str| -> Vec<u64> {
         let of = |event: &crate::Event| match event {
             crate::Event::Refused { reason: why, count, .. } if *why == reason => Some(*count),
             _ => None,
@@ -189,5 +190,5 @@ fn what_is_refused_is_counted_each_time_and_told_once_a_minute_by_reason() {
     }
     let counters = world.gossip(0).counters();
     assert_eq!((counters.dropped_replay, counters.dropped_key), (30, 30));
-    assert_eq!((told(&world, "replay"), told(&world, "key")), (vec![1, 20], vec![1, 20]));
+    assert_eq!((logged(&world, "replay"), logged(&world, "key")), (vec![1, 20], vec![1, 20]));
 }

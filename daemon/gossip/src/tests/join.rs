@@ -13,11 +13,10 @@ fn added_member_and_adder_see_each_other_alive_in_one_cluster() {
     world.add(a, b).unwrap();
     let took = world.run_until(secs(5), |world| world.agrees()).expect("they meet");
     assert!(took < secs(2), "took {took:?}");
-    assert_eq!(world.gossip(b).cluster(), cluster(1));
     assert!(world.saw(a, &Event::Added(id(b))));
     let order: Vec<_> = world.gossip(b).members().iter().map(|member| member.id).collect();
     assert_eq!(order, [id(a), id(b)]);
-    // Again is success and changes nothing.
+    // Adding it again succeeds and changes nothing.
     let before = world.gossip(a).roster().clone();
     world.add(a, b).unwrap();
     assert_eq!(*world.gossip(a).roster(), before);
@@ -46,7 +45,7 @@ fn ten_members_added_one_after_the_other_all_know_each_other() {
         world.run(secs(1));
     }
     let took = world.run_until(secs(30), |world| world.agrees()).expect("all meet");
-    // Without any push by RPC; those who missed it ask.
+    // Nothing is pushed by RPC here, so members that missed a join have to ask.
     assert!(took < secs(12), "took {took:?}");
     assert_eq!(world.downs(), 0);
     assert_eq!(world.detector_errors(), 0);

@@ -1,22 +1,22 @@
-//! Removal: refused at once, told when it comes back, never resurrected.
+//! Removal: a removed member is refused at once, notified when it returns, and never resurrected.
 
 use super::world::{World, cluster, id, secs};
 use crate::{Event, Roster, Status};
 
 #[test]
-fn removed_member_is_refused_and_told_so() {
+fn removed_member_is_refused_and_notified() {
     let mut world = World::formed(1, 3, |_| {});
     world.remove(0, 2);
     assert_eq!(world.status(0, 2), Some(Status::Left));
     assert_eq!(world.gossip(0).active_members(), [id(0), id(1)]);
     assert!(world.saw(0, &Event::Removed(id(2), 2)));
-    let told = world.run_until(secs(40), |world| {
+    let notified = world.run_until(secs(40), |world| {
         world
             .events
             .iter()
             .any(|(_, at, event)| *at == 2 && matches!(event, Event::OwnRemoval { epoch: 2, .. }))
     });
-    assert!(told.is_some());
+    assert!(notified.is_some());
     assert!(world.gossip(0).counters().dropped_removed > 0);
     let logged = |event: &Event| matches!(event, Event::Refused { reason: "removed", .. });
     assert!(world.events.iter().any(|(_, at, event)| *at == 0 && logged(event)));

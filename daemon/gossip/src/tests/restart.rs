@@ -20,7 +20,7 @@ fn restarted_member_rejoins_by_itself_from_its_roster() {
 }
 
 #[test]
-fn quick_restart_is_told_although_the_member_was_never_seen_down() {
+fn quick_restart_is_reported_although_the_member_was_never_seen_down() {
     let mut world = World::formed(2, 3, |_| {});
     world.crash(1);
     world.restart(1);
@@ -42,9 +42,9 @@ fn member_that_restarts_while_it_is_leaving_was_never_away() {
     world.restart(1);
     world.run(secs(5));
     assert_eq!(world.status(0, 1), Some(Status::Alive));
-    let told: Vec<_> = world.events.iter().filter(|(_, at, _)| *at == 0).collect();
+    let events: Vec<_> = world.events.iter().filter(|(_, at, _)| *at == 0).collect();
     let rejoined = Event::Rejoined(id(1), world.nodes[1].boot);
-    assert!(matches!(&told[..], [(.., event)] if *event == rejoined), "{told:?}");
+    assert!(matches!(&events[..], [(.., event)] if *event == rejoined), "{events:?}");
 }
 
 #[test]
@@ -82,13 +82,13 @@ fn member_with_a_restored_disk_adopts_a_higher_generation_durably_before_it_spea
     let adopted = BootGeneration(known.0 + 1);
     assert_eq!(world.nodes[1].boot, adopted, "asked to persist");
     assert_eq!(world.status(0, 1), Some(Status::Failed), "silent until then");
-    let sent = world.gossip(1).counters().datagrams_out;
+    let sent = world.gossip(1).counters().bytes_out;
     world.run(secs(10));
-    assert_eq!(world.gossip(1).counters().datagrams_out, sent);
+    assert_eq!(world.gossip(1).counters().bytes_out, sent);
     world.command(1, |gossip, now| gossip.boot_persisted(now, adopted));
     let took = world.run_until(secs(20), |world| world.agrees()).expect("it is back");
     assert!(took < secs(6), "took {took:?}");
-    assert_eq!(world.gossip(1).boot(), adopted);
+    assert_eq!(world.gossip(1).boot_of(&id(1)), Some(adopted));
     assert!(world.saw(1, &Event::BootAdopted(adopted)));
     assert!(world.gossip(0).counters().dropped_old_boot > 0);
 }
@@ -101,6 +101,9 @@ fn claims_stay_valid_when_a_healed_member_renews() {
     world.sides[2] = 0;
     world.run_until(secs(20), |world| world.agrees()).expect("healed");
     let is_rejoined = |event: &Event| matches!(event, Event::Rejoined(..));
-    assert!(!world.events.iter().any(|(.., event)| is_rejoined(event)), "renewals are no new life");
+    assert!(
+        !world.events.iter().any(|(.., event)| is_rejoined(event)),
+        "a renewal is not a restart"
+    );
     assert!(world.events.iter().any(|(.., event)| *event == Event::Renewed));
 }

@@ -1,8 +1,8 @@
-//! Golden bytes of what travels inside the envelope.
+//! Golden bytes of the bodies inside the envelope.
 
 use expect_test::expect;
 use foca::{Member, State};
-use model::BootGeneration;
+use model::{BootGeneration, MemberId};
 use proptest::prelude::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -11,7 +11,7 @@ use super::hex;
 use super::world::{addresses, id};
 use crate::broadcast::{Item, Message};
 use crate::identity::Identity;
-use crate::machine::wire::{Notice, Reason, Reply, Request};
+use crate::machine::wire::{Notice, PushPull};
 use crate::roster::{Roster, decode, encode};
 
 fn roster() -> Roster {
@@ -25,28 +25,12 @@ fn member() -> Member<Identity> {
     Member::new(identity, 3, State::Suspect)
 }
 
-fn request() -> Request {
-    Request {
-        to: id(1),
-        ranks: roster().ranks(),
-        push: roster().records([id(0)]),
-        members: vec![member()],
-        digests: vec![9],
-    }
+fn push_pull() -> (MemberId, PushPull) {
+    let (roster_digest, entries) = (roster().digest(), roster().to_records());
+    (id(1), PushPull { roster_digest, entries, members: vec![member()], digests: vec![9] })
 }
 
-fn reply() -> Reply {
-    Reply {
-        to: id(1),
-        tombstones: roster().ranks(),
-        push: roster().records([id(0)]),
-        lacking: vec![id(2)],
-        members: vec![member()],
-        digests: vec![9],
-    }
-}
-
-/// What this body says with some bytes changed, if it says anything: written, and once more.
+/// Changes some bytes of a body. If it still decodes, returns its first and its second re-encoding.
 fn twice<T: Serialize + DeserializeOwned>(
     body: &T,
     changes: &[(prop::sample::Index, u8)],
@@ -63,15 +47,14 @@ fn twice<T: Serialize + DeserializeOwned>(
 
 proptest! {
     #[test]
-    fn whatever_is_read_is_written_so_that_it_reads_the_same(
+    fn every_decoded_body_survives_a_round_trip(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4)
     ) {
-        let notice = Notice { to: id(1), reason: Reason::Removed { epoch: 2 } };
+        let notice = (id(1), Notice::Removed { epoch: 2 });
         let message = Message::Data(vec![7, 8]);
         let item = Item { origin: id(1), boot: BootGeneration(300), number: 4, message };
         let written = [
-            twice(&request(), &changes),
-            twice(&reply(), &changes),
+            twice(&push_pull(), &changes),
             twice(&notice, &changes),
             twice(&item, &changes),
         ];
@@ -82,23 +65,18 @@ proptest! {
 }
 
 #[test]
-fn sync_request_bytes_stay_as_they_are() {
-    expect!["0110000000000000000000000000000000020110000000000000000000000000000000010100011000000000000000000000000000000001011000000000000000000000000000000001010001100000000000000000000000000000000101076d303a39303930076d303a39303931076d303a393039320106776f726b65720100000000000000000000000000000002ac020203010109"].assert_eq(&hex(&encode(&request())));
-}
-
-#[test]
-fn sync_reply_bytes_stay_as_they_are() {
-    expect!["0110000000000000000000000000000000020110000000000000000000000000000000010100011000000000000000000000000000000001011000000000000000000000000000000001010001100000000000000000000000000000000101076d303a39303930076d303a39303931076d303a393039320106776f726b65720110000000000000000000000000000000030100000000000000000000000000000002ac020203010109"].assert_eq(&hex(&encode(&reply())));
+fn push_pull_bytes_stay_as_they_are() {
+    expect!["011000000000000000000000000000000002ebb68a87ebb9e7bdafcbf8bfd5c38ebbed8f03011000000000000000000000000000000001010001100000000000000000000000000000000101076d303a39303930076d303a39303931076d303a393039320106776f726b65720100000000000000000000000000000002ac020203010109"].assert_eq(&hex(&encode(&push_pull())));
 }
 
 #[test]
 fn notice_bytes_stay_as_they_are() {
-    let notice = |reason| hex(&encode(&Notice { to: id(1), reason }));
+    let notice = |notice: Notice| hex(&encode(&(id(1), notice)));
     expect!["0110000000000000000000000000000000020002"]
-        .assert_eq(&notice(Reason::Removed { epoch: 2 }));
+        .assert_eq(&notice(Notice::Removed { epoch: 2 }));
     expect!["01100000000000000000000000000000000201ac02"]
-        .assert_eq(&notice(Reason::OldBoot { known: BootGeneration(300) }));
-    expect!["01100000000000000000000000000000000202"].assert_eq(&notice(Reason::Unknown));
+        .assert_eq(&notice(Notice::OldBoot { known: BootGeneration(300) }));
+    expect!["01100000000000000000000000000000000202"].assert_eq(&notice(Notice::Unknown));
 }
 
 #[test]

@@ -38,6 +38,14 @@ pub(super) fn socket(index: usize) -> SocketAddr {
     format!("10.0.{}.{}:9090", index / 250, index % 250).parse().unwrap()
 }
 
+impl Gossip {
+    /// Members that are alive or leaving, including this one, sorted by id.
+    pub(super) fn active_members(&self) -> Vec<MemberId> {
+        let ids = self.roster().live_members().map(|(id, _)| *id);
+        ids.filter(|id| self.status(id).is_some_and(Status::is_active)).collect()
+    }
+}
+
 enum Wire {
     Datagram(Vec<u8>),
     Request(Vec<u8>),
@@ -47,7 +55,7 @@ enum Wire {
 
 pub(super) struct Node {
     pub(super) gossip: Option<Gossip>,
-    /// What is on its disk.
+    /// The roster on its disk.
     pub(super) roster: Vec<u8>,
     pub(super) boot: BootGeneration,
     pub(super) cluster: ClusterId,
@@ -74,6 +82,8 @@ pub(super) struct World {
     /// The last datagram of each member, for replays.
     pub(super) overheard: BTreeMap<usize, Vec<u8>>,
     pub(super) sent: u64,
+    /// Push/pull requests of all members.
+    pub(super) syncs: u64,
     queue: BTreeMap<(Duration, u64), (usize, usize, Wire)>,
     sequence: u64,
     rng: StdRng,
@@ -95,6 +105,7 @@ impl World {
             broadcasts: Vec::new(),
             overheard: BTreeMap::new(),
             sent: 0,
+            syncs: 0,
             queue: BTreeMap::new(),
             sequence: 0,
             rng: StdRng::seed_from_u64(seed),
@@ -102,7 +113,7 @@ impl World {
         }
     }
 
-    /// `members` that have one roster already; all know each other after a few seconds.
+    /// `members` that already share a roster; all know each other after a few seconds.
     pub(super) fn formed(seed: u64, members: usize, tune: fn(&mut Config)) -> Self {
         let mut world = Self::new(seed);
         world.tune = tune;
@@ -117,7 +128,7 @@ impl World {
         world
     }
 
-    /// A new member with this roster; gives its index.
+    /// Starts a new member with this roster and returns its index.
     pub(super) fn boot_up(&mut self, cluster: ClusterId, roster: &Roster) -> usize {
         let index = self.nodes.len();
         self.sides.push(0);
@@ -162,7 +173,7 @@ impl World {
         self.nodes[index].gossip.as_mut().expect("the member runs")
     }
 
-    /// A command at a member, and what follows from it.
+    /// Runs a command on a member and handles its outputs.
     pub(super) fn command<T>(
         &mut self,
         index: usize,
@@ -188,7 +199,7 @@ impl World {
     /// `member add`, without the push to the others.
     pub(super) fn add(&mut self, at: usize, joiner: usize) -> Result<(), AddError> {
         let hello = self.hello(joiner, false);
-        let cluster = self.gossip(at).cluster();
+        let cluster = self.nodes[at].cluster;
         let mut dialled = Dialled::new();
         let admission = loop {
             match plan_add(self.gossip(at).roster(), id(at), cluster, &hello, &dialled)? {
@@ -220,7 +231,7 @@ impl World {
         self.now = end;
     }
 
-    /// Runs until the condition holds; gives the time that took, none if it took longer.
+    /// Runs until the condition holds. Returns the elapsed time, or `None` on a timeout.
     pub(super) fn run_until(
         &mut self,
         within: Duration,
@@ -334,10 +345,13 @@ impl World {
                         self.post(now, index, to, Wire::Datagram(bytes));
                     }
                 }
-                Output::Sync { to, bytes } => match self.resolve(&to.address) {
-                    Some(to) => self.post(now, index, to, Wire::Request(bytes)),
-                    None => self.post(now, index, index, Wire::Failed),
-                },
+                Output::Sync { to, bytes } => {
+                    self.syncs += 1;
+                    match self.resolve(&to.address) {
+                        Some(to) => self.post(now, index, to, Wire::Request(bytes)),
+                        None => self.post(now, index, index, Wire::Failed),
+                    }
+                }
                 Output::PersistBoot(generation) => {
                     self.nodes[index].boot = generation;
                     if !self.nodes[index].slow_disk {
@@ -364,7 +378,7 @@ impl World {
         self.nodes[at].gossip.as_ref()?.status(&id(of))
     }
 
-    /// Every running member sees exactly the running members as alive.
+    /// True if every running member sees exactly the running members as alive.
     pub(super) fn agrees(&self) -> bool {
         let running: BTreeSet<_> = (0..self.nodes.len())
             .filter(|index| self.nodes[*index].gossip.is_some())

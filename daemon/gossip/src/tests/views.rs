@@ -1,4 +1,4 @@
-//! What a member tells of others and of itself, and what follows at once from a command.
+//! A member's view of itself and others, and the immediate effects of commands.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ fn statuses_have_the_words_of_member_list() {
 }
 
 #[test]
-fn the_life_of_each_member_is_known_and_since_when_it_is_so() {
+fn boot_generation_and_time_of_the_last_status_change_are_known() {
     let mut world = World::formed(1, 3, |_| {});
     world.run(secs(5));
     for of in 0..3 {
@@ -31,7 +31,7 @@ fn the_life_of_each_member_is_known_and_since_when_it_is_so() {
 }
 
 #[test]
-fn only_who_does_not_answer_is_suspected() {
+fn only_a_member_that_does_not_respond_is_suspected() {
     let mut world = World::formed(2, 3, |_| {});
     let suspects = |world: &mut World| [1, 2].map(|of| world.gossip(0).suspects(&id(of)));
     assert_eq!(suspects(&mut world), [false, false]);
@@ -42,7 +42,7 @@ fn only_who_does_not_answer_is_suspected() {
 }
 
 #[test]
-fn who_is_declared_down_is_down_at_once_until_it_says_that_it_lives() {
+fn a_member_that_is_declared_down_is_down_at_once_until_it_refutes() {
     let mut world = World::formed(3, 4, |_| {});
     world.command(0, |gossip, now| gossip.declare_down(now, &id(2)));
     let seen = [1, 2, 3].map(|of| world.status(0, of));
@@ -59,7 +59,7 @@ fn packets_are_sealed_from_the_moment_that_a_member_gets_a_key() {
 }
 
 #[test]
-fn a_broadcast_reaches_all_others_once_and_may_be_so_long() {
+fn the_longest_broadcast_reaches_all_others_once() {
     let mut world = World::formed(5, 4, |_| {});
     let bytes = vec![7; BROADCAST_LIMIT];
     assert_eq!(world.command(0, |gossip, _| gossip.broadcast(&bytes)), Ok(()));
@@ -73,13 +73,15 @@ fn a_broadcast_reaches_all_others_once_and_may_be_so_long() {
 }
 
 #[test]
-fn nothing_is_written_to_who_was_removed() {
+fn nothing_is_sent_to_a_removed_member() {
     let mut world = World::formed(6, 3, |_| {});
     world.remove(0, 2);
     world.remove(1, 2);
     world.run(secs(2));
-    let before = world.gossip(0).counters().dropped_no_address;
+    // While it is paused, it sends nothing that would be answered with a notice.
+    let before = world.gossip(2).counters().bytes_in;
+    world.pause(2);
     world.run(secs(20));
-    // Those that are down are invited every ten seconds.
-    assert_eq!(world.gossip(0).counters().dropped_no_address - before, 2);
+    world.resume(2);
+    assert_eq!(world.gossip(2).counters().bytes_in, before);
 }
