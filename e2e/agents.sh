@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what the Python agents of docs/udf.md need, from PyPI, into target/agents; does nothing when it is there.
+# Installs the dependencies of the Python agents in docs/udf.md from PyPI into target/agents, unless already installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 folder=target/agents wanted=(protobuf==7.37.1 grpcio-tools==1.86.0)

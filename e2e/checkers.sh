@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what checks rendered charts, from PyPI, into target/checkers; does nothing when it is there.
+# Installs the checkers for rendered charts from PyPI into target/checkers, unless already installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 folder=target/checkers wanted=(kubernetes-validate==1.37.0 checkov==3.3.30)

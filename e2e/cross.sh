@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# What building for arm64 needs beside Rust: a C compiler with musl's headers. Installs zig from PyPI into target/zig,
-# nothing on the machine, and does nothing when it is there. Prints the path of a C compiler for arm64.
+# Prints the path of a C compiler for arm64 with musl's headers, which cross-building needs in addition to Rust.
+# Installs zig from PyPI into target/zig, unless already installed. Nothing is installed system-wide.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 folder=target/zig wanted=ziglang==0.14.1
 if [ "$(cat $folder/installed 2>/dev/null)" != $wanted ]; then
     python3 -m venv --clear $folder
     $folder/bin/pip install --quiet --disable-pip-version-check $wanted
-    # Rust's builds name the target in their own way, which zig does not know.
+    # Rust's build scripts pass a target name that zig does not know.
     cat >$folder/arm64-cc <<CC
 #!/usr/bin/env bash
 arguments=()

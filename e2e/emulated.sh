@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Programs for arm64 as if they were for this machine: prints a folder with a script of each program's name, which
+# Makes arm64 programs runnable on this machine. Prints a folder with a wrapper script for each program, which
 # starts it under qemu.
 #   emulated.sh PROGRAMS
 set -euo pipefail

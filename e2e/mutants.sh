@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Breaks de-duplication and gossip one function or operator at a time (mutants.toml) and runs the tests of the crate.
-# Prints the mutants that no test noticed and the share that one did; below 90 of 100 fails.
+# Prints the mutants that no test caught and the share that was caught. Fails below 90 %.
 #
 # e2e/mutants.sh [PART/PARTS]    1/4: every fourth mutant, beginning with the first
 set -euo pipefail
@@ -9,7 +9,7 @@ part=${1:-1/1} out=target/mutants
 command -v cargo-mutants >/dev/null || cargo install --quiet --locked cargo-mutants
 mkdir -p "$out"
 export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER=$PWD/e2e/mutant.sh
-# Its exit code tells whether any was missed; the share decides here.
+# Ignore the exit code, which fails on any missed mutant: only the share counts.
 cargo mutants --config e2e/mutants.toml --package dedup --package gossip --shard "$((${part%/*} - 1))/${part#*/}" --sharding round-robin \
     --jobs 2 --no-times --colors never --output "$out" || [ -s "$out/mutants.out/caught.txt" ]
 cd "$out/mutants.out"

@@ -7,7 +7,7 @@ if [ ! -x "$folder/$version" ]; then
     module() { go mod download -json "$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)["Dir"])'; }
     source=$(module github.com/influxdata/kapacitor@$version)
     mkdir -p "$folder/flux"
-    # Its commands for Flux need a library in Rust. Nothing here calls them, so empty functions will do for the linker.
+    # Its Flux commands need a Rust library. The tests never call them, so stubs are enough for the linker.
     flux=$(module "$(awk '$1 == "github.com/influxdata/flux" { print $1 "@" $2 }' "$source/go.mod")")/libflux/include
     {
         echo '#include <stdlib.h>'

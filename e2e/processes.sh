@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests with real processes: InfluxDB, receivers, kill -9, cut networks, full disks. They measure time, so a test that fails
-# while others run beside it runs once more alone, and only that counts.
-#   processes.sh [ARGUMENT…]    for the tests' program
+# in the parallel run is repeated alone, and only that result counts.
+#   processes.sh [ARGUMENT…]    passed to the test binary
 set -uo pipefail
 cd "$(dirname "$0")/.."
 log=$(mktemp)
@@ -15,5 +15,5 @@ run --test-threads 4 "$@" | tee "$log" | sed -E 's/^test result: FAILED\. ([0-9]
 [ "${PIPESTATUS[0]}" = 0 ] && exit 0
 mapfile -t failed < <(sed -n '/^failures:$/,$p' "$log" | sed -nE 's/^    ([a-z0-9_:]+)$/\1/p' | sort -u)
 [ "${#failed[@]}" -gt 0 ] && [ "${#failed[@]}" -le 5 ] || { echo "${#failed[@]} failed"; exit 1; }
-printf '\n-- once more, alone: %s\n' "${failed[*]}"
+printf '\n-- running again, alone: %s\n' "${failed[*]}"
 run --test-threads 1 --exact "${failed[@]}"

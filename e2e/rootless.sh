@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs a command as root of namespaces of its own, for who is not root: tests can make networks there, cut them, and mount
-# small disks. Nothing outside changes; there is no other network than that of the tests.
+# Runs a command as root in new namespaces, for users who are not root. Tests can then create and cut networks, and mount
+# small disks. Nothing outside changes, and only the tests' networks are reachable.
 #
 # e2e/rootless.sh COMMAND [ARGUMENT…]
 set -euo pipefail

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what building and testing needs, and the packages named, and only what is missing. Prints nothing when all is there.
+# Installs the missing prerequisites for building and testing, plus any packages given as arguments. Silent if none is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 packages=(influxdb prometheus nftables musl-tools gcc libc6-dev python3 python3-venv iproute2 curl jq bc kcat mosquitto mosquitto-clients snmptrapd "$@")

@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# What to run before a release, as long as told: load, scenarios on a real Kubernetes, fuzzing, then new seeds of the
-# simulations until the time is over. Prints what failed and how to run it again. The shipped programs are tested.
+# Tests the shipped programs before a release, for MINUTES: load, scenarios on a real Kubernetes, fuzzing, then new seeds of the
+# simulations until the time is up. Prints each failure and the command that repeats it.
 #   soak.sh MINUTES
 set -uo pipefail
 cd "$(dirname "$0")/.."
 programs=$PWD/target/x86_64-unknown-linux-musl/release end=$((SECONDS + ${1:?minutes} * 60)) failed=0 parts=0
 
-# part COMMAND…: runs one, unless the time is over.
+# part COMMAND…: runs the command, unless the time is up.
 part() {
     [ "$SECONDS" -lt "$end" ] || { echo "no time left for: $*"; return; }
     local began=$SECONDS
     parts=$((parts + 1))
     echo "== $*"
-    if "$@"; then echo "-- ok, $((SECONDS - began)) s"; else failed=$((failed + 1)); echo "-- FAILED; again: $*"; fi
+    if "$@"; then echo "-- ok, $((SECONDS - began)) s"; else failed=$((failed + 1)); echo "-- FAILED; to repeat: $*"; fi
 }
 
 as_root=()
@@ -21,7 +21,7 @@ part env KAPACITOR_PROGRAMS="$programs" MINUTES=$((($1 + 2) / 3)) "${as_root[@]}
 part env KAPACITOR_PROGRAMS="$programs" KILLS=200 "${as_root[@]}" cargo test --quiet --workspace --test processes -- kill_9
 part e2e/kube/run.sh "$programs"
 part e2e/fuzz.sh $(((end - SECONDS) / 60 + 1))
-# New seeds each time: the hour is part of them.
+# Derive the seeds from the clock, so that each run uses new ones.
 seed=$(($(date +%s) % 1000000 * 1000))
 while [ "$SECONDS" -lt "$end" ]; do
     for members in 2 3 5 10; do

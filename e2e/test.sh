@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Every test, from pure to real, with one build for all of them.
-#   test.sh [check]    check: only what needs no other program
+# Runs all tests, from unit tests to real clusters, with one build for all of them.
+#   test.sh [check]    check: only the tests that need no other programs
 # Each tier prints its heading, its time and its own counts; the last line sums them up. A failing tier does not hide the
-# others. With CI=true a skipped test is a failure (the tests see to that themselves).
+# others. With CI=true a skipped test is a failure (the tests enforce this).
 set -uo pipefail
 cd "$(dirname "$0")/.."
 programs=$PWD/target/x86_64-unknown-linux-musl/debug
 passed=0 failed=0 log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
 
-# tier NAME COMMAND…: runs it, shows its output, adds up what its test runners counted (else one for the tier).
+# tier NAME COMMAND…: runs the command, shows its output, and adds up the counts of its test runners (or counts the tier as one).
 tier() {
     local name=$1 out="$log/out" began=$SECONDS p f status
     shift
@@ -30,7 +30,7 @@ tier() {
 # Tests of the whole workspace, so that all of them use the same build. Selected by target: --lib, --test NAME.
 tests() { cargo test --quiet --workspace "$@"; }
 
-# simulated SEEDS: clusters of each size with ten minutes of faults. The same seed must give the same run: one size shows it.
+# simulated SEEDS: clusters of each size with ten minutes of faults. The same seed must give the same run: one size checks that.
 simulated() {
     local members twice=(--twice)
     for members in 2 3 5 10; do
@@ -54,15 +54,15 @@ if [ "${1-}" = check ]; then
     finish
 fi
 
-# The Kubernetes programs take some minutes of Go's compiler the first time, the checkers of charts two of
-# downloading: begin in the background.
+# The first time, compiling the Kubernetes programs and downloading the chart checkers take several minutes,
+# so start them in the background.
 { nice -n 15 e2e/kube/build.sh helm && nice -n 15 e2e/checkers.sh; } >"$log/kube-build" 2>&1 &
 kube_build=$!
 
 tier "format" cargo fmt --all --check
 if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "unit tests" tests --lib --test project --test decoders
-    # The linter compiles everything in its own way: in the background of tiers that leave a core idle.
+    # Clippy needs a separate build, so run it in the background of tiers that leave a core idle.
     nice -n 15 cargo clippy --quiet --workspace --all-targets --target-dir target/lints -- -D warnings >"$log/lints" 2>&1 &
     lints=$!
     tier "members in one process" tests --test it
@@ -70,11 +70,11 @@ if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "processes, a real InfluxDB, recorded cases, faults" e2e/processes.sh
     tier "demo" e2e/demo/demo.py --programs "$programs"
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx
-    # Waited for here: a tier runs in a subshell, whose child the build is not.
+    # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
     if wait "$kube_build"; then
         tier "charts, alerts, images" tests --test charts
         tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"
-    else tier "a real Kubernetes" bash -c "cat '$log/kube-build'; echo the Kubernetes programs or the checkers of charts could not be built; exit 1"; fi
+    else tier "a real Kubernetes" bash -c "cat '$log/kube-build'; echo the Kubernetes programs or the chart checkers could not be built; exit 1"; fi
     wait "$lints"
     tier "lints" bash -c "cat '$log/lints'; exit $?"
 fi

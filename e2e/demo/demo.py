@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""A cluster of three at work, told as it happens: every claim is checked, the first that fails ends the demo.
+"""A narrated demo of a cluster with three members. Every claim is checked, and the first failure ends the demo.
 
 demo.py --programs DIR [--influx]
 
-Starts three kapacitord on this machine (127.0.1.1 to 127.0.1.3), a receiver of alerts, with --influx a real influxd that
-feeds them through subscriptions; ends them all. The verdict is counted in the file that the receiver writes: copies per
-event id and time. Exit code 0 when everything was as told.
+Starts three kapacitord processes (127.0.1.1 to 127.0.1.3), an alert receiver and, with --influx, a real influxd that
+feeds them through subscriptions. Stops them all at the end. The result comes from the receiver's file: copies per
+event id and time. Exit code 0 if all checks passed.
 """
 import argparse, collections, contextlib, json, os, shutil, signal, socket, subprocess, sys, tempfile, time, urllib.parse, urllib.request
 
@@ -33,7 +33,7 @@ data_dir = "{dir}/data"
 [cluster]
   bind-address = "{host}:{port0}"
 [alert]
-  delay-per-member = "{delay:g}s"       # short, so that the demo is: the default is 10s
+  delay-per-member = "{delay:g}s"       # short, to keep the demo quick: the default is 10s
 [logging]
   level = "INFO"
 [[influxdb]]
@@ -57,8 +57,8 @@ bind-address = "127.0.1.9:{backup_port}"
 START = time.time()
 
 
-class Untrue(Exception):
-    """Something is not as told."""
+class CheckFailed(Exception):
+    """A check of the demo failed."""
 
 
 def say(text):
@@ -66,7 +66,7 @@ def say(text):
 
 
 def until(what, ask, within=20.0):
-    """Asks until the answer is true, and gives it."""
+    """Polls until the result is true, and returns it."""
     end = time.time() + within
     while True:
         try:
@@ -78,13 +78,13 @@ def until(what, ask, within=20.0):
         if seen:
             return seen
         if time.time() > end:
-            raise Untrue('%s: not within %g s (%r)' % (what, within, why))
+            raise CheckFailed('%s: timed out after %g s (%r)' % (what, within, why))
         time.sleep(0.02)
 
 
 def check(what, true, seen=''):
     if not true:
-        raise Untrue('%s (%s)' % (what, seen))
+        raise CheckFailed('%s (%s)' % (what, seen))
 
 
 def http(url, body=None):
@@ -93,7 +93,7 @@ def http(url, body=None):
 
 
 def free_ports():
-    """The usual ports if they are free on our addresses, else some that are."""
+    """Returns the default ports if they are free on the demo's addresses, or else other free ports."""
     for base in [9090, *range(19090, 29090, 10)]:
         try:
             with contextlib.ExitStack() as stack:
@@ -105,11 +105,11 @@ def free_ports():
             return base
         except OSError:
             continue
-    raise Untrue('no free ports')
+    raise CheckFailed('no free ports')
 
 
 class World:
-    """Everything that runs; ended in `close`, whatever happens."""
+    """All running processes. `close` always stops them."""
 
     def __init__(self, programs, influx):
         self.programs, self.influx = os.path.abspath(programs), influx
@@ -130,7 +130,7 @@ class World:
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
-            raise Untrue('%s did not end' % name)
+            raise CheckFailed('%s did not exit' % name)
 
     def close(self):
         for process in self.processes.values():
@@ -186,7 +186,7 @@ class World:
         return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith(metric))
 
     def user(self, at, *words, show=True):
-        """What a user types on the host of member `at`."""
+        """Runs a command as a user would on the host of member `at`."""
         environment = {**os.environ, 'KAPACITOR_URL': 'http://' + self.address(at, 'http'), 'KAPACITOR_CONFIG_PATH': self.conf(at)}
         shown = ' '.join(w.replace(self.dir + '/', '') for w in words)
         print('        %s$ %s' % (at, shown), flush=True)
@@ -216,7 +216,7 @@ class World:
         until('%s see each other alive and ready' % ', '.join(names), ask)
 
     def point(self, members):
-        """Writes one point over the threshold; how many seconds until its alert arrived."""
+        """Writes one point over the threshold. Returns the seconds until its alert arrived."""
         before, written = set(self.delivered()), time.time()
         line = b'cpu,host=web usage=97.5 %d' % (int(written * 1e6) * 1000)
         if self.influx:
@@ -229,7 +229,7 @@ class World:
         return min(self.delivered()[new.pop()]) - written
 
     def nothing_more(self):
-        """Each member's turn for what was raised so far has passed, and every alert has one copy."""
+        """Waits until every member has had its turn for all raised alerts, then checks that each arrived once."""
         last = time.time()
         until('a quiet time', lambda: time.time() > last + DELAY * len(NAMES))
         copies = self.delivered()
@@ -238,11 +238,11 @@ class World:
 
 
 def form(world):
-    say('Three members start, each for itself.')
+    say('Three standalone members start.')
     for name in NAMES:
         world.start_member(name)
     world.user('one', 'kapacitorctl', 'member', 'list')
-    say('The first one takes the other two into its cluster, each by its invitation.')
+    say('The first one adds the other two to its cluster, each with an invitation code.')
     for name in NAMES[1:]:
         command = world.user(name, 'kapacitorctl', 'member', 'invite')
         world.user('one', *command.split())
@@ -253,7 +253,7 @@ def form(world):
 
 
 def define(world, receiver):
-    say('A task and a handler of its topic are defined, each on any member.')
+    say('A task and a handler for its topic are defined. Any member will do.')
     task, handler = os.path.join(world.dir, 'cpu.tick'), os.path.join(world.dir, 'to-receiver.yaml')
     with open(task, 'w') as f:
         f.write(TASK)
@@ -268,7 +268,7 @@ def define(world, receiver):
         runs = lambda: json.loads(world.api(name, '/tasks/cpu'))['executing']
         until('member %s runs the task' % name, runs, 1.0)
     if world.influx:
-        say('InfluxDB sends every point to each member: each has made its own subscription.')
+        say('InfluxDB sends every point to each member, because each has created its own subscription.')
         answer = until('three subscriptions', lambda: subscriptions(world))
         for name, destination in answer:
             print('        %s -> %s' % (name, destination))
@@ -303,13 +303,13 @@ def fail_over(world):
     status = lambda: {m['rpc-address']: m['status'] for m in world.cluster(others[0])['members']}
     until('the dead member is seen', lambda: status()[world.address(actor, 'rpc')] == 'failed')
     world.user(others[0], 'kapacitorctl', 'member', 'list')
-    say('Member %s is started again, and nothing else is done.' % actor)
+    say('Member %s is restarted, with no further commands.' % actor)
     world.start_member(actor)
     world.all_alive(NAMES)
     world.user(actor, 'kapacitorctl', 'member', 'list')
     took = world.point(NAMES)
     world.nothing_more()
-    say('It is back by itself; an alert that all raised was delivered once, after %.0f ms.' % (took * 1000))
+    say('It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000))
 
 
 def remove(world):
@@ -318,17 +318,17 @@ def remove(world):
     world.user('one', 'kapacitorctl', 'member', 'remove', leaver['member-id'])
     world.all_alive(NAMES[:2])
     alone = lambda: world.cluster('three')['state'] == 'uninitialized'
-    until('the removed member is on its own', alone)
+    until('the removed member is standalone', alone)
     check('it keeps its id', world.cluster('three')['member-id'] == leaver['member-id'])
     world.user('three', 'kapacitorctl', 'member', 'list')
     world.user('one', 'kapacitorctl', 'member', 'list')
     took = world.point(NAMES)
-    say('The cluster of two goes on: one alert, after %.0f ms.' % (took * 1000))
+    say('The remaining two members keep working: one alert, after %.0f ms.' % (took * 1000))
 
 
 def tell(world):
     receiver = world.start_receiver()
-    say('A process of its own receives alerts at %s.' % receiver)
+    say('A separate process receives alerts at %s.' % receiver)
     if world.influx:
         world.start_influxd()
         say('A real influxd runs at %s.' % world.influx_url)
@@ -338,7 +338,7 @@ def tell(world):
     remove(world)
     n = world.nothing_more()
     check('four alerts', n == 4, n)
-    say('Verdict: %d alerts in the file of the receiver, one copy of each.' % n)
+    say('Result: %d alerts in the receiver\'s file, one copy of each.' % n)
     for name in [*NAMES, 'receiver'] + ['influxd'] * world.influx:
         world.end(name)
 
@@ -346,23 +346,23 @@ def tell(world):
 def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--programs', required=True, help='directory of kapacitord, kapacitorctl and kapacitor')
-    p.add_argument('--influx', action='store_true', help='take the points from a real influxd')
+    p.add_argument('--influx', action='store_true', help='get the points from a real influxd')
     a = p.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     world = World(a.programs, a.influx)
     try:
         tell(world)
-    except (Untrue, OSError) as e:
+    except (CheckFailed, OSError) as e:
         print('\nNOT AS TOLD: %s' % e, file=sys.stderr)
         for name in NAMES:
             log = os.path.join(world.dir, name + '.log')
             if os.path.exists(log):
                 lines = open(log, errors='replace').read().splitlines()[-15:]
-                print('--- %s said last:\n%s' % (name, '\n'.join(lines)), file=sys.stderr)
+                print('--- last output of %s:\n%s' % (name, '\n'.join(lines)), file=sys.stderr)
         return 1
     finally:
         world.close()
-    say('Everything was as told. Nothing is left running.')
+    say('All checks passed. Nothing is left running.')
     return 0
 
 

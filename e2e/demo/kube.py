@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""A cluster on a real Kubernetes: installed, grown, shrunk, stopped, described, deleted, and made again by Helm.
+"""A demo on a real Kubernetes: installs, scales, stops, describes and deletes a cluster, then recreates it with Helm.
 
-Tells what it does, shows the commands as a user types them, and checks each step; exit code 0 when everything was as
-told. Without KUBECONFIG it starts a Kubernetes of one node on this machine (root), brings the images there, and takes
-all away again; KUBE_KEEP=1 leaves it up. With KUBECONFIG it works on that cluster, in namespaces of its own; REGISTRY
+Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks
+passed. Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes
+it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY
 is where it finds the images kapacitor-operator and kapacitord (`make images` builds them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
 import argparse, json, os, re, shutil, signal, subprocess, sys, tempfile, time, urllib.parse
@@ -14,7 +14,7 @@ BIN = os.environ.get('KUBE_BIN') or os.path.join(KUBE, 'bin')
 RUN = '/run/e2e-kube'
 SYSTEM, SPACE = 'kapacitor-system', 'kapacitor-demo'
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
-# The steps of a member that leaves, as its events tell them.
+# The steps of a member that leaves, as its events report them.
 LEAVING = ['MemberRemovalPending', 'MemberUnsubscribing', 'MemberRemovalStarted', 'MemberRemovalRequested', 'MemberRemoved', 'ScalingDown', 'PodDeleted',
            'NoOrphanedSubscriptions', 'VolumeClaimDeleted', 'MemberRemovalFinished']
 START = time.time()
@@ -22,8 +22,8 @@ with open(os.path.join(ROOT, 'docs', 'kubernetes.md')) as f:
     PAGE = f.read()
 
 
-class Untrue(Exception):
-    """Something is not as told."""
+class CheckFailed(Exception):
+    """A check of the demo failed."""
 
 
 def say(text):
@@ -32,32 +32,32 @@ def say(text):
 
 def check(what, true, seen=''):
     if not true:
-        raise Untrue('%s (%s)' % (what, seen))
+        raise CheckFailed('%s (%s)' % (what, seen))
 
 
 def until(what, ask, within):
-    """Asks until the answer has its first part true; gives the second. How long it took is the third."""
+    """Polls until the first part of the result is true. Returns the second part and the elapsed time."""
     began = time.time()
     while True:
         good, seen = ask()
         if good:
             return seen, time.time() - began
         if time.time() - began > within:
-            raise Untrue('%s: not within %g s (%s)' % (what, within, seen))
+            raise CheckFailed('%s: timed out after %g s (%s)' % (what, within, seen))
         time.sleep(0.2)
 
 
 def run(*words, stdin=None, quiet=True, may_fail=False):
     done = subprocess.run(words, input=stdin, capture_output=True, text=True, cwd=ROOT)
     if done.returncode != 0 and not may_fail:
-        raise Untrue('`%s` fails: %s' % (' '.join(words), (done.stderr or done.stdout).strip()[-2000:]))
+        raise CheckFailed('`%s` failed: %s' % (' '.join(words), (done.stderr or done.stdout).strip()[-2000:]))
     return done.stdout
 
 
 def user(*words, show=True):
-    """What a user types in the project's folder, as the manual has it."""
+    """Runs a command from the manual, as a user would in the project's folder."""
     shown = ' '.join("'%s'" % w if re.search(r'[{}]', w) else w for w in words)
-    # Where the images are is for each registry another thing to say.
+    # The image options differ between registries, so the manual does not have them.
     check('docs/kubernetes.md has this command', shown.partition(' --set image.')[0] in PAGE, shown)
     print('        $ ' + shown, flush=True)
     out = run(*words)
@@ -118,7 +118,7 @@ def identities():
 
 
 def influx(statement):
-    """Asks the InfluxDB through the API server, which reaches it wherever this runs."""
+    """Queries InfluxDB through the API server, which can reach it wherever the demo runs."""
     path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?' % SPACE + urllib.parse.urlencode({'q': statement})
     change = not statement.startswith('SHOW')
     out = run('kubectl', 'create', '--raw', path, '-f', '/dev/null') if change else run('kubectl', 'get', '--raw', path)
@@ -137,7 +137,7 @@ def subscribed(n):
 
 
 def events():
-    """(time, reason, note) of what was told of the resource, in order."""
+    """(time, reason, note) of the resource's events, in order."""
     ours = [e for e in items('events.events.k8s.io') if e['regarding'].get('kind') == 'KapacitorCluster']
     return sorted((e.get('eventTime') or e.get('deprecatedFirstTimestamp'), e['reason'], e.get('note', '')) for e in ours)
 
@@ -149,7 +149,7 @@ def install(helm_set):
     user('helm', 'install', 'kapacitor-operator', 'charts/kapacitor-operator', '-n', SYSTEM, '--create-namespace', *helm_set, show=4)
     run('kubectl', 'label', '--overwrite', 'namespace', SYSTEM, *RESTRICTED)
     run('kubectl', '-n', SYSTEM, 'rollout', 'status', 'deployment/kapacitor-operator', '--timeout=180s')
-    say('Two of them run under Pod Security `restricted`; one leads.')
+    say('Two replicas run under Pod Security `restricted`; one is the leader.')
 
 
 def begin_influxdb(image):
@@ -160,7 +160,7 @@ def begin_influxdb(image):
     run('kubectl', 'apply', '-f', '-', stdin=manifest)
     run('kubectl', 'rollout', 'status', 'deployment/influxdb', '--timeout=180s')
     influx('CREATE DATABASE telegraf')
-    say('An InfluxDB runs beside it, with a database `telegraf`. Its login lies in a Secret:')
+    say('An InfluxDB runs beside it, with a database `telegraf`. Its login is stored in a Secret:')
     user('kubectl', 'create', 'secret', 'generic', 'influxdb', '--from-literal=influxdb-user=kapacitor', '--from-literal=influxdb-password=demo')
 
 
@@ -176,7 +176,7 @@ def make():
     listed = user('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')
     check('three members by their stable names', members(listed) == [host(o) for o in range(3)], listed)
     subscribed(3)
-    say('Each of them subscribed to the InfluxDB for itself: every member gets every point.')
+    say('Each of them has its own subscription in InfluxDB, so every member gets every point.')
 
 
 def grow():
@@ -207,12 +207,12 @@ def shrink():
     for gone in [4, 3, 2]:
         name = 'member %d (%s)' % (gone, ids[gone])
         steps = [reason for _, reason, note in told if name in note and reason in LEAVING]
-        check('the events tell how member %d left' % gone, steps == LEAVING, steps)
+        check('the events show how member %d left' % gone, steps == LEAVING, steps)
     pending = [note.split()[1] for _, reason, note in told if reason == 'MemberRemovalPending']
     check('the highest goes first', pending == ['4', '3', '2'], pending)
     claims = sorted(c['metadata']['name'] for c in items('pvc'))
     check('their volumes are deleted, the others are not', claims == ['data-demo-0', 'data-demo-1'], claims)
-    say('Three left, one after the other, within %.0f s, and no subscription of theirs is left. The last one, in events:' % took)
+    say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events of the last one:' % took)
     for _, reason, note in told:
         if 'member 2 (%s)' % ids[2] in note and reason in LEAVING:
             print('        %-20s %s' % (reason, note), flush=True)
@@ -235,13 +235,13 @@ def stop():
 
 
 def describe():
-    say('What happened, and why, stands in the resource.')
+    say('The resource shows what happened, and why.')
     text = user('kubectl', 'describe', 'kc', 'demo', show=False)
     told = text[text.index('Events:'):].splitlines()
     for line in told[:3] + ['  …'] + told[-3:]:
         print('        ' + line[:150], flush=True)
     for word in ['MembersInSync', 'SubscriptionsClean', 'MemberRemoved', 'ScalingDown', 'MemberRemovalFinished']:
-        check('the description tells of %s' % word, word in text)
+        check('the description mentions %s' % word, word in text)
 
 
 def delete():
@@ -250,8 +250,8 @@ def delete():
     user('kubectl', 'delete', 'kc', 'demo')
     check('it is gone', get('kc', 'demo') == {})
     check('and no subscription is left behind', subscriptions() == [], subscriptions())
-    check('nor a pod', not pods(), pods())
-    say('Its subscriptions were dropped, then it went. Volumes are kept, as storage.whenDeleted says.')
+    check('no pod is left behind', not pods(), pods())
+    say('Its subscriptions were dropped, then it was removed. Volumes are kept, as storage.whenDeleted specifies.')
     return before
 
 
@@ -262,22 +262,22 @@ def by_chart(before):
     now = identities()
     check('the members found their volumes again', now[0] == before[0] and all(now[1][o] == before[1][o] for o in range(2)), (before, now))
     subscribed(3)
-    say('Three members after %.0f s: two found their volumes again, so it is the cluster that it was.' % took)
+    say('Three members after %.0f s: two reused their volumes, so it is the same cluster as before.' % took)
     user('helm', 'uninstall', 'demo', show=1)
-    until('the resource goes with its chart', lambda: (get('kc', 'demo') == {}, 'it is there'), 120)
+    until('the resource is deleted with its chart', lambda: (get('kc', 'demo') == {}, 'it still exists'), 120)
     check('no subscription is left behind', subscriptions() == [], subscriptions())
 
 
 def leave():
-    say('The operator goes.')
+    say('The operator is uninstalled.')
     user('helm', 'uninstall', 'kapacitor-operator', '-n', SYSTEM)
     check('the definition stays', get('crd', 'kapacitorclusters.kapacitor.dev') != {})
 
 
-# --- where it happens --------------------------------------------------------------------------------------------------
+# --- the Kubernetes to use ---------------------------------------------------------------------------------------------
 
 class Here:
-    """A Kubernetes of one node on this machine, with the images that a release would have published."""
+    """A one-node Kubernetes on this machine, with the images that a release would have published."""
 
     def __init__(self, programs):
         self.programs = os.path.abspath(programs)
@@ -286,8 +286,8 @@ class Here:
         self.started = False
 
     def begin(self):
-        check('one Kubernetes a machine: `make kube-down` stops the one that runs', not os.path.exists(RUN + '/kubelet.pid'))
-        say('A Kubernetes of one node is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.')
+        check('no other Kubernetes is running on this machine (`make kube-down` stops it)', not os.path.exists(RUN + '/kubelet.pid'))
+        say('A one-node Kubernetes is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.')
         run(os.path.join(KUBE, 'build.sh'), 'helm')
         self.started = True
         run(os.path.join(KUBE, 'up.sh'))
@@ -303,7 +303,7 @@ class Here:
             run(os.path.join(KUBE, 'down.sh'), may_fail=True)
             say('The Kubernetes is gone; nothing is left running.')
         elif self.started:
-            say('The Kubernetes is left up: export KUBECONFIG=%s; `make kube-down` stops it.' % self.config)
+            say('The Kubernetes is still running: export KUBECONFIG=%s; `make kube-down` stops it.' % self.config)
 
 
 class There:
@@ -318,11 +318,11 @@ class There:
 
     def begin(self):
         if not (shutil.which('kubectl') and shutil.which('helm')):
-            say('kubectl or helm is missing: both are built.')
+            say('kubectl or helm is missing, so both are built now.')
             run(os.path.join(KUBE, 'build.sh'), 'helm')
-        say('This happens on the Kubernetes of %s, in the namespaces %s and %s.' % (self.config, SYSTEM, SPACE))
+        say('The demo uses the Kubernetes in %s, in the namespaces %s and %s.' % (self.config, SYSTEM, SPACE))
         for namespace in [SYSTEM, SPACE]:
-            check('the namespace %s is not there yet' % namespace, get('namespace', namespace) == {})
+            check('the namespace %s does not exist yet' % namespace, get('namespace', namespace) == {})
         self.started = True
 
     def end(self):
@@ -333,7 +333,7 @@ class There:
 
 def tell(place, work):
     place.begin()
-    # A copy, whose context is in the namespace of the demo: so every command is what a user types.
+    # Use a copy whose context has the demo's namespace, so that commands look as a user types them.
     mine = os.path.join(work, 'kubeconfig')
     shutil.copy(place.config, mine)
     os.environ['KUBECONFIG'] = mine
@@ -352,7 +352,7 @@ def tell(place, work):
 
 
 def diagnose():
-    """What there is to see of a failure."""
+    """Prints diagnostics after a failure."""
     for words in [['get', 'kc,sts,pods,pvc', '-A', '-o', 'wide'], ['get', 'kc', '-o', 'jsonpath={.items[*].status}'],
                   ['get', 'events', '--sort-by=.metadata.creationTimestamp'],
                   ['-n', SYSTEM, 'logs', '-l', 'app.kubernetes.io/name=kapacitor-operator', '--tail=20']]:
@@ -370,14 +370,14 @@ def main():
     work = tempfile.mkdtemp(prefix='kapacitor-kube-demo-')
     try:
         tell(place, work)
-    except (Untrue, OSError, LookupError) as e:
+    except (CheckFailed, OSError, LookupError) as e:
         print('\nNOT AS TOLD: %s' % e, file=sys.stderr)
         diagnose()
         return 1
     finally:
         place.end()
         shutil.rmtree(work, ignore_errors=True)
-    say('Everything was as told.')
+    say('All checks passed.')
     return 0
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Receives alerts over HTTP and appends a line per delivery to a file: time of arrival, event id, event time, level.
 
-receiver.py FILE [--address HOST:PORT]      prints the URL it listens on, then serves until it is ended
+receiver.py FILE [--address HOST:PORT]      prints the URL it listens on, then serves until it is stopped
 """
 import argparse, http.server, json, time
 

@@ -1,4 +1,4 @@
-//! A blocking HTTP client for tests: one request, one connection, everything readable.
+//! A blocking HTTP client for tests, with one connection per request.
 
 use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
@@ -7,38 +7,35 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-/// Longest time for connecting, and for each read and write.
+/// Timeout for connecting, and for each read and write.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What came back.
+/// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Status code.
     pub status: u16,
-    /// Header lines as they came.
+    /// Header lines as received.
     pub head: String,
-    /// Body.
     pub body: Vec<u8>,
 }
 
 impl Answer {
-    /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The body as JSON; `Null` when it is none.
+    /// The body as JSON, or `Null` if it is not JSON.
     pub fn json(&self) -> Json {
         serde_json::from_slice(&self.body).unwrap_or(Json::Null)
     }
 
-    /// A header's value; names in any case.
+    /// A header's value. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&str> {
         let pairs = self.head.lines().filter_map(|line| line.split_once(':'));
         pairs.filter(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, v)| v.trim()).next()
     }
 
-    /// Itself if it is a success; else what it says.
+    /// Turns a response that is not a success into an error.
     pub fn success(self) -> Result<Self, String> {
         if (200..300).contains(&self.status) {
             return Ok(self);
@@ -47,7 +44,7 @@ impl Answer {
     }
 }
 
-/// Asks and reads the whole answer.
+/// Sends a request and reads the whole response.
 pub fn request(
     to: SocketAddr,
     method: &str,
@@ -65,7 +62,7 @@ pub fn request(
     }
     let _ = write!(head, "Content-Length: {}\r\n\r\n", body.len());
     stream.write_all(head.as_bytes())?;
-    // Who is refused early still gets its answer: the rest of the body then does not matter.
+    // A server may refuse a request before it has read the body. Read its response anyway.
     let sent = stream.write_all(body);
     let mut answer = Vec::new();
     match stream.read_to_end(&mut answer) {

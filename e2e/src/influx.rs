@@ -1,4 +1,4 @@
-//! What a test says to an InfluxDB over HTTP, whether that is a process or a pod.
+//! An HTTP client for an InfluxDB under test, which may be a process or a pod.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -9,29 +9,27 @@ use serde_json::Value as Json;
 use crate::http;
 use crate::wait::until;
 
-/// An InfluxDB by the address of its HTTP API.
+/// An InfluxDB, identified by the address of its HTTP API.
 #[derive(Clone, Copy, Debug)]
 pub struct Influx(pub SocketAddr);
 
 impl Influx {
-    /// Address of its HTTP API.
     pub fn http(&self) -> SocketAddr {
         self.0
     }
 
-    /// URL of its HTTP API.
     pub fn url(&self) -> String {
         format!("http://{}", self.0)
     }
 
-    /// Waits until it answers.
+    /// Waits until InfluxDB responds.
     pub fn await_answer(&self, within: Duration) {
-        until(within, "influxd answers", || {
+        until(within, "influxd responds", || {
             http::request(self.0, "GET", "/ping", &[], b"").map(|_| ())
         });
     }
 
-    /// Runs a statement that must succeed; what it answered.
+    /// Runs a statement that must succeed, and returns the result.
     pub fn query(&self, statement: &str) -> Json {
         self.query_as("", statement)
     }
@@ -39,18 +37,18 @@ impl Influx {
     /// [`Influx::query`] with a login: `&u=USER&p=PASSWORD`.
     pub fn query_as(&self, login: &str, statement: &str) -> Json {
         let path = format!("/query?q={}{login}", escaped(statement));
-        let answer = http::request(self.http(), "POST", &path, &[], b"").expect("influxd answers");
+        let answer = http::request(self.http(), "POST", &path, &[], b"").expect("influxd responds");
         let json = answer.json();
         let error = json["error"].as_str().or_else(|| json["results"][0]["error"].as_str());
         assert_eq!((answer.status, error), (200, None), "{statement}");
         json
     }
 
-    /// Writes line protocol; it must be taken.
+    /// Writes line protocol, which must be accepted.
     pub fn write(&self, database: &str, lines: &str) {
         let path = format!("/write?db={}", escaped(database));
         let answer = http::request(self.http(), "POST", &path, &[], lines.as_bytes());
-        answer.expect("influxd answers").success().expect("influxd takes the points");
+        answer.expect("influxd responds").success().expect("influxd accepts the points");
     }
 
     /// All subscriptions: (database, name) to destinations. InfluxDB's own database is left out.

@@ -11,10 +11,10 @@ use crate::influx::Influx;
 use crate::process::Process;
 use crate::{host, program};
 
-/// An InfluxDB that may run, be stopped, and run again with the same data.
+/// An InfluxDB that can be stopped and restarted with the same data.
 #[derive(Debug)]
 pub struct Influxd {
-    // Dropped first: its log lies in the directory.
+    // Dropped first, because its log is in the directory.
     process: Option<Process>,
     host: Ipv4Addr,
     api: Influx,
@@ -32,19 +32,19 @@ impl Deref for Influxd {
 }
 
 impl Influxd {
-    /// Starts one. `None`: skipped.
+    /// Starts an InfluxDB. Returns `None` if the test is skipped.
     pub fn start() -> Option<Self> {
         Self::start_on(host::fresh())
     }
 
-    /// Starts one on this address of the machine.
+    /// Starts an InfluxDB on this local address.
     pub fn start_on(host: Ipv4Addr) -> Option<Self> {
         let mut influxd = Self::prepare_on(host)?;
         influxd.run();
         Some(influxd)
     }
 
-    /// One that does not run yet.
+    /// Prepares an InfluxDB without starting it.
     pub fn prepare() -> Option<Self> {
         Self::prepare_on(host::fresh())
     }
@@ -56,16 +56,16 @@ impl Influxd {
         Some(Self { host, api, program, directory, auth: false, process: None })
     }
 
-    /// From the next start on it asks for user and password.
+    /// Requires a user and password from the next start.
     pub fn set_auth(&mut self, auth: bool) -> &mut Self {
         self.auth = auth;
         self
     }
 
-    /// Starts the process and waits until it answers.
+    /// Starts the process and waits until it responds.
     pub fn run(&mut self) {
         let file = self.directory.path().join("influxdb.conf");
-        std::fs::write(&file, self.config()).expect("the directory takes files");
+        std::fs::write(&file, self.config()).expect("the directory is writable");
         let mut command = std::process::Command::new(&self.program);
         command.arg("-config").arg(&file);
         let log = self.directory.path().join("log");

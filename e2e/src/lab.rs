@@ -1,9 +1,9 @@
-//! A network of its own: hosts with cables that can be pulled and packets that get lost.
+//! An isolated network whose links can be cut or made to lose packets.
 //!
-//! Each host is a network namespace, joined to the others by a bridge in one more, which the test's
-//! thread enters: what the thread starts (receivers, kapacitorctl) is beside the hosts and always
-//! reaches them, whatever is cut between them. Any number of labs run side by side with the same
-//! addresses. Needs root, if only of a namespace of its own (`e2e/rootless.sh`); without it the test is
+//! Each host is a network namespace. A bridge in one more namespace connects them, and the test's
+//! thread enters that one. Anything that the thread starts (receivers, kapacitorctl) can always reach
+//! all hosts, whichever links between them are cut. Any number of labs can run in parallel with the same
+//! addresses. A lab needs root, at least in a user namespace (`e2e/rootless.sh`); without it the test is
 //! skipped.
 
 use std::fmt::Write as _;
@@ -18,10 +18,10 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::program::skip;
 
-/// Labs of one test process.
+/// Number of labs that this test process has created.
 static NEXT: AtomicU32 = AtomicU32::new(1);
 
-/// Start of the names of all namespaces; the process follows.
+/// Prefix of all namespace names. The process id follows it.
 const PREFIX: &str = "kapacitor";
 
 /// A running network; it is taken down when dropped.
@@ -35,20 +35,19 @@ pub struct Lab {
 /// A host of a lab, or of this machine.
 #[derive(Clone, Debug)]
 pub struct Host {
-    /// Its address.
     pub address: Ipv4Addr,
-    /// Its namespace; none is this machine's.
+    /// `None` for this machine's namespace.
     pub(crate) namespace: Option<PathBuf>,
 }
 
 impl Lab {
-    /// Address of the test itself: for receivers.
+    /// Address of the test itself, for receivers.
     pub const HERE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 254);
 
-    /// A network of so many hosts; the calling thread is in it until the lab is dropped.
+    /// Creates a network with this many hosts. The calling thread stays in it until the lab is dropped.
     pub fn enter(hosts: u8) -> Option<Self> {
         if !rustix::process::geteuid().is_root() {
-            skip("only root can make network namespaces: run it by e2e/rootless.sh");
+            skip("only root can create network namespaces: run the test with e2e/rootless.sh");
             return None;
         }
         sweep();
@@ -67,7 +66,7 @@ impl Lab {
         Host { address: address(n), namespace: Some(path_of(&self.host_name(n))) }
     }
 
-    /// From now on only hosts of one group hear each other. Who is in no group hears nobody.
+    /// Partitions the network into groups. A host that is in no group is cut off from all others.
     pub fn split(&self, groups: &[&[usize]]) {
         for n in 0..usize::from(self.hosts) {
             let group = groups.iter().find(|group| group.contains(&n));
@@ -78,24 +77,24 @@ impl Lab {
         }
     }
 
-    /// From now on `n` does not hear `from`, who still hears `n`.
+    /// Drops all packets from `from` to `n`, but not those in the other direction.
     pub fn deafen(&self, n: usize, from: &[usize]) {
         self.filter(n, "cut", from, "drop");
     }
 
-    /// From now on `n` gets no UDP packet of `from`.
+    /// Drops UDP packets from `from` to `n`.
     pub fn cut_udp(&self, n: usize, from: &[usize]) {
         self.filter(n, "cut", from, "meta l4proto udp drop");
     }
 
-    /// All cables are whole again.
+    /// Restores all links.
     pub fn heal(&self) {
         for n in 0..usize::from(self.hosts) {
             self.filter(n, "cut", &[], "drop");
         }
     }
 
-    /// Every host loses so many of a hundred UDP packets that come in from other hosts.
+    /// Makes every host drop this percentage of the UDP packets from other hosts.
     pub fn lose_udp(&self, percent: u8) {
         let all: Vec<usize> = (0..usize::from(self.hosts)).collect();
         for n in 0..usize::from(self.hosts) {
@@ -105,7 +104,7 @@ impl Lab {
         }
     }
 
-    /// UDP packets that [`Lab::lose_udp`] took.
+    /// Number of UDP packets that [`Lab::lose_udp`] has dropped.
     pub fn lost(&self, n: usize) -> u64 {
         let mut list = self.at(n, "nft");
         list.args(["list", "table", "inet", "loss"]);
@@ -114,8 +113,8 @@ impl Lab {
         counts.filter_map(|c| c.split(' ').next()?.parse::<u64>().ok()).sum()
     }
 
-    /// Bytes that host `n` has sent to and received from host `other` by TCP port `port`, from a call of
-    /// [`Lab::meter`] on.
+    /// Bytes that host `n` has sent to and received from host `other` on TCP port `port`, since the call of
+    /// [`Lab::meter`].
     pub fn metered(&self, n: usize) -> u64 {
         let mut list = self.at(n, "nft");
         list.args(["list", "table", "inet", "metered"]);
@@ -124,8 +123,8 @@ impl Lab {
         counts.filter_map(|c| c.split_whitespace().next()?.parse::<u64>().ok()).sum()
     }
 
-    /// Begins to count the bytes, headers included, of TCP between host `n` and this port of the others
-    /// and of itself.
+    /// Starts counting the TCP bytes, including headers, between host `n` and the others, with this port
+    /// on either side.
     pub fn meter(&self, n: usize, port: u16) {
         let rules = format!(
             "table inet metered\ndelete table inet metered\ntable inet metered {{\n\
@@ -137,7 +136,7 @@ impl Lab {
         self.nft(n, &rules);
     }
 
-    /// Replaces a table of the host: what comes from `from` meets the verdict.
+    /// Replaces an nftables table of the host with one that applies the verdict to packets from `from`.
     fn filter(&self, n: usize, table: &str, from: &[usize], verdict: &str) {
         let mut rules = format!("table inet {table}\ndelete table inet {table}\n");
         if !from.is_empty() {
@@ -198,7 +197,7 @@ impl Drop for Lab {
     }
 }
 
-/// Runs `what` in a thread that is in the host's network, as what it starts will be.
+/// Runs `what` in a thread in the host's network. Processes that it starts inherit the network.
 pub(crate) fn within<T: Send>(host: &Host, what: impl FnOnce() -> T + Send) -> T {
     let Some(namespace) = &host.namespace else { return what() };
     std::thread::scope(|scope| {
@@ -211,7 +210,7 @@ pub(crate) fn within<T: Send>(host: &Host, what: impl FnOnce() -> T + Send) -> T
 }
 
 fn enter(namespace: &Path) {
-    let file = File::open(namespace).expect("the namespace is there");
+    let file = File::open(namespace).expect("the namespace exists");
     let network = Some(LinkNameSpaceType::Network);
     move_into_link_name_space(file.as_fd(), network).expect("root enters any network");
 }
@@ -228,7 +227,7 @@ fn delete(name: &str) {
     let _ = Command::new("ip").args(["netns", "delete", name]).stderr(Stdio::null()).status();
 }
 
-/// Takes down what test processes left that were killed.
+/// Removes the namespaces that killed test processes have left behind.
 fn sweep() {
     for entry in std::fs::read_dir("/run/netns").into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -246,10 +245,10 @@ fn run(program: &str, arguments: &[&str], input: &str) {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap_or_else(|e| panic!("{program} starts: {e}"));
-    let mut stdin = child.stdin.take().expect("it is piped");
-    stdin.write_all(input.as_bytes()).expect("it reads");
+    let mut stdin = child.stdin.take().expect("stdin is piped");
+    stdin.write_all(input.as_bytes()).expect("the command reads its input");
     drop(stdin);
-    let output = child.wait_with_output().expect("it ends");
+    let output = child.wait_with_output().expect("the command exits");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(output.status.success(), "{program} {arguments:?} failed: {said}\n{input}");
 }

@@ -1,12 +1,12 @@
-//! Programs as processes: what the tests from outside share.
+//! Shared code for end-to-end tests that run the programs as processes.
 //!
-//! A test starts members ([`Member`]), a real InfluxDB ([`Influxd`]) and something that receives
-//! alerts ([`Receiver`]), each on a loopback address of its own ([`host::fresh`]), so that any number
-//! of tests run side by side. It waits on conditions with [`until`], never on the clock. Whatever a
-//! test started ends with it, and a failure prints the logs.
+//! A test starts members ([`Member`]), a real InfluxDB ([`Influxd`]) and a receiver of
+//! alerts ([`Receiver`]), each on a separate loopback address ([`host::fresh`]), so that any number
+//! of tests can run in parallel. It waits for conditions with [`until`], never for a fixed time. All
+//! processes end with the test, and a failure prints their logs.
 //!
-//! `KAPACITOR_PROGRAMS` is the directory of the programs under test; without it those that were built with the tests.
-//! A test whose programs are missing says so and passes; with `CI=true` it fails ([`program::need`]).
+//! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own build.
+//! If a program is missing, the test prints a note and passes; with `CI=true` it fails ([`program::need`]).
 
 pub mod host;
 pub mod http;

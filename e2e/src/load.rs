@@ -1,5 +1,5 @@
-//! Writes events at a steady pace to any number of members, as InfluxDB's subscriptions do, and finds out which of
-//! them were taken, which arrived at the receiver, and how often.
+//! Writes events at a steady rate to any number of members, as InfluxDB's subscriptions do. Tracks which events
+//! were accepted, which arrived at the receiver, and how often.
 //!
 //! Each event has a number, which is the `n` of its point and, by [`Load::script`], its alert's message.
 
@@ -19,10 +19,10 @@ use crate::wait::until;
 /// Time between two writes to a member.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// Writes that wait for a slow member; then its points are dropped, as InfluxDB does.
+/// Most writes that may wait for a slow member. Further points are dropped, as in InfluxDB.
 const WAITING: usize = 100;
 
-/// The events that a test has written, and the numbers of those that at least one member has taken.
+/// The events that a test has written, and the numbers of those that at least one member has accepted.
 #[derive(Clone, Debug, Default)]
 pub struct Events {
     taken: Arc<Mutex<BTreeSet<u64>>>,
@@ -37,7 +37,7 @@ pub struct Load {
     clock: Option<JoinHandle<()>>,
 }
 
-/// Who is written to, with the line of writes that wait for it.
+/// A member to write to, with its queue of writes.
 type Targets = Arc<Mutex<BTreeMap<SocketAddr, SyncSender<Batch>>>>;
 
 /// Points of one write, and their numbers.
@@ -48,7 +48,7 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Events {
-    /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request each; their
+    /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request each. Returns their
     /// numbers.
     pub fn write(&self, members: &[SocketAddr], count: u64, topics: u64) -> Range<u64> {
         let (lines, numbers) = self.batch(count, topics);
@@ -61,7 +61,7 @@ impl Events {
     fn batch(&self, count: u64, topics: u64) -> (String, Range<u64>) {
         let first = self.next.fetch_add(count, Ordering::Relaxed);
         let numbers = first..first + count;
-        // One millisecond apart, so that each is a point of its own.
+        // One millisecond apart, so that each is a separate point.
         let line = |n: u64| {
             let time = 1_700_000_000_000_000_000 + n * 1_000_000;
             format!("m{},host=h{} value=99,n={n}i {time}", n % topics, n % 97)
@@ -69,7 +69,7 @@ impl Events {
         (numbers.clone().map(line).collect::<Vec<_>>().join("\n"), numbers)
     }
 
-    /// One write; whether it was taken.
+    /// Sends one write. Returns true if it was accepted.
     fn deliver(&self, member: SocketAddr, lines: &str, numbers: Range<u64>) -> bool {
         let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
         let answer = http::request(member, "POST", path, &[], lines.as_bytes());
@@ -80,36 +80,36 @@ impl Events {
         taken
     }
 
-    /// Number of the next event: all that were made so far are below.
+    /// Number of the next event. All earlier events have lower numbers.
     pub fn next(&self) -> u64 {
         self.next.load(Ordering::Relaxed)
     }
 
-    /// How many events were taken.
+    /// How many events were accepted.
     pub fn taken(&self) -> usize {
         lock(&self.taken).len()
     }
 
-    /// The numbers of all events that were taken.
+    /// The numbers of all accepted events.
     pub fn numbers(&self) -> BTreeSet<u64> {
         lock(&self.taken).clone()
     }
 
-    /// Numbers of taken events that the receiver lacks.
+    /// Numbers of accepted events that have not reached the receiver.
     pub fn missing(&self, receiver: &Receiver) -> Vec<u64> {
         let copies = copies(receiver);
         lock(&self.taken).iter().filter(|n| !copies.contains_key(n)).copied().collect()
     }
 
-    /// Waits until some member has taken each event that was made.
+    /// Waits until each event has been accepted by some member.
     pub fn all_taken(&self, within: Duration) {
-        until(within, "every event is taken by some member", || {
+        until(within, "every event is accepted by some member", || {
             let (taken, made) = (self.taken() as u64, self.next());
             if taken == made { Ok(()) } else { Err(format!("{taken} of {made}")) }
         });
     }
 
-    /// Waits until the receiver has every event that was taken.
+    /// Waits until the receiver has every accepted event.
     pub fn all_received(&self, receiver: &Receiver, within: Duration) {
         let mut last = (usize::MAX, Vec::new());
         until(within, "every event is received", || {
@@ -144,13 +144,13 @@ pub fn copies(receiver: &Receiver) -> BTreeMap<u64, usize> {
     copies
 }
 
-/// Events that came more often than once, with how often.
+/// Events that arrived more than once, with their counts.
 pub fn repeated(receiver: &Receiver) -> BTreeMap<u64, usize> {
     copies(receiver).into_iter().filter(|(_, n)| *n > 1).collect()
 }
 
 impl Load {
-    /// The script of a task that makes an alert on topic `tK` of each point of `mK`.
+    /// The script of a task that raises an alert on topic `tK` for each point of `mK`.
     pub fn script(topic: u64) -> String {
         format!(
             "stream|from().measurement('m{topic}').groupBy('host')\
@@ -159,7 +159,7 @@ impl Load {
         )
     }
 
-    /// Starts to write `rate` events a second over so many topics to the members of [`Load::set`].
+    /// Starts writing `rate` events per second, spread over this many topics, to the members of [`Load::set`].
     pub fn start(events: &Events, rate: u64, topics: u64) -> Self {
         let (stop, targets) = (Arc::new(AtomicBool::new(false)), Targets::default());
         let (stopped, to, events) = (stop.clone(), targets.clone(), events.clone());
@@ -203,7 +203,7 @@ impl Load {
         }
     }
 
-    /// Stops; what waits for slow members is still written.
+    /// Stops the load. Writes that are queued for slow members are still sent.
     pub fn stop(mut self) {
         self.end();
     }

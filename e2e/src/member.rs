@@ -19,16 +19,16 @@ use crate::process::Process;
 use crate::program::{self, Said};
 use crate::wait::until;
 
-/// Longest time a member may take to serve, in a debug build on a busy machine.
+/// Longest time that a member may need to start, in a debug build on a busy machine.
 const START: Duration = Duration::from_secs(30);
 
 /// The key of all members, so that they can be added without an invitation.
 const KEY: &str = "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=";
 
-/// A member that may run, be killed, and run again with the same data.
+/// A member that can be killed and restarted with the same data.
 #[derive(Debug)]
 pub struct Member {
-    // Dropped first: its log lies in the directory.
+    // Dropped first, because its log is in the directory.
     process: Option<Process>,
     host: Host,
     program: PathBuf,
@@ -38,19 +38,19 @@ pub struct Member {
     sections: BTreeMap<String, BTreeMap<String, String>>,
     /// Environment of the next start.
     environment: BTreeMap<String, String>,
-    /// It is a build that dies where [`Member::arm`] says.
+    /// True for a build that crashes at the step set by [`Member::arm`].
     faulty: bool,
 }
 
 impl Member {
-    /// Starts a member with the defaults of [`Member::prepare`]. `None`: skipped.
+    /// Starts a member with the defaults of [`Member::prepare`]. Returns `None` if the test is skipped.
     pub fn start() -> Option<Self> {
         let mut member = Self::prepare()?;
         member.run();
         Some(member)
     }
 
-    /// A member that does not run yet: `delay-per-member` 3s, no InfluxDB, its log at DEBUG.
+    /// Prepares a member without starting it: `delay-per-member` 3s, no InfluxDB, log level DEBUG.
     pub fn prepare() -> Option<Self> {
         Self::prepare_on(Host { address: host::fresh(), namespace: None })
     }
@@ -87,13 +87,13 @@ impl Member {
             member.set(section, key, &format!("{value:?}"));
         }
         member.set("[[influxdb]]", "enabled", "false");
-        // Tests have no login, and handlers that run programs or write anywhere.
+        // Tests have no login, but use handlers that run programs or write to any path.
         member.set("[alert]", "allow-exec", "true");
         member.set("[cluster]", "keys", &format!("[{KEY:?}]"));
         Some(member)
     }
 
-    /// From the next start on it has no key in its configuration and makes its own, as by default.
+    /// Removes the key from the configuration, so that the member generates one at its next start.
     pub fn with_own_key(mut self) -> Self {
         self.set("[cluster]", "keys", "[]");
         self
@@ -106,7 +106,7 @@ impl Member {
         self
     }
 
-    /// From the next start on it is a build with debug assertions, which has fault points.
+    /// Uses a build with debug assertions, which has fault points, from the next start.
     pub fn set_faulty(&mut self) -> Option<&mut Self> {
         self.program = program::need_debug("kapacitord")?;
         self.faulty = true;
@@ -119,14 +119,14 @@ impl Member {
         self
     }
 
-    /// From now on it dies at this step ([`Member::set_faulty`]; steps: `daemon/src/fault.rs`).
+    /// Makes the member crash at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/fault.rs`).
     pub fn arm(&self, step: &str) {
-        // Moved into its place whole: half a step is no step.
+        // Rename the file into place, so that the member never reads a partial step name.
         let (file, new) = (self.fault_file(), self.directory.path().join("fault.new"));
         std::fs::write(&new, step).and_then(|()| std::fs::rename(&new, file)).expect("written");
     }
 
-    /// It dies at no step any more.
+    /// Undoes [`Member::arm`].
     pub fn disarm(&self) {
         if let Err(e) = std::fs::remove_file(self.fault_file()) {
             assert_eq!(e.kind(), io::ErrorKind::NotFound, "the fault file can be removed");
@@ -137,13 +137,13 @@ impl Member {
         self.directory.path().join("fault")
     }
 
-    /// Sets a variable of the environment of the next start alone.
+    /// Sets an environment variable for the next start only.
     pub fn set_variable(&mut self, name: &str, value: &str) -> &mut Self {
         self.environment.insert(name.to_owned(), value.to_owned());
         self
     }
 
-    /// Puts the data directory elsewhere.
+    /// Moves the data directory.
     pub fn set_data_dir(&mut self, dir: &Path) -> &mut Self {
         self.set("", "data_dir", &format!("{:?}", dir.display().to_string()))
     }
@@ -153,12 +153,12 @@ impl Member {
         &self.pidfile
     }
 
-    /// Puts the file of `-pidfile` elsewhere.
+    /// Moves the file of `-pidfile`.
     pub fn set_pidfile(&mut self, file: &Path) {
         file.clone_into(&mut self.pidfile);
     }
 
-    /// Starts the process and waits until it serves.
+    /// Starts the process and waits until its API responds.
     pub fn run(&mut self) {
         self.spawn();
         self.wait_until_it_serves();
@@ -177,17 +177,17 @@ impl Member {
         self.process = Some(process.expect("kapacitord can be started"));
     }
 
-    /// Waits until the API answers; panics when the process ends instead.
+    /// Waits until the API responds. Panics if the process exits instead.
     pub fn wait_until_it_serves(&mut self) {
-        until(START, "the member serves", || {
+        until(START, "the API responds", || {
             if let Some(status) = self.process().ended() {
-                panic!("kapacitord ended instead of serving: {status}");
+                panic!("kapacitord exited during its start: {status}");
             }
             self.get("/kapacitor/v1/live").map(|_| ())
         });
     }
 
-    /// Runs a member that is expected to end by itself; its status and log.
+    /// Runs a member that is expected to exit by itself. Returns its status and log.
     pub fn run_to_its_end(&mut self) -> (ExitStatus, String) {
         self.spawn();
         let status = self.process().wait(START);
@@ -195,14 +195,14 @@ impl Member {
         (status, self.log())
     }
 
-    /// kill -9; nothing happens when it does not run.
+    /// Sends SIGKILL, if the member is running.
     pub fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             process.kill();
         }
     }
 
-    /// SIGTERM, and waits for the end.
+    /// Sends SIGTERM and waits for the exit.
     pub fn stop(&mut self, within: Duration) -> ExitStatus {
         self.process().signal(Signal::TERM);
         let status = self.process().wait(within);
@@ -210,12 +210,10 @@ impl Member {
         status
     }
 
-    /// Sends a signal.
     pub fn signal(&mut self, signal: Signal) {
         self.process().signal(signal);
     }
 
-    /// The running process.
     pub fn process(&mut self) -> &mut Process {
         self.process.as_mut().expect("the member was started")
     }
@@ -225,42 +223,37 @@ impl Member {
         self.host.address
     }
 
-    /// Address of the HTTP API.
     pub fn http(&self) -> SocketAddr {
         (self.host(), 9092).into()
     }
 
-    /// Address of RPC.
     pub fn rpc(&self) -> SocketAddr {
         (self.host(), 9091).into()
     }
 
-    /// Address of gossip.
     pub fn gossip(&self) -> SocketAddr {
         (self.host(), 9090).into()
     }
 
-    /// URL of the HTTP API.
     pub fn url(&self) -> String {
         format!("http://{}", self.http())
     }
 
-    /// Directory of everything that belongs to it.
+    /// The directory that holds all files of this member.
     pub fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    /// Its data directory, unless it was put elsewhere.
+    /// The default data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")
     }
 
-    /// Its configuration file.
     pub fn config(&self) -> PathBuf {
         self.directory.path().join("kapacitor.conf")
     }
 
-    /// Everything it has logged, over all its runs.
+    /// The log of all its runs.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log_file()).unwrap_or_default()).into_owned()
     }
@@ -269,7 +262,7 @@ impl Member {
         self.directory.path().join("log")
     }
 
-    /// Writes the configuration and gives its place.
+    /// Writes the configuration and returns its path.
     pub fn write_config(&self) -> PathBuf {
         let mut text = String::new();
         for (section, keys) in &self.sections {
@@ -278,11 +271,11 @@ impl Member {
                 let _ = writeln!(text, "{key} = {value}");
             }
         }
-        std::fs::write(self.config(), text).expect("the directory takes files");
+        std::fs::write(self.config(), text).expect("the directory is writable");
         self.config()
     }
 
-    /// One request, with the member's own token where it asks for a login; the answer whatever its status.
+    /// Sends a request, with the member's token if it requires a login. Returns the response, whatever its status.
     pub fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
         let guarded = self.sections["[http]"].get("auth-enabled").is_some_and(|on| on == "true");
         if !guarded {
@@ -293,17 +286,17 @@ impl Member {
         http::request(self.http(), method, path, &[("Authorization", &login)], body)
     }
 
-    /// A request that must be answered with success.
+    /// Sends a request that must succeed.
     pub fn get(&self, path: &str) -> Result<Answer, String> {
         self.ask("GET", path, b"").map_err(|e| e.to_string())?.success()
     }
 
-    /// JSON below `/kapacitor/v1`.
+    /// Gets JSON from a path below `/kapacitor/v1`.
     pub fn json(&self, path: &str) -> Result<Json, String> {
         Ok(self.get(&format!("/kapacitor/v1{path}"))?.json())
     }
 
-    /// Sends JSON below `/kapacitor/v1`.
+    /// Sends JSON to a path below `/kapacitor/v1`.
     pub fn send(&self, method: &str, path: &str, body: &Json) -> Result<Answer, String> {
         let path = format!("/kapacitor/v1{path}");
         let answer = self.ask(method, &path, body.to_string().as_bytes());
@@ -362,7 +355,7 @@ impl Member {
         self.json("/cluster")
     }
 
-    /// Rpc address and status of all members, as this one sees them.
+    /// RPC address and status of all members, as this one sees them.
     pub fn roster(&self) -> Result<BTreeMap<String, String>, String> {
         let cluster = self.cluster()?;
         let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
@@ -370,13 +363,13 @@ impl Member {
         Ok(members.map(|m| (text(&m["rpc-address"]), text(&m["status"]))).collect())
     }
 
-    /// Runs `kapacitorctl WORDS…` against this member, with its configuration where one is read.
+    /// Runs `kapacitorctl WORDS…` against this member, with its configuration if the command reads one.
     pub fn ctl(&self, words: &[&str]) -> Said {
         let (url, config) = (self.url(), self.config().display().to_string());
         let mut all = vec!["-url", url.as_str()];
         all.extend(words);
         let mut environment = vec![("KAPACITOR_CONFIG_PATH", config.as_str())];
-        // Another host's token is not looked for: whoever administers it brings it.
+        // kapacitorctl does not look up the token of another host, so pass it as an administrator would.
         let token = std::fs::read_to_string(self.data_dir().join("admin.token"));
         if let (Some(_), Ok(token)) = (&self.host.namespace, &token) {
             environment.push(("KAPACITOR_ADMIN_TOKEN", token.trim()));
@@ -384,7 +377,7 @@ impl Member {
         program::run_with("kapacitorctl", &all, &environment)
     }
 
-    /// Runs `kapacitor WORDS…` against this member, with its configuration where one is read.
+    /// Runs `kapacitor WORDS…` against this member, with its configuration if the command reads one.
     pub fn cli(&self, words: &[&str]) -> Said {
         let (url, config) = (self.url(), self.config().display().to_string());
         let environment = [("KAPACITOR_URL", &*url), ("KAPACITOR_CONFIG_PATH", &*config)];

@@ -1,4 +1,4 @@
-//! A process with its log; ended when it is dropped, its log printed if the test failed.
+//! A process with its log. Dropping it kills the process, and prints the log if the test failed.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -13,7 +13,6 @@ use crate::wait::until;
 /// Lines of the log that a failure prints.
 const SHOWN: usize = 80;
 
-/// A running program.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
@@ -30,33 +29,32 @@ impl Process {
         Ok(Self { child, name: name.to_owned(), log: log.to_owned() })
     }
 
-    /// Its id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Everything it has said so far, earlier runs with the same log included.
+    /// All its output so far, including earlier runs with the same log.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
-    /// Its status if it has ended.
+    /// Its exit status, if it has exited.
     pub fn ended(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("a child can be asked")
+        self.child.try_wait().expect("the status of a child is readable")
     }
 
-    /// Sends a signal; nothing happens when it has ended.
+    /// Sends a signal, unless the process has exited.
     pub fn signal(&self, signal: Signal) {
         let _ = kill_process(Pid::from_child(&self.child), signal);
     }
 
-    /// kill -9, and waits for the end.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Waits for the end.
+    /// Waits for the exit.
     pub fn wait(&mut self, within: Duration) -> ExitStatus {
         let what = format!("{} ends", self.name);
         until(within, &what, || self.ended().ok_or("it runs"))

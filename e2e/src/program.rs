@@ -6,41 +6,41 @@ use std::process::{Command, Output};
 
 /// The root of the workspace.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e lies in the root").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
-/// A program of ours, or one of the system. `None` when it is missing: the test is skipped, which
-/// is said aloud, or with `CI=true` fails.
+/// Finds a program of this project or of the system. If it is missing, returns `None` and reports that
+/// the test is skipped, or fails with `CI=true`.
 pub fn need(name: &str) -> Option<PathBuf> {
     let found = find(name);
     if found.is_none() {
-        skip(&format!("there is no {name}; `make setup` and `make programs` bring everything"));
+        skip(&format!("{name} is missing; run `make setup` and `make programs`"));
     }
     found
 }
 
-/// A program of ours that has fault points: of the build that the tests belong to, whichever programs are under test.
+/// Finds a program with fault points. It always comes from the tests' own build, whichever programs are under test.
 pub fn need_debug(name: &str) -> Option<PathBuf> {
     let file = built().join(name);
     if file.is_file() {
         return Some(file);
     }
-    skip(&format!("there is no {}; `cargo build` makes it", file.display()));
+    skip(&format!("{} is missing; run `cargo build`", file.display()));
     None
 }
 
 /// The folder of the programs that were built together with the tests.
 fn built() -> PathBuf {
     let test = std::env::current_exe().expect("a test is a program");
-    let folder = test.ancestors().nth(2).expect("it lies in target/…/debug/deps");
+    let folder = test.ancestors().nth(2).expect("the test is in target/…/debug/deps");
     folder.to_owned()
 }
 
-/// Says that a test is skipped and why; with `CI=true` that is a failure.
+/// Reports that a test is skipped and why. With `CI=true` this is a failure.
 pub fn skip(why: &str) {
     assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "skipped: {why}");
     let thread = std::thread::current();
-    // Straight to standard error: the test harness would keep it to itself.
+    // Write directly to standard error, because the test harness captures `eprintln!`.
     let _ = writeln!(std::io::stderr(), "SKIPPED {}: {why}", thread.name().unwrap_or("a test"));
 }
 
@@ -52,24 +52,22 @@ fn find(name: &str) -> Option<PathBuf> {
     let mut places = vec![ours];
     if !name.starts_with("kapacitor") {
         places.extend(std::env::split_paths(&path));
-        // Where packages put daemons; not in everybody's PATH.
+        // Packages install daemons here, but not every PATH includes it.
         places.push("/usr/sbin".into());
     }
     places.into_iter().map(|dir| dir.join(name)).find(|file| file.is_file())
 }
 
-/// What a program said: exit code, standard output, standard error.
+/// The exit code and output of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Said {
     /// `None` when a signal ended it.
     pub code: Option<i32>,
-    /// Standard output.
     pub out: String,
-    /// Standard error.
     pub err: String,
 }
 
-/// Runs a program of ours to its end. The environment's `KAPACITOR_*` is not passed on.
+/// Runs a program of this project until it exits. `KAPACITOR_*` variables are not passed on.
 pub fn run(name: &str, arguments: &[&str]) -> Said {
     run_with(name, arguments, &[])
 }
@@ -84,7 +82,7 @@ pub fn run_with(name: &str, arguments: &[&str], environment: &[(&str, &str)]) ->
     Said { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
 }
 
-/// Makes `tls.crt` and `tls.key` in `dir`, as the manual says, for names such as `DNS:a,IP:127.0.0.1`.
+/// Creates `tls.crt` and `tls.key` in `dir` as the manual describes, for names such as `DNS:a,IP:127.0.0.1`.
 pub fn make_certificate(dir: &Path, names: &str) {
     let names = format!("subjectAltName={names}");
     let mut command = Command::new("openssl");
@@ -98,7 +96,7 @@ pub fn make_certificate(dir: &Path, names: &str) {
     assert!(made.status.success(), "{made:?}");
 }
 
-/// A command without the `KAPACITOR_*` variables of whoever runs the tests.
+/// Returns a command without the `KAPACITOR_*` variables of the test's environment.
 pub(crate) fn clean(path: &Path) -> Command {
     let mut command = Command::new(path);
     for (name, _) in std::env::vars_os() {

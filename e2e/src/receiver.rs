@@ -1,4 +1,4 @@
-//! Something that receives alerts over HTTP, records them, and answers as it is told.
+//! An HTTP receiver that records alerts and responds as the test specifies.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -10,23 +10,20 @@ use serde_json::Value as Json;
 
 use crate::wait::until;
 
-/// One request as it came.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct Received {
-    /// When its last byte had come.
+    /// Time at which its last byte arrived.
     pub at: Instant,
     /// Path and query.
     pub path: String,
-    /// Body.
     pub body: Vec<u8>,
 }
 
-/// What tells one alert from another.
+/// The fields that identify an alert.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Alert {
-    /// Event id.
     pub id: String,
-    /// Event time.
     pub time: String,
     /// OK, INFO, WARNING or CRITICAL.
     pub level: String,
@@ -41,16 +38,16 @@ impl Received {
     }
 }
 
-/// How it answers.
+/// How the receiver responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Behaviour {
-    /// This status, after this time.
+    /// With this status, after this delay.
     Answer(u16, Duration),
     /// Not at all; the connection stays open.
     Hang,
 }
 
-/// A running receiver; ends when it is dropped.
+/// A running receiver. It stops when it is dropped.
 #[derive(Debug)]
 pub struct Receiver {
     address: SocketAddr,
@@ -65,7 +62,7 @@ struct Shared {
 }
 
 impl Receiver {
-    /// Starts one that answers 200 at once.
+    /// Starts a receiver that responds with 200 at once.
     pub fn start() -> Self {
         Self::start_on(Ipv4Addr::LOCALHOST)
     }
@@ -92,27 +89,27 @@ impl Receiver {
         Self { address, shared }
     }
 
-    /// The address of a path, which starts with a slash.
+    /// The URL for a path, which starts with a slash.
     pub fn url(&self, path: &str) -> String {
         format!("http://{}{path}", self.address)
     }
 
-    /// From now on it answers so.
+    /// Sets the response to all further requests.
     pub fn behave(&self, behaviour: Behaviour) {
         *self.shared.behaviour.lock().unwrap_or_else(PoisonError::into_inner) = behaviour;
     }
 
-    /// Everything so far, in order.
+    /// All requests so far, in order.
     pub fn received(&self) -> Vec<Received> {
         self.shared.received.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// How many requests have come so far.
+    /// Number of requests so far.
     pub fn count(&self) -> usize {
         self.shared.received.lock().unwrap_or_else(PoisonError::into_inner).len()
     }
 
-    /// Looks at the alert data of everything so far, in order.
+    /// Visits the alert data of all requests so far, in order.
     pub fn each(&self, mut look: impl FnMut(&Json)) {
         for received in &*self.shared.received.lock().unwrap_or_else(PoisonError::into_inner) {
             look(&serde_json::from_slice(&received.body).unwrap_or(Json::Null));
@@ -124,7 +121,7 @@ impl Receiver {
         self.received().iter().map(Received::alert).collect()
     }
 
-    /// Waits until at least `n` alerts have come, and gives them.
+    /// Waits until at least `n` alerts have arrived, and returns them.
     pub fn wait_for(&self, n: usize, within: Duration) -> Vec<Alert> {
         until(within, &format!("{n} alerts are received"), || {
             let alerts = self.alerts();
@@ -132,19 +129,19 @@ impl Receiver {
         })
     }
 
-    /// Waits until nothing has come for `quiet`, and gives what came.
+    /// Waits until nothing has arrived for `quiet`, and returns all alerts.
     pub fn settled(&self, quiet: Duration) -> Vec<Alert> {
         self.settle(quiet);
         self.alerts()
     }
 
-    /// Waits until nothing has come for `quiet`.
+    /// Waits until nothing has arrived for `quiet`.
     pub fn settle(&self, quiet: Duration) {
         let start = Instant::now();
         until(quiet * 20, &format!("nothing is received for {quiet:?}"), || {
             let received = self.shared.received.lock().unwrap_or_else(PoisonError::into_inner);
             let last = received.last().map_or(start, |r| r.at.max(start));
-            if last.elapsed() > quiet { Ok(()) } else { Err("something came just now") }
+            if last.elapsed() > quiet { Ok(()) } else { Err("a request has just arrived") }
         });
     }
 }
@@ -165,7 +162,7 @@ impl Shared {
             self.received.lock().unwrap_or_else(PoisonError::into_inner).push(received);
             let behaviour = *self.behaviour.lock().unwrap_or_else(PoisonError::into_inner);
             let Behaviour::Answer(status, delay) = behaviour else {
-                // Until the other side gives up.
+                // Block until the client closes the connection.
                 let _ = stream.read(&mut [0]);
                 return;
             };

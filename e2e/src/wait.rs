@@ -1,14 +1,14 @@
-//! Waiting for a condition, a deadline, and what was seen last.
+//! Waits for a condition with a deadline, and reports the last observation on failure.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-/// Time between two looks.
+/// Time between two checks.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Asks until the answer is `Ok`; panics after `within` with what was seen last.
+/// Polls until the result is `Ok`. Panics after `within` with the last error.
 ///
-/// `E2E_TIMEOUT_FACTOR=3` makes every wait three times as long: for slow machines.
+/// `E2E_TIMEOUT_FACTOR=3` triples every timeout, for slow machines.
 pub fn until<T, E: Display>(
     within: Duration,
     what: &str,
@@ -19,14 +19,14 @@ pub fn until<T, E: Display>(
         match ask() {
             Ok(found) => return found,
             Err(seen) if start.elapsed() > within => {
-                panic!("not within {within:?}: {what}; last seen: {seen}")
+                panic!("timed out after {within:?} waiting until {what}; last seen: {seen}")
             }
             Err(_) => std::thread::sleep(PAUSE),
         }
     }
 }
 
-/// Looks for the whole of `during` whether a condition keeps holding; panics when it does not.
+/// Checks that a condition holds for the whole of `during`, and panics if it does not.
 pub fn holds<E: Display>(during: Duration, what: &str, mut ask: impl FnMut() -> Result<(), E>) {
     let start = Instant::now();
     loop {
