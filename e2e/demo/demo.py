@@ -353,7 +353,7 @@ def main():
     try:
         tell(world)
     except (CheckFailed, OSError) as e:
-        print('\nNOT AS TOLD: %s' % e, file=sys.stderr)
+        print('\nCHECK FAILED: %s' % e, file=sys.stderr)
         for name in NAMES:
             log = os.path.join(world.dir, name + '.log')
             if os.path.exists(log):

@@ -203,17 +203,17 @@ def shrink():
     _, took = until('three have left', one_at_a_time, 240)
     in_sync(2)
     check('no subscription is left behind', subscriptions() == ['http://%s:9092' % host(o) for o in range(2)], subscriptions())
-    told = events()
+    reported = events()
     for gone in [4, 3, 2]:
         name = 'member %d (%s)' % (gone, ids[gone])
-        steps = [reason for _, reason, note in told if name in note and reason in LEAVING]
+        steps = [reason for _, reason, note in reported if name in note and reason in LEAVING]
         check('the events show how member %d left' % gone, steps == LEAVING, steps)
-    pending = [note.split()[1] for _, reason, note in told if reason == 'MemberRemovalPending']
+    pending = [note.split()[1] for _, reason, note in reported if reason == 'MemberRemovalPending']
     check('the highest goes first', pending == ['4', '3', '2'], pending)
     claims = sorted(c['metadata']['name'] for c in items('pvc'))
     check('their volumes are deleted, the others are not', claims == ['data-demo-0', 'data-demo-1'], claims)
     say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events of the last one:' % took)
-    for _, reason, note in told:
+    for _, reason, note in reported:
         if 'member 2 (%s)' % ids[2] in note and reason in LEAVING:
             print('        %-20s %s' % (reason, note), flush=True)
 
@@ -237,8 +237,8 @@ def stop():
 def describe():
     say('The resource shows what happened, and why.')
     text = user('kubectl', 'describe', 'kc', 'demo', show=False)
-    told = text[text.index('Events:'):].splitlines()
-    for line in told[:3] + ['  …'] + told[-3:]:
+    reported = text[text.index('Events:'):].splitlines()
+    for line in reported[:3] + ['  …'] + reported[-3:]:
         print('        ' + line[:150], flush=True)
     for word in ['MembersInSync', 'SubscriptionsClean', 'MemberRemoved', 'ScalingDown', 'MemberRemovalFinished']:
         check('the description mentions %s' % word, word in text)
@@ -371,7 +371,7 @@ def main():
     try:
         tell(place, work)
     except (CheckFailed, OSError, LookupError) as e:
-        print('\nNOT AS TOLD: %s' % e, file=sys.stderr)
+        print('\nCHECK FAILED: %s' % e, file=sys.stderr)
         diagnose()
         return 1
     finally:

@@ -167,7 +167,7 @@ impl Shared {
                 return;
             };
             std::thread::sleep(delay);
-            let answer = format!("HTTP/1.1 {status} As Told\r\nContent-Length: 0\r\n\r\n");
+            let answer = format!("HTTP/1.1 {status} Test\r\nContent-Length: 0\r\n\r\n");
             if self.stop.load(Ordering::Relaxed) || out.write_all(answer.as_bytes()).is_err() {
                 return;
             }

@@ -146,7 +146,7 @@ fn each_datagram_is_counted_as_what_it_is() {
         ("what belongs on a stream", packet(1, PacketKind::SyncRequest, &request(0, &entry_of(1)))),
         ("gossip that does not decode", packet(1, PacketKind::Gossip, b"")),
         ("notice that does not decode", packet(1, PacketKind::Notice, b"")),
-        ("notice to somebody else", packet(1, PacketKind::Notice, &unknown(1))),
+        ("notice to another member", packet(1, PacketKind::Notice, &unknown(1))),
         ("you are unknown", packet(1, PacketKind::Notice, &unknown(0))),
         (
             "you were removed",
@@ -176,7 +176,7 @@ fn each_datagram_is_counted_as_what_it_is() {
         what belongs on a stream: dropped_malformed+1; logged: malformed
         gossip that does not decode: dropped_malformed+1
         notice that does not decode: dropped_malformed+1; logged: malformed
-        notice to somebody else: dropped_not_for_us+1
+        notice to another member: dropped_not_for_us+1
         you are unknown:; SyncRequest to m1:9090
         you were removed:; Event(OwnRemoval { epoch: 2, by: Some(m1) })
         before you came:
@@ -201,7 +201,7 @@ fn each_request_for_a_sync_is_counted_as_what_it_is() {
         ("just not too long", vec![1; SYNC_LIMIT]),
         ("not a request", packet(1, PacketKind::Gossip, b"")),
         ("does not decode", packet(1, PacketKind::SyncRequest, b"")),
-        ("to somebody else", packet(1, PacketKind::SyncRequest, &request(1, &entry_of(1)))),
+        ("to another member", packet(1, PacketKind::SyncRequest, &request(1, &entry_of(1)))),
         ("of a removed member", packet(2, PacketKind::SyncRequest, &request(0, &entry_of(2)))),
         ("of a member", packet(1, PacketKind::SyncRequest, &request(0, &Roster::new()))),
         ("that has heard of another one", packet(1, PacketKind::SyncRequest, &request(0, &of_two))),
@@ -223,7 +223,7 @@ fn each_request_for_a_sync_is_counted_as_what_it_is() {
         just not too long: dropped_key+1; logged: key
         not a request: dropped_malformed+1; logged: malformed
         does not decode: dropped_malformed+1; logged: malformed
-        to somebody else: dropped_not_for_us+1
+        to another member: dropped_not_for_us+1
         of a removed member: dropped_removed+1; answered: Removed { epoch: 2 }
         of a member:; 1 bytes of digests; answered: SyncReply
         that has heard of another one:; RosterChanged; Event(Added(m7)); Gossip to m7:9090; 1 bytes of digests; answered: SyncReply
@@ -241,7 +241,7 @@ fn each_answer_to_a_sync_is_counted_as_what_it_is() {
         ("just not too long", vec![1; SYNC_LIMIT]),
         ("not an answer", packet(1, PacketKind::SyncRequest, &request(0, &entry_of(1)))),
         ("does not decode", packet(1, PacketKind::SyncReply, b"")),
-        ("to somebody else", packet(1, PacketKind::SyncReply, &reply(1, 1))),
+        ("to another member", packet(1, PacketKind::SyncReply, &reply(1, 1))),
         ("of a stranger", packet(STRANGER, PacketKind::SyncReply, &reply(0, 1))),
         ("that lacks what we have", packet(1, PacketKind::SyncReply, &reply(0, 1))),
         ("with the longest digests", packet(1, PacketKind::SyncReply, &reply(0, DIGESTS_LIMIT))),
@@ -253,7 +253,7 @@ fn each_answer_to_a_sync_is_counted_as_what_it_is() {
         just not too long: dropped_key+1; logged: key
         not an answer: dropped_malformed+1; logged: malformed
         does not decode: dropped_malformed+1; logged: malformed
-        to somebody else: dropped_not_for_us+1
+        to another member: dropped_not_for_us+1
         of a stranger: dropped_unknown_sender+1
         that lacks what we have:; 1 bytes of digests; SyncRequest to m1:9090
         with the longest digests:; 4194304 bytes of digests; SyncRequest to m1:9090

@@ -75,7 +75,7 @@ impl World {
     /// Starts a clean shutdown. The process is killed if it exceeds `shutdown-timeout`.
     pub(crate) fn stop(&mut self, n: usize) {
         if self.nodes[n].is_up() && !self.nodes[n].stopping {
-            self.say(|| format!("m{n} is told to stop"));
+            self.say(|| format!("m{n} is asked to stop"));
             self.nodes[n].stopping = true;
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
