@@ -134,7 +134,12 @@ mod tests {
     fn ids_are_checked() {
         for (id, topic, kind, error) in [
             ("a.B_c-9ü", "t", "log", None),
-            ("..", "t", "log", Some("handler ID must not be \"..\": in a URL it means a folder")),
+            (
+                "..",
+                "t",
+                "log",
+                Some("handler ID must not be \"..\": URLs treat it as a relative path"),
+            ),
             (
                 "a",
                 "t t",

@@ -1,28 +1,26 @@
-//! A batch: points of one group that a window or a query put together.
+//! Batches: points of one group, collected by a window or a query.
 
 use std::sync::Arc;
 
 use crate::{Fields, Group, Str, Tags, Time};
 
-/// Points of one group up to a time. Group tags are exactly the dimensions of `group`.
+/// Points of one group up to a time. The batch's tags are those of `group`.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// Measurement.
     pub name: Str,
-    /// Group the points belong to; its tags are the batch's tags.
     pub group: Group,
-    /// The time the batch stands for (end of its window or range).
+    /// The end of the window or query range.
     pub tmax: Time,
     /// Points in order of arrival.
     pub points: Arc<[BatchPoint]>,
 }
 
-/// A point inside a batch; name and group are the batch's.
+/// A point in a batch. It has the batch's name and group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BatchPoint {
-    /// Field values.
     pub fields: Fields,
-    /// All tags of the point, the group's included.
+    /// All tags of the point, including the group's.
     pub tags: Tags,
     /// Event time.
     pub time: Time,

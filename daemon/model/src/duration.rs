@@ -1,4 +1,4 @@
-//! Lengths of time, with InfluxDB's and Go's spellings.
+//! Durations, in InfluxDB's and Go's formats.
 
 use std::fmt;
 
@@ -22,39 +22,29 @@ const UNITS: [(&str, i64); 8] = [
 ];
 
 impl Duration {
-    /// Whole seconds.
     pub const fn from_secs(s: i64) -> Self {
         Self(s.saturating_mul(1_000_000_000))
     }
 
-    /// Whole milliseconds.
     pub const fn from_millis(ms: i64) -> Self {
         Self(ms.saturating_mul(1_000_000))
     }
 
-    /// Seconds as a float.
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / 1e9
     }
 
-    /// As the standard library's duration; negative counts as zero.
+    /// A negative duration becomes zero.
     pub fn to_std(self) -> std::time::Duration {
         std::time::Duration::from_nanos(u64::try_from(self.0).unwrap_or(0))
     }
 
-    /// Go's spelling: `1m1s`, `25h1m0s`, `1.5s`, `0s`, `250ms`, `-90s` as `-1m30s`.
+    /// Go's format: `1m1s`, `25h1m0s`, `1.5s`, `0s`, `250ms`, `-90s` as `-1m30s`.
     pub fn to_go_string(self) -> String {
         let ns = self.0.unsigned_abs();
         let sign = if self.0 < 0 { "-" } else { "" };
-        let fraction = |value: u64, scale: u64| -> String {
-            let (whole, rest) = (value / scale, value % scale);
-            if rest == 0 {
-                return whole.to_string();
-            }
-            let width = scale.ilog10() as usize;
-            let digits = format!("{rest:0width$}");
-            format!("{whole}.{}", digits.trim_end_matches('0'))
-        };
+        // Exact, because the values have at most 11 digits.
+        let fraction = |value: u64, scale: u64| value as f64 / scale as f64;
         match ns {
             0 => "0s".to_owned(),
             1..1_000 => format!("{sign}{ns}ns"),
@@ -72,84 +62,61 @@ impl Duration {
         }
     }
 
-    /// Parses InfluxQL's form: one or more of digits and unit (`ns u µ ms s m h d w`), `1h30m`.
+    /// Parses InfluxQL's format: one or more integers with units (`ns u µ ms s m h d w`), as in `1h30m`.
     pub fn parse_influx(text: &str) -> Option<Self> {
-        let (negative, mut rest) = match text.strip_prefix('-') {
-            Some(rest) => (true, rest),
-            None => (false, text),
-        };
-        if rest.is_empty() {
-            return None;
-        }
-        let mut total = 0i64;
-        while !rest.is_empty() {
-            let digits = rest.find(|c: char| !c.is_ascii_digit())?;
-            let value: i64 = rest[..digits].parse().ok()?;
-            rest = &rest[digits..];
-            let (unit, ns) = [("ns", 1), ("ms", 1_000_000), ("µ", 1_000), ("μ", 1_000)]
-                .into_iter()
-                .chain(UNITS)
-                .find(|(unit, _)| rest.starts_with(unit))?;
-            rest = &rest[unit.len()..];
-            total = total.checked_add(value.checked_mul(ns)?)?;
-        }
-        Some(Self(if negative { -total } else { total }))
+        Self::parse_terms(text, |number, unit| {
+            let unit = if matches!(unit, "µ" | "μ") { "u" } else { unit };
+            number.parse::<i64>().ok()?.checked_mul(unit_nanos(unit)?)
+        })
     }
 
-    /// Parses Go's form: sign, then one or more of decimal number and unit (`ns us µs ms s m h`).
+    /// Parses Go's format: a sign, then one or more decimal numbers with units (`ns us µs ms s m h`).
     pub fn parse_go(text: &str) -> Option<Self> {
-        let (negative, mut rest) = match text.strip_prefix('-') {
-            Some(rest) => (true, rest),
-            None => (false, text.strip_prefix('+').unwrap_or(text)),
-        };
-        if rest == "0" {
+        if matches!(text, "0" | "+0" | "-0") {
             return Some(Self(0));
         }
-        if rest.is_empty() {
-            return None;
-        }
-        let mut total = 0f64;
-        let mut exact = 0i64;
-        while !rest.is_empty() {
-            let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-            let number = &rest[..end];
-            rest = &rest[end..];
-            let (unit, ns) = [
-                ("ns", 1i64),
-                ("us", 1_000),
-                ("µs", 1_000),
-                ("μs", 1_000),
-                ("ms", 1_000_000),
-                ("s", 1_000_000_000),
-                ("m", 60_000_000_000),
-                ("h", 3_600_000_000_000),
-            ]
-            .into_iter()
-            .find(|(unit, _)| rest.starts_with(unit))?;
-            rest = &rest[unit.len()..];
-            if let Ok(whole) = number.parse::<i64>() {
-                exact = exact.checked_add(whole.checked_mul(ns)?)?;
-            } else {
-                total += number.parse::<f64>().ok()? * ns as f64;
+        let text = text.strip_prefix('+').filter(|rest| !rest.starts_with('-')).unwrap_or(text);
+        Self::parse_terms(text, |number, unit| {
+            let nanos = match unit {
+                "us" | "µs" | "μs" => 1_000,
+                "u" | "d" | "w" => return None,
+                _ => unit_nanos(unit)?,
+            };
+            match number.parse::<i64>() {
+                Ok(whole) => whole.checked_mul(nanos),
+                Err(_) => Some((number.parse::<f64>().ok()? * nanos as f64).round() as i64),
+            }
+        })
+    }
+
+    /// Sums the terms after an optional `-`. `term` converts a number and its unit to nanoseconds.
+    fn parse_terms(text: &str, term: impl Fn(&str, &str) -> Option<i64>) -> Option<Self> {
+        let (sign, mut rest) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
+        let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+        let mut total = 0i64;
+        loop {
+            let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c))?);
+            let unit;
+            (unit, rest) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
+            total = total.checked_add(term(number, unit)?)?;
+            if rest.is_empty() {
+                return Some(Self(sign * total));
             }
         }
-        let ns = exact.checked_add(total.round() as i64)?;
-        Some(Self(if negative { -ns } else { ns }))
     }
 }
 
-/// TICKscript's spelling: the largest unit that divides exactly: `90s`, `1m`, `1d`, `6u`, `0s`.
+fn unit_nanos(unit: &str) -> Option<i64> {
+    UNITS.into_iter().find(|(known, _)| *known == unit).map(|(_, nanos)| nanos)
+}
+
+/// TICKscript's format, with the largest unit that divides exactly: `90s`, `1m`, `1d`, `6u`, `0s`.
 impl fmt::Display for Duration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0 == 0 {
-            return f.write_str("0s");
+        match UNITS.into_iter().find(|(_, nanos)| self.0 % nanos == 0) {
+            Some((unit, nanos)) if self.0 != 0 => write!(f, "{}{unit}", self.0 / nanos),
+            _ => f.write_str("0s"),
         }
-        for (unit, ns) in UNITS {
-            if self.0 % ns == 0 {
-                return write!(f, "{}{unit}", self.0 / ns);
-            }
-        }
-        Ok(())
     }
 }
 
@@ -176,6 +143,11 @@ mod tests {
         }
         assert_eq!(Duration::parse_influx("1h30m"), Some(Duration(5_400_000_000_000)));
         assert_eq!(Duration::parse_influx("5y"), None);
-        assert_eq!(Duration::parse_go("10"), None);
+        assert_eq!(Duration::parse_go("+1.5h1us"), Some(Duration(5_400_000_001_000)));
+        assert_eq!(Duration(59_999_999_999).to_go_string(), "59.999999999s");
+        assert_eq!(Duration(60_000_000_001).to_go_string(), "1m0.000000001s");
+        for text in ["", "-", "10", "s", "1d", "+-1s", "1s-1s"] {
+            assert_eq!(Duration::parse_go(text), None, "{text}");
+        }
     }
 }

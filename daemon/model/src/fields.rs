@@ -1,4 +1,4 @@
-//! Sorted, shared maps from name to value: the tags and fields of a point.
+//! Sorted, shared maps from names to values: the tags and fields of a point.
 
 use std::sync::Arc;
 
@@ -6,122 +6,97 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Str, Value};
 
-/// Fields of a point, sorted bytewise by name, names unique. Cloning shares.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Fields(Arc<[(Str, Value)]>);
+pub type Fields = SortedMap<Value>;
 
-/// Tags of a point, sorted bytewise by key, keys unique. Cloning shares.
+pub type Tags = SortedMap<Str>;
+
+/// An immutable map with unique names, sorted bytewise. Clones share the entries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Tags(Arc<[(Str, Str)]>);
+pub struct SortedMap<V>(pub(crate) Arc<[(Str, V)]>);
 
-macro_rules! sorted_map {
-    ($map:ident, $value:ty) => {
-        impl $map {
-            /// No entry.
-            pub fn empty() -> Self {
-                Self(Arc::new([]))
-            }
+impl<V: Clone> SortedMap<V> {
+    pub fn empty() -> Self {
+        Self(Arc::new([]))
+    }
 
-            /// Sorts by name; of equal names the last one stays.
-            pub fn from_unsorted(mut entries: Vec<(Str, $value)>) -> Self {
-                Self::drain_from(&mut entries)
-            }
+    /// Sorts the entries. If a name is repeated, the last value wins.
+    pub fn from_unsorted(mut entries: Vec<(Str, V)>) -> Self {
+        Self::drain_from(&mut entries)
+    }
 
-            /// Like [`Self::from_unsorted`], but leaves the emptied vector to be used again.
-            pub fn drain_from(entries: &mut Vec<(Str, $value)>) -> Self {
-                if !entries.is_sorted_by(|a, b| a.0 < b.0) {
-                    entries.reverse();
-                    entries.sort_by(|a, b| a.0.cmp(&b.0));
-                    entries.dedup_by(|next, kept| next.0 == kept.0);
-                }
-                Self(entries.drain(..).collect())
-            }
-
-            /// True when both are one shared map; false says nothing.
-            pub fn is_same(&self, other: &Self) -> bool {
-                Arc::ptr_eq(&self.0, &other.0)
-            }
-
-            /// The value under `name`.
-            pub fn get(&self, name: &str) -> Option<&$value> {
-                if self.0.len() <= 8 {
-                    return self.0.iter().find(|(n, _)| &**n == name).map(|(_, v)| v);
-                }
-                self.0.binary_search_by(|(n, _)| (**n).cmp(name)).ok().map(|i| &self.0[i].1)
-            }
-
-            /// A copy with `name` set to `value`.
-            pub fn with(&self, name: Str, value: $value) -> Self {
-                let mut entries = Vec::with_capacity(self.0.len() + 1);
-                let at = self.0.partition_point(|(n, _)| *n < name);
-                entries.extend_from_slice(&self.0[..at]);
-                let rest = &self.0[at..];
-                let rest =
-                    if rest.first().is_some_and(|(n, _)| *n == name) { &rest[1..] } else { rest };
-                entries.push((name, value));
-                entries.extend_from_slice(rest);
-                Self(entries.into())
-            }
-
-            /// A copy without `name`.
-            pub fn without(&self, name: &str) -> Self {
-                if self.get(name).is_none() {
-                    return self.clone();
-                }
-                Self(self.0.iter().filter(|(n, _)| &**n != name).cloned().collect())
-            }
-
-            /// Entries in order of name.
-            pub fn iter(&self) -> std::slice::Iter<'_, (Str, $value)> {
-                self.0.iter()
-            }
-
-            /// Number of entries.
-            pub fn len(&self) -> usize {
-                self.0.len()
-            }
-
-            /// Where the entries are in memory: equal for clones. For caches that hold a clone, with
-            /// [`Self::is_same`]; means nothing otherwise.
-            pub fn address(&self) -> usize {
-                Arc::as_ptr(&self.0).addr()
-            }
-
-            /// True without entries.
-            pub fn is_empty(&self) -> bool {
-                self.0.is_empty()
-            }
+    /// Like [`Self::from_unsorted`], but leaves the empty vector for reuse.
+    pub fn drain_from(entries: &mut Vec<(Str, V)>) -> Self {
+        if !entries.is_sorted_by(|a, b| a.0 < b.0) {
+            entries.reverse();
+            entries.sort_by(|a, b| a.0.cmp(&b.0));
+            entries.dedup_by(|next, kept| next.0 == kept.0);
         }
+        Self(entries.drain(..).collect())
+    }
 
-        impl Default for $map {
-            fn default() -> Self {
-                Self::empty()
-            }
-        }
+    /// True if the maps share their entries. Maps that do not may still be equal.
+    pub fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
 
-        impl FromIterator<(Str, $value)> for $map {
-            fn from_iter<I: IntoIterator<Item = (Str, $value)>>(iter: I) -> Self {
-                Self::from_unsorted(iter.into_iter().collect())
-            }
-        }
+    /// The address of the shared entries. It identifies the map only while a clone is alive.
+    pub fn address(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
 
-        impl<'a> IntoIterator for &'a $map {
-            type Item = &'a (Str, $value);
-            type IntoIter = std::slice::Iter<'a, (Str, $value)>;
-            fn into_iter(self) -> Self::IntoIter {
-                self.iter()
-            }
+    pub fn get(&self, name: &str) -> Option<&V> {
+        if self.0.len() <= 8 {
+            return self.0.iter().find(|(n, _)| &**n == name).map(|(_, v)| v);
         }
-    };
+        self.0.binary_search_by(|(n, _)| (**n).cmp(name)).ok().map(|i| &self.0[i].1)
+    }
+
+    /// Returns a copy with `name` set to `value`.
+    pub fn with(&self, name: Str, value: V) -> Self {
+        let (before, rest) = self.0.split_at(self.0.partition_point(|(n, _)| *n < name));
+        let after = if rest.first().is_some_and(|(n, _)| *n == name) { &rest[1..] } else { rest };
+        Self(before.iter().cloned().chain([(name, value)]).chain(after.iter().cloned()).collect())
+    }
+
+    /// Returns a copy without `name`.
+    pub fn without(&self, name: &str) -> Self {
+        if self.get(name).is_none() {
+            return self.clone();
+        }
+        Self(self.0.iter().filter(|(n, _)| &**n != name).cloned().collect())
+    }
+
+    /// The entries, sorted by name.
+    pub fn iter(&self) -> std::slice::Iter<'_, (Str, V)> {
+        self.0.iter()
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
 }
 
-sorted_map!(Fields, Value);
-sorted_map!(Tags, Str);
+impl<V: Clone> Default for SortedMap<V> {
+    fn default() -> Self {
+        Self::empty()
+    }
+}
 
-impl Fields {
-    /// Takes entries that are sorted already, each name once.
-    pub(crate) fn from_sorted(entries: impl Iterator<Item = (Str, Value)>) -> Self {
-        Self(entries.collect())
+impl<V: Clone> FromIterator<(Str, V)> for SortedMap<V> {
+    fn from_iter<I: IntoIterator<Item = (Str, V)>>(iter: I) -> Self {
+        Self::from_unsorted(iter.into_iter().collect())
+    }
+}
+
+impl<'a, V> IntoIterator for &'a SortedMap<V> {
+    type Item = &'a (Str, V);
+    type IntoIter = std::slice::Iter<'a, (Str, V)>;
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.iter()
     }
 }
 
@@ -130,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_equal_names_the_last_one_stays() {
+    fn the_last_value_of_a_repeated_name_wins() {
         let f = Fields::from_unsorted(vec![
             ("b".into(), 1i64.into()),
             ("a".into(), 2i64.into()),

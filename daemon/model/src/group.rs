@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use crate::{Str, Tags};
 
-/// What data is grouped by: tag names (sorted, already expanded where the script said `*`) and
-/// whether the measurement is part of the group.
+/// The tag names that data is grouped by, and optionally the measurement. `*` is already expanded.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Dimensions {
     /// `groupByMeasurement()`.
@@ -15,26 +14,26 @@ pub struct Dimensions {
     pub tags: Vec<Str>,
 }
 
-/// The group a point or batch belongs to. Two groups are equal when their structured keys are, not
-/// when their texts are: tag values are not escaped in [`Group::id`], so two keys can print alike.
+/// The group a point or batch belongs to. Equality compares names and tags, not [`Group::id`]: the id
+/// does not escape tag values, so different groups can have the same id.
 ///
-/// There may be a million of them, so a group holds nothing that can be shared or made again.
+/// A task may have a million groups, so a group stores nothing that can be shared or recomputed.
 #[derive(Clone, Debug)]
 pub struct Group(Arc<Key>);
 
 #[derive(Debug)]
 struct Key {
-    kind: Arc<Kind>,
+    shared: Arc<Shared>,
     tags: Tags,
     hash: u64,
 }
 
-/// What many groups have in common.
+/// The part of a key that many groups share.
 #[derive(Debug)]
-struct Kind {
+struct Shared {
     dimensions: Dimensions,
     name: Option<Str>,
-    /// The text of a group that shows other tags than its own.
+    /// Overrides the id, for a group whose tags were replaced.
     id: Option<String>,
 }
 
@@ -48,41 +47,41 @@ impl Group {
     /// dimension tag counts as the empty string.
     pub fn of(dimensions: &Dimensions, name: &Str, tags: &Tags) -> Self {
         let name = dimensions.by_name.then(|| name.clone());
-        Self::under(Arc::new(Kind { dimensions: dimensions.clone(), name, id: None }), tags)
+        Self::under(Arc::new(Shared { dimensions: dimensions.clone(), name, id: None }), tags)
     }
 
-    /// The group of data with other tags, but the same measurement and dimensions, which the two share.
+    /// The group for other tags, with the same measurement and dimensions. Shares them with `self`.
     pub fn beside(&self, tags: &Tags) -> Self {
-        Self::under(self.0.kind.clone(), tags)
+        Self::under(self.0.shared.clone(), tags)
     }
 
-    fn under(kind: Arc<Kind>, tags: &Tags) -> Self {
-        let keys = &kind.dimensions.tags;
+    fn under(shared: Arc<Shared>, tags: &Tags) -> Self {
+        let keys = &shared.dimensions.tags;
         let tags = if tags.iter().map(|(key, _)| key).eq(keys) {
             tags.clone()
         } else {
             let value = |key: &Str| tags.get(key).cloned().unwrap_or_default();
             keys.iter().map(|key| (key.clone(), value(key))).collect()
         };
-        Self::keyed(kind, tags)
+        Self::keyed(shared, tags)
     }
 
-    fn keyed(kind: Arc<Kind>, tags: Tags) -> Self {
-        let hash = Self::hash_of(kind.name.as_ref(), tags.iter().map(|(_, value)| &**value));
-        Self(Arc::new(Key { kind, tags, hash }))
+    fn keyed(shared: Arc<Shared>, tags: Tags) -> Self {
+        let hash = Self::hash_of(shared.name.as_ref(), tags.iter().map(|(_, value)| &**value));
+        Self(Arc::new(Key { shared, tags, hash }))
     }
 
-    /// The group with other tags to show; text and dimensions stay. For nodes that set tags of whole
-    /// batches.
+    /// Replaces the tags, but keeps the id and the dimensions. For nodes that set the tags of a whole
+    /// batch.
     pub fn showing(&self, tags: Tags) -> Self {
         let (dimensions, name) = (self.dimensions().clone(), self.name().cloned());
-        Self::keyed(Arc::new(Kind { dimensions, name, id: Some(self.id()) }), tags)
+        Self::keyed(Arc::new(Shared { dimensions, name, id: Some(self.id()) }), tags)
     }
 
-    /// Text for ids and logs: `cpu\nhost=a,dc=b`, `host=a`, or empty. Not a key.
+    /// Text for ids and logs: `cpu\nhost=a,dc=b`, `host=a`, or empty. Not unique.
     pub fn id(&self) -> String {
-        let Key { kind, tags, .. } = &*self.0;
-        let Kind { name, id, .. } = &**kind;
+        let Key { shared, tags, .. } = &*self.0;
+        let Shared { name, id, .. } = &**shared;
         if let Some(id) = id {
             return id.clone();
         }
@@ -104,32 +103,31 @@ impl Group {
         &self.0.tags
     }
 
-    /// The dimensions.
     pub fn dimensions(&self) -> &Dimensions {
-        &self.0.kind.dimensions
+        &self.0.shared.dimensions
     }
 
-    /// The measurement, when it is part of the group.
+    /// The measurement, if it is part of the group.
     pub fn name(&self) -> Option<&Str> {
-        self.0.kind.name.as_ref()
+        self.0.shared.name.as_ref()
     }
 
-    /// True when both are one shared group; false says nothing.
+    /// True if one is a clone of the other. Groups that are not may still be equal.
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Whether there are other copies of it.
+    /// True if other clones of this group exist.
     pub fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
     }
 
-    /// A hash of the structured key, computed once.
+    /// A hash of the name and the tag values, computed once.
     pub fn key_hash(&self) -> u64 {
         self.0.hash
     }
 
-    /// The [`Self::key_hash`] of a group with this name, if any, and these values of its tags.
+    /// The [`Self::key_hash`] of a group with this name, if any, and these tag values.
     pub fn hash_of<'a>(name: Option<&Str>, values: impl Iterator<Item = &'a str>) -> u64 {
         let mut hasher = rustc_hash::FxHasher::default();
         name.hash(&mut hasher);

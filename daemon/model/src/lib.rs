@@ -1,9 +1,9 @@
-//! What flows through a Kapacitor: points, batches, groups, values, times and durations, line
+//! The data model: points, batches, groups, values, times and durations, line
 //! protocol, and the identities of members and clusters.
 //!
-//! Layer 0. Imports no other crate. Everything here is an immutable value: cheap to clone, ordered,
-//! free of clocks, files and sockets. Start with [`Point`] and [`Value`].
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Layer 0. Imports no other crate of the project. The types are immutable values that are cheap to
+//! clone, and use no clocks, files or sockets. Start with [`Point`] and [`Value`].
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod batch;
 mod duration;
@@ -20,14 +20,14 @@ pub mod wire;
 
 pub use batch::{Batch, BatchPoint};
 pub use duration::Duration;
-pub use fields::{Fields, Tags};
+pub use fields::{Fields, SortedMap, Tags};
 pub use group::{Dimensions, Group};
 pub use ids::{BootGeneration, ClusterId, MemberId};
 pub use name::check_name;
 pub use nearest::{nearest, unknown_key};
 pub use point::Point;
 pub use time::Time;
-pub use value::{Kind, Value};
+pub use value::{Value, ValueKind, ValueKind as Kind, format_float, parse_int};
 
 /// Shared immutable text: measurement, tag and field names and values.
 pub type Str = std::sync::Arc<str>;

@@ -1,8 +1,8 @@
-//! InfluxDB's line protocol: bytes of a write become shared points, and points become lines.
+//! InfluxDB's line protocol: parses the body of a write into points, and renders points as lines.
 //!
-//! A body is taken whole or refused whole; every bad line is named with its reason. Two readers
-//! stand behind [`parse`]: the quick one handles a plain line of a series seen before, the strict
-//! one everything else. They agree wherever the quick one answers (a test compares them).
+//! A body is accepted or rejected as a whole, and the error lists each invalid line with its reason.
+//! [`parse`] uses two readers: the quick one handles plain lines of known series, and the strict one
+//! handles everything else. A test checks that they agree.
 
 mod intern;
 mod number;
@@ -17,42 +17,37 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use intern::Interner;
-pub use render::{Row, render, render_row};
+pub use render::{LineParts, LineParts as Row, render, render_row};
 pub use selection::{Measurement, Selection, Wanted};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Duration, Point, Str, Time};
 
-/// Longest series key (measurement and tags) plus field name in bytes, as InfluxDB limits it.
-pub const MAX_KEY_BYTES: usize = 65_535;
+/// InfluxDB's limit for a series key (measurement and tags) plus a field name, in bytes.
+const MAX_KEY_BYTES: usize = 65_535;
 
-/// Bad lines are named until their texts fill this many bytes; the rest is only counted.
-pub const MAX_ERROR_BYTES: usize = 1 << 20;
+/// Invalid lines are listed up to this many bytes; the rest are only counted.
+const MAX_ERROR_BYTES: usize = 1 << 20;
 
-/// Earliest and latest time a line may carry, nanoseconds since the epoch (InfluxDB's range).
-pub const TIME_RANGE: (i64, i64) = (i64::MIN + 2, i64::MAX - 1);
+/// InfluxDB's range of timestamps, in nanoseconds since the epoch.
+const TIME_RANGE: (i64, i64) = (i64::MIN + 2, i64::MAX - 1);
 
-/// Unit of the timestamps in a body.
+/// The unit of the timestamps in a body. Each discriminant is the unit in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[repr(i64)]
 pub enum Precision {
-    /// Nanoseconds (`n`, and whatever is not known).
     #[default]
-    Nanos,
-    /// Microseconds (`u`).
-    Micros,
-    /// Milliseconds (`ms`).
-    Millis,
-    /// Seconds (`s`).
-    Seconds,
-    /// Minutes (`m`).
-    Minutes,
-    /// Hours (`h`).
-    Hours,
+    Nanos = 1,
+    Micros = 1_000,
+    Millis = 1_000_000,
+    Seconds = 1_000_000_000,
+    Minutes = 60_000_000_000,
+    Hours = 3_600_000_000_000,
 }
 
 impl Precision {
-    /// The precision a request's `precision` parameter means; an unknown one means nanoseconds.
+    /// Parses the `precision` parameter of a request. An unknown value means nanoseconds.
     pub fn from_param(text: &str) -> Self {
         match text {
             "u" => Self::Micros,
@@ -66,39 +61,32 @@ impl Precision {
 
     /// Nanoseconds per unit.
     pub const fn nanos(self) -> i64 {
-        match self {
-            Self::Nanos => 1,
-            Self::Micros => 1_000,
-            Self::Millis => 1_000_000,
-            Self::Seconds => 1_000_000_000,
-            Self::Minutes => 60_000_000_000,
-            Self::Hours => 3_600_000_000_000,
-        }
+        self as i64
     }
 
-    /// The time that `count` units after the epoch is, when it is in [`TIME_RANGE`].
+    /// The time `count` units after the epoch; `None` if it is outside InfluxDB's range.
     pub fn time(self, count: i64) -> Option<Time> {
         let nanos = count.checked_mul(self.nanos())?;
         (TIME_RANGE.0..=TIME_RANGE.1).contains(&nanos).then_some(Time(nanos))
     }
 }
 
-/// A line that could not be read.
+/// An invalid line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineError {
-    /// The line without its end; bytes that are not UTF-8 are replaced.
+    /// The line without its line break. Invalid UTF-8 is replaced.
     pub line: String,
-    /// What is wrong with it, in InfluxDB's words.
+    /// InfluxDB's error message.
     pub reason: String,
 }
 
-/// Why a body was refused: its bad lines in order. Prints as InfluxDB does:
+/// The invalid lines of a rejected body, in order. Prints like InfluxDB:
 /// `unable to parse 'LINE': REASON`, one per line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LineErrors {
-    /// Bad lines, up to [`MAX_ERROR_BYTES`].
+    /// The first invalid lines, up to about 1 MiB.
     pub lines: Vec<LineError>,
-    /// How many more there were.
+    /// The number of invalid lines that are not listed.
     pub more: usize,
 }
 
@@ -117,7 +105,7 @@ impl fmt::Display for LineErrors {
 
 impl std::error::Error for LineErrors {}
 
-/// What a body says nothing about, but its points need.
+/// The inputs for parsing that do not come from the body.
 struct Context<'a> {
     default_time: Time,
     precision: Precision,
@@ -127,13 +115,12 @@ struct Context<'a> {
     version: u64,
 }
 
-/// How many lines a body has at most: a quoted value may have line feeds, too.
+/// An upper bound for the number of lines: quoted values may also contain line feeds.
 pub fn most_lines(body: &[u8]) -> usize {
     memchr::memchr_iter(b'\n', body).count() + 1
 }
 
-/// Whether a text that ends with a line feed is whole lines, or stops inside of a quoted value: those may have line
-/// feeds, too.
+/// For a text that ends with a line feed: true if that ends a line, false if it is inside a quoted value.
 pub fn is_whole(text: &[u8]) -> bool {
     let mut at = 0;
     while at < text.len() {
@@ -146,11 +133,11 @@ pub fn is_whole(text: &[u8]) -> bool {
     true
 }
 
-/// Reads a body of line protocol.
+/// Parses a body of line protocol.
 ///
 /// A line without a time gets `default_time` truncated to the precision. Lines end with `\n` or
 /// `\r\n`; blank lines and lines that start with `#` are skipped; a quoted string may contain line
-/// ends. Of a field named twice the last value stays. Names and series are shared through
+/// breaks. If a field is repeated, the last value wins. Names and series are shared through
 /// `interner`, which is bounded and may serve any number of bodies.
 pub fn parse(
     body: &[u8],
@@ -197,13 +184,11 @@ pub fn select(
             continue;
         }
         match strict::read(line, &context, interner) {
-            Ok(point) => selection.take(point, wanted),
+            Ok(point) => selection.add(point, wanted),
             Err(_) if error_bytes > MAX_ERROR_BYTES => errors.more += 1,
             Err(reason) => {
                 error_bytes += line.len() + reason.len();
-                errors
-                    .lines
-                    .push(LineError { line: String::from_utf8_lossy(line).into_owned(), reason });
+                errors.lines.push(LineError { line: String::from_utf8_lossy(line).into(), reason });
             }
         }
     }

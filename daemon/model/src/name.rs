@@ -1,10 +1,10 @@
-//! Names that users give to what they define.
+//! Validates the names of tasks, handlers and other definitions.
 
-/// Checks the name of something that has a URL: letters, numbers and these signs. The error has the words of the
-/// original.
+/// Checks a name that becomes part of a URL: it may contain letters, digits and the characters in
+/// `signs`. The error matches Kapacitor's.
 pub fn check_name(what: &str, name: &str, signs: &str) -> Result<(), String> {
     if matches!(name, "." | "..") {
-        return Err(format!("{what} must not be {name:?}: in a URL it means a folder"));
+        return Err(format!("{what} must not be {name:?}: URLs treat it as a relative path"));
     }
     let fits = |c: char| c.is_alphabetic() || c.is_ascii_digit() || signs.contains(c);
     if !name.is_empty() && name.chars().all(fits) {
@@ -21,11 +21,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_have_letters_of_any_script_and_are_no_folders() {
+    fn names_have_letters_of_any_script_and_are_not_dot_segments() {
         let others = |name| {
             Err(format!("ID must contain only letters, numbers, '-', '.' and '_'. {name:?}"))
         };
-        let folder = |name| Err(format!("ID must not be {name:?}: in a URL it means a folder"));
+        let folder =
+            |name| Err(format!("ID must not be {name:?}: URLs treat it as a relative path"));
         for (name, expect) in [
             ("a.B_c-9ü", Ok(())),
             ("...", Ok(())),

@@ -1,7 +1,6 @@
-//! The known name that is most like a misspelt one.
+//! Suggests corrections for misspelled names.
 
-/// The one of `known` that is closest to `name`, if any is close. Upper and lower case, `_` and `-` are
-/// the same.
+/// Returns the known name that is closest to `name`, if one is close. Ignores case, and treats `_` as `-`.
 pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > 100 {
         return None;
@@ -10,35 +9,19 @@ pub fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&
     let name = plain(name);
     let limit = (name.chars().count() / 3).max(2);
     known
-        .map(|candidate| (distance(&name, &plain(candidate)), candidate))
+        .map(|candidate| (strsim::levenshtein(&name, &plain(candidate)), candidate))
         .filter(|(d, candidate)| *d <= limit && *d < candidate.chars().count())
         .min()
         .map(|(_, candidate)| candidate)
 }
 
-/// What is wrong with the keys of a definition, if one of them is not `known`: ignored, it would leave out what it says.
+/// Returns an error for the first key that is not `known`. Ignoring the key would silently drop a setting.
 pub fn unknown_key<'a>(keys: impl IntoIterator<Item = &'a str>, known: &[&str]) -> Option<String> {
     let key = keys.into_iter().find(|key| !known.contains(key))?;
     Some(match nearest(key, known.iter().copied()) {
         Some(near) => format!("unknown key `{key}`: did you mean `{near}`?"),
         None => format!("unknown key `{key}`, expected one of {}", known.join(", ")),
     })
-}
-
-/// Insertions, deletions and replacements from `a` to `b`.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, ca) in a.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, cb) in b.iter().enumerate() {
-            let cost = if ca == *cb { diagonal } else { diagonal + 1 };
-            diagonal = row[j + 1];
-            row[j + 1] = cost.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]
@@ -61,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_named_with_what_was_meant() {
+    fn an_unknown_key_gets_a_suggestion() {
         let known = ["id", "template-id", "vars"];
         for (keys, expect) in [
             (vec!["vars", "id"], None),

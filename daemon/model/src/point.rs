@@ -2,19 +2,18 @@
 
 use crate::{Fields, Str, Tags, Time};
 
-/// A point as it was written to (database, retention policy). Immutable; nodes share it and build
-/// new ones when they change something.
+/// A point, with the database and retention policy it was written to. Nodes share points, and create
+/// new ones instead of changing them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Point {
-    /// Database it was written to.
     pub database: Str,
-    /// Retention policy it was written to; may be empty.
+    /// May be empty.
     pub retention_policy: Str,
     /// Measurement.
     pub name: Str,
-    /// All tags; an absent tag and an empty one are the same to groups.
+    /// For grouping, a missing tag equals an empty one.
     pub tags: Tags,
-    /// Field values; may become empty inside a task.
+    /// May become empty inside a task.
     pub fields: Fields,
     /// Event time.
     pub time: Time,

@@ -18,7 +18,7 @@ pub struct Time(pub i64);
 const ZERO_TO_EPOCH: i128 = 62_135_596_800 * 1_000_000_000;
 
 impl Time {
-    /// Rounds down to a multiple of `unit` counted from year 1; zero or negative units change nothing.
+    /// Rounds down to a multiple of `unit` counted from year 1; a zero or negative unit has no effect.
     pub fn truncate(self, unit: Duration) -> Self {
         if unit.0 <= 0 {
             return self;
@@ -41,59 +41,41 @@ impl Time {
         }
     }
 
-    /// This time plus `d`, kept inside the range.
+    /// Saturating addition.
     pub fn plus(self, d: Duration) -> Self {
         Self(self.0.saturating_add(d.0))
     }
 
-    /// This time minus `d`, kept inside the range.
+    /// Saturating subtraction.
     pub fn minus(self, d: Duration) -> Self {
         Self(self.0.saturating_sub(d.0))
     }
 
-    /// How long after `earlier` this is; negative when before.
+    /// The time elapsed since `earlier`; negative if `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         Duration(self.0.saturating_sub(earlier.0))
     }
 
+    pub fn to_timestamp(self) -> jiff::Timestamp {
+        jiff::Timestamp::from_nanosecond(self.0.into()).expect("a timestamp covers all of i64")
+    }
+
     /// Civil date and time in UTC: (year, month, day, hour, minute, second, nanosecond).
     pub fn civil(self) -> (i64, u32, u32, u32, u32, u32, u32) {
-        let secs = self.0.div_euclid(1_000_000_000);
-        let nanos = self.0.rem_euclid(1_000_000_000) as u32;
-        let days = secs.div_euclid(86_400);
-        let of_day = secs.rem_euclid(86_400) as u32;
-        let (y, m, d) = civil_of_days(days);
-        (y, m, d, of_day / 3600, of_day / 60 % 60, of_day % 60, nanos)
+        let at = jiff::tz::Offset::UTC.to_datetime(self.to_timestamp());
+        let [month, day, hour, minute, second] =
+            [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(|part| part as u32);
+        (at.year().into(), month, day, hour, minute, second, at.subsec_nanosecond() as u32)
     }
 }
 
-/// Days since 1970-01-01 to year, month, day (proleptic Gregorian).
-fn civil_of_days(days: i64) -> (i64, u32, u32) {
-    let z = days + 719_468;
-    let era = z.div_euclid(146_097);
-    let of_era = z.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let mp = (5 * of_year + 2) / 153;
-    let day = (of_year - (153 * mp + 2) / 5 + 1) as u32;
-    let month = if mp < 10 { mp + 3 } else { mp - 9 } as u32;
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
-}
-
-/// RFC 3339 with nanoseconds, trailing zeros cut, UTC as `Z`: `2017-07-14T02:40:10.5Z`.
+/// RFC 3339 in UTC, with nanoseconds but without trailing zeros: `2017-07-14T02:40:10.5Z`.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (y, mo, d, h, mi, s, n) = self.civil();
-        write!(f, "{y:04}-{mo:02}-{d:02}T{h:02}:{mi:02}:{s:02}")?;
-        if n != 0 {
-            let digits = format!("{n:09}");
-            write!(f, ".{}", digits.trim_end_matches('0'))?;
-        }
-        f.write_str("Z")
+        write!(f, "{}", self.to_timestamp())
     }
 }
 
-/// What was wrong with a time text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid RFC 3339 time {0:?}")]
 pub struct InvalidTime(String);
@@ -119,6 +101,7 @@ mod tests {
             (0, "1970-01-01T00:00:00Z"),
             (1_500_000_010_500_000_000, "2017-07-14T02:40:10.5Z"),
             (-1, "1969-12-31T23:59:59.999999999Z"),
+            (i64::MIN, "1677-09-21T00:12:43.145224192Z"),
             (951_782_400_000_000_000, "2000-02-29T00:00:00Z"),
         ] {
             assert_eq!(Time(ns).to_string(), text);

@@ -1,59 +1,50 @@
-//! Field values and their kinds.
+//! Field values and their types, and Go's conversions of numbers.
 
 use std::fmt;
+use std::num::{IntErrorKind, ParseIntError};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Duration, Str};
 
-/// A field value as InfluxDB 1.x knows it, and two that only nodes make.
+/// A field value of InfluxDB 1.x, or one of two types that only nodes create.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Value {
-    /// IEEE 754 double; NaN and infinities are legal inside a task but cannot be written as JSON.
+    /// NaN and infinities are valid inside a task but cannot be written as JSON.
     Float(f64),
-    /// Signed 64-bit integer.
     Int(i64),
-    /// UTF-8 text.
     Str(Str),
-    /// Boolean.
     Bool(bool),
     /// A value that a join filled with null.
     Nil,
-    /// A duration that `eval` made: lambdas take it as one, everybody else as an int of nanoseconds.
+    /// A duration created by `eval`. Outside lambdas, it is treated as an int of nanoseconds.
     Duration(Duration),
 }
 
-/// The kind of a [`Value`].
+/// The type of a [`Value`]. `Display` gives the Go type, as in Kapacitor's errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Kind {
-    /// `float`
+pub enum ValueKind {
     Float,
-    /// `int`
     Int,
-    /// `string`
     Str,
-    /// `boolean`
     Bool,
-    /// no value
     Nil,
-    /// `duration`
     Duration,
 }
 
 impl Value {
-    /// The kind of this value.
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> ValueKind {
         match self {
-            Self::Float(_) => Kind::Float,
-            Self::Int(_) => Kind::Int,
-            Self::Str(_) => Kind::Str,
-            Self::Bool(_) => Kind::Bool,
-            Self::Nil => Kind::Nil,
-            Self::Duration(_) => Kind::Duration,
+            Self::Float(_) => ValueKind::Float,
+            Self::Int(_) => ValueKind::Int,
+            Self::Str(_) => ValueKind::Str,
+            Self::Bool(_) => ValueKind::Bool,
+            Self::Nil => ValueKind::Nil,
+            Self::Duration(_) => ValueKind::Duration,
         }
     }
 
-    /// The value as a float when it is a number.
+    /// The value as a float, if it is a number.
     pub fn as_float(&self) -> Option<f64> {
         match self {
             Self::Float(f) => Some(*f),
@@ -63,7 +54,7 @@ impl Value {
     }
 }
 
-/// Equality of kind and value; two NaNs are equal, so that a set of values can be compared.
+/// Compares type and value. Two NaNs are equal, so that sets of values can be compared.
 impl PartialEq for Value {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
@@ -104,8 +95,7 @@ impl From<Str> for Value {
     }
 }
 
-/// Go's type names, as Kapacitor's error texts spell them: `float64`, `int64`, `string`, `bool`.
-impl fmt::Display for Kind {
+impl fmt::Display for ValueKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Float => "float64",
@@ -116,4 +106,23 @@ impl fmt::Display for Kind {
             Self::Duration => "time.Duration",
         })
     }
+}
+
+/// Formats a float like Go's `FormatFloat(value, 'f', -1, 64)`: the shortest decimal, without an exponent.
+pub fn format_float(value: f64) -> String {
+    match value {
+        f64::INFINITY => "+Inf".to_owned(),
+        f64::NEG_INFINITY => "-Inf".to_owned(),
+        _ => value.to_string(),
+    }
+}
+
+/// Parses a decimal integer, with the errors of Go's `ParseInt`.
+pub fn parse_int(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|error: ParseIntError| {
+        let overflows =
+            matches!(error.kind(), IntErrorKind::PosOverflow | IntErrorKind::NegOverflow);
+        let reason = if overflows { "value out of range" } else { "invalid syntax" };
+        format!("strconv.ParseInt: parsing {text:?}: {reason}")
+    })
 }

@@ -301,7 +301,11 @@ fn what_is_too_large_unknown_or_cut_is_refused_by_name() {
     let large = vec![1; Call::Hello.request_limit() + 1];
     for (path, body, text) in [
         (path, &hello[..0], "it is empty"),
-        (path, &newer[..], "it is of a newer release: its version is 2, and this release knows 1"),
+        (
+            path,
+            &newer[..],
+            "it comes from a newer release: its version is 2, but this release supports 1",
+        ),
         (path, &longer[..], "1 bytes follow the message"),
         (path, &large[..], "the body has 4097 bytes, the limit of this call is 4096"),
         (Call::Join.path(), &hello[..], "a body of /rpc/v1/hello came to /rpc/v1/join"),

@@ -71,7 +71,7 @@ async fn a_wrong_request_is_refused_in_the_words_of_the_original_and_changes_not
         ),
         (
             json!({"id": "..", "script": MIRROR}),
-            "task ID must not be \"..\": in a URL it means a folder",
+            "task ID must not be \"..\": URLs treat it as a relative path",
         ),
         (json!({"id": "there", "script": MIRROR}), "task there already exists"),
         (json!({"id": "x", "dbrps": dbrps}), "must provide TICKscript"),

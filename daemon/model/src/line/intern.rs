@@ -1,28 +1,28 @@
-//! Names and series seen before, so that points share them.
+//! Caches names and series, so that points can share them.
 //!
-//! Bounded by two generations: when the young one is full it becomes the old one, and whatever is
-//! asked for again moves over. A name that is not asked for again is forgotten after two fillings.
+//! The cache has two generations. When the young one is full, it replaces the old one. An entry that is
+//! found in the old generation is copied to the young one, so only unused entries are evicted.
 
 use std::hash::Hasher as _;
+use std::mem;
 use std::sync::Arc;
-use std::{fmt, mem};
 
 use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 
-use super::selection::Answer;
-use crate::{Fields, Str, Tags, Value};
+use super::selection::Decision;
+use crate::{Fields, SortedMap, Str, Tags, Value};
 
-/// Entries of one generation, for names and for series each.
+/// Maximum entries per generation, for names and series separately.
 const MAX_ENTRIES: usize = 65_536;
 
-/// Bytes of keys and values of one generation, for names and for series each.
+/// Maximum bytes of keys and values per generation, for names and series separately.
 const MAX_BYTES: usize = 16 << 20;
 
 /// Bytes of a name in a [`Layout`].
 const NAME_BYTES: usize = size_of::<Str>() + size_of::<u32>();
 
-/// Longer names and series keys are not kept.
+/// Longer names and series keys are not cached.
 pub(super) const MAX_KEY_BYTES: usize = 1_024;
 
 /// Shares names and series among points. One per writer thread; see [`crate::line::parse`].
@@ -32,45 +32,22 @@ pub struct Interner {
     pub(super) series: Generations<Series>,
     /// Field values of the line being read; kept for its capacity.
     pub(super) values: Vec<Value>,
-    /// The last fields that were learned: other series have the same, as a rule.
+    /// The most recently changed layout. New series start with it, because they usually have the same fields.
     pub(super) layout: Arc<Layout>,
 }
 
 impl Interner {
-    /// Empty.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Number of names and of series that are remembered.
-    pub fn len(&self) -> (usize, usize) {
-        (self.names.len(), self.series.len())
-    }
-
-    /// True when nothing is remembered.
-    pub fn is_empty(&self) -> bool {
-        self.len() == (0, 0)
-    }
-
-    /// The shared form of `text`.
-    pub fn intern(&mut self, text: &str) -> Str {
-        self.names.intern(text)
-    }
-
-    /// Remembers what the raw series key `key` means; it must be unknown.
+    /// Caches the name and tags of a raw series key, which must not be cached yet.
     pub(super) fn remember(&mut self, key: &[u8], name: &Str, tags: &Tags) {
         if key.len() <= MAX_KEY_BYTES && !key.contains(&b'\n') {
             let (name, tags, layout) = (name.clone(), tags.clone(), self.layout.clone());
-            let wanted = Answer::default();
+            let wanted = Decision::default();
             self.series.insert(Series { key: key.into(), name, tags, layout, wanted });
         }
-    }
-}
-
-impl fmt::Debug for Interner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (names, series) = self.len();
-        f.debug_struct("Interner").field("names", &names).field("series", &series).finish()
     }
 }
 
@@ -87,14 +64,14 @@ impl Generations<Str> {
     }
 }
 
-/// What a series key means, and which fields its last line had.
+/// A parsed series key, and the field names of its last line.
 #[derive(Clone)]
 pub(super) struct Series {
     key: Box<[u8]>,
     pub(super) name: Str,
     pub(super) tags: Tags,
     pub(super) layout: Arc<Layout>,
-    pub(super) wanted: Answer,
+    pub(super) wanted: Decision,
 }
 
 /// Field names of a line.
@@ -102,57 +79,57 @@ pub(super) struct Series {
 pub(super) struct Layout {
     /// In the order of the line.
     names: Vec<Str>,
-    /// Places in `names` in the order of the names, each name once: of equal ones the last. Empty when not known.
+    /// Indexes into `names`, sorted by name, with only the last of equal names. Empty if outdated.
     sorted: Vec<u32>,
-    /// How many names were set since [`Layout::learned`] was asked.
+    /// The number of names set since the last call of [`Layout::learned`].
     learned: usize,
 }
 
 impl Layout {
-    /// Name number `place` of the line before.
-    pub(super) fn name(&self, place: usize) -> Option<&Str> {
-        self.names.get(place)
+    /// The field name at `index` in the previous line.
+    pub(super) fn name(&self, index: usize) -> Option<&Str> {
+        self.names.get(index)
     }
 
-    /// This line has another name there. All before it are known.
-    pub(super) fn set(&mut self, place: usize, name: Str) {
+    /// Replaces or appends a name. All names before `index` must be set.
+    pub(super) fn set(&mut self, index: usize, name: Str) {
         self.sorted.clear();
         self.learned += 1;
-        if place < self.names.len() {
-            self.names[place] = name;
+        if index < self.names.len() {
+            self.names[index] = name;
         } else {
             self.names.push(name);
         }
     }
 
-    /// Whether the order of the names is known for so many fields.
+    /// True if the sort order is up to date for this number of fields.
     pub(super) fn is_sorted(&self, fields: usize) -> bool {
         !self.sorted.is_empty() && self.names.len() == fields
     }
 
-    /// The fields of a line with these values; the order must be known.
+    /// Moves the values of a line into its fields. The sort order must be up to date.
     pub(super) fn fields(&self, values: &mut [Value]) -> Fields {
-        let take = |place: &u32| {
-            let place = *place as usize;
-            (self.names[place].clone(), mem::replace(&mut values[place], Value::Nil))
+        let take = |at: &u32| {
+            let at = *at as usize;
+            (self.names[at].clone(), mem::replace(&mut values[at], Value::Nil))
         };
-        Fields::from_sorted(self.sorted.iter().map(take))
+        SortedMap(self.sorted.iter().map(take).collect())
     }
 
-    /// Whether names were set since [`Self::learned`] was asked last.
+    /// True if names were set since the last call of [`Self::learned`].
     pub(super) fn has_learned(&self) -> bool {
         self.learned > 0
     }
 
-    /// Bytes of the names that were set since this was asked last.
+    /// Returns the bytes of the names that were set since the last call.
     pub(super) fn learned(&mut self) -> usize {
         mem::take(&mut self.learned) * NAME_BYTES
     }
 
-    /// Learns the order of the names of a line with so many fields.
+    /// Computes the sort order for a line with this number of fields.
     pub(super) fn sort(&mut self, fields: usize) {
         self.names.truncate(fields);
-        let name = |place: &u32| &self.names[*place as usize];
+        let name = |at: &u32| &self.names[*at as usize];
         self.sorted.clear();
         self.sorted.extend((0..self.names.len() as u32).rev());
         self.sorted.sort_by(|a, b| name(a).cmp(name(b)));
@@ -160,32 +137,31 @@ impl Layout {
     }
 }
 
-/// A value that [`Generations`] keep.
-pub(super) trait Kept: Clone {
-    /// What it is found by.
+/// A value that can be cached in [`Generations`].
+pub(super) trait Keyed: Clone {
     fn key(&self) -> &[u8];
 }
 
-impl Kept for Str {
+impl Keyed for Str {
     fn key(&self) -> &[u8] {
         self.as_bytes()
     }
 }
 
-impl Kept for Series {
+impl Keyed for Series {
     fn key(&self) -> &[u8] {
         &self.key
     }
 }
 
-/// A bounded set of values that are found by their keys.
+/// A bounded cache.
 pub(super) struct Generations<V> {
     young: Generation<V>,
     old: Generation<V>,
 }
 
 struct Generation<V> {
-    /// Places in `entries`.
+    /// Indexes into `entries`.
     index: HashTable<u32>,
     entries: Vec<V>,
     bytes: usize,
@@ -197,17 +173,10 @@ impl<V> Default for Generation<V> {
     }
 }
 
-impl<V: Kept> Generation<V> {
-    /// Forgets all and keeps the room.
-    fn clear(&mut self) {
-        self.index.clear();
-        self.entries.clear();
-        self.bytes = 0;
-    }
-
+impl<V: Keyed> Generation<V> {
     fn find(&self, hash: u64, key: &[u8]) -> Option<usize> {
-        let is = |place: &u32| same(self.entries[*place as usize].key(), key);
-        self.index.find(hash, is).map(|place| *place as usize)
+        let is = |at: &u32| same(self.entries[*at as usize].key(), key);
+        self.index.find(hash, is).map(|at| *at as usize)
     }
 }
 
@@ -217,41 +186,39 @@ impl<V> Default for Generations<V> {
     }
 }
 
-impl<V: Kept> Generations<V> {
-    fn len(&self) -> usize {
-        self.young.entries.len() + self.old.entries.len()
-    }
-
+impl<V: Keyed> Generations<V> {
     pub(super) fn find(&mut self, key: &[u8]) -> Option<&mut V> {
         let hash = hash(key);
-        let place = match self.young.find(hash, key) {
-            Some(place) => place,
+        let at = match self.young.find(hash, key) {
+            Some(at) => at,
             None => self.promote(hash, key)?,
         };
-        Some(&mut self.young.entries[place])
+        Some(&mut self.young.entries[at])
     }
 
     #[cold]
     fn promote(&mut self, hash: u64, key: &[u8]) -> Option<usize> {
-        let place = self.old.find(hash, key)?;
-        self.insert(self.old.entries[place].clone());
+        let at = self.old.find(hash, key)?;
+        self.insert(self.old.entries[at].clone());
         self.young.find(hash, key)
     }
 
-    /// Its key must be absent.
+    /// The key must not be in the young generation.
     fn insert(&mut self, value: V) {
         self.grow(value.key().len());
         let Generation { index, entries, .. } = &mut self.young;
-        let (new, place) = (hash(value.key()), entries.len() as u32);
+        let (new, at) = (hash(value.key()), entries.len() as u32);
         entries.push(value);
-        index.insert_unique(new, place, |place| hash(entries[*place as usize].key()));
+        index.insert_unique(new, at, |at| hash(entries[*at as usize].key()));
     }
 
-    /// A young value grows, or a new one comes.
+    /// Accounts for a new or larger entry, and starts a new generation if the young one is full.
     pub(super) fn grow(&mut self, bytes: usize) {
         if self.young.entries.len() >= MAX_ENTRIES || self.young.bytes + bytes > MAX_BYTES {
             mem::swap(&mut self.old, &mut self.young);
-            self.young.clear();
+            self.young.index.clear();
+            self.young.entries.clear();
+            self.young.bytes = 0;
         }
         self.young.bytes += bytes;
     }
@@ -263,7 +230,7 @@ fn hash(key: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// Whether two short texts are equal: by words, where the C library would go by bytes.
+/// Compares short strings word by word; musl's `memcmp` compares byte by byte.
 pub(super) fn same(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
@@ -277,9 +244,33 @@ pub(super) fn same(a: &[u8], b: &[u8]) -> bool {
     a.iter().eq(b)
 }
 
-/// What follows in `text` after `name` and `=`.
+/// If `text` starts with `name=`, returns the rest.
 pub(super) fn after_name<'a>(text: &'a [u8], name: &str) -> Option<&'a [u8]> {
     let (start, rest) = text.split_at_checked(name.len())?;
     let rest = rest.strip_prefix(b"=")?;
     same(start, name.as_bytes()).then_some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Time;
+    use crate::line::{Precision, parse};
+
+    fn len<V>(cache: &Generations<V>) -> usize {
+        cache.young.entries.len() + cache.old.entries.len()
+    }
+
+    #[test]
+    fn the_interner_is_bounded() {
+        let (mut interner, name) = (Interner::new(), "d".into());
+        for chunk in 0..20 {
+            let body: String = (0..10_000).map(|i| format!("m,h={chunk}x{i} v=1 1\n")).collect();
+            parse(body.as_bytes(), Time(0), Precision::Nanos, &mut interner, &name, &name)
+                .expect("valid");
+        }
+        assert!(
+            len(&interner.names) <= 2 * MAX_ENTRIES && len(&interner.series) <= 2 * MAX_ENTRIES
+        );
+    }
 }

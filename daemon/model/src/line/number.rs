@@ -1,6 +1,6 @@
-//! Numbers of the line protocol: one pass for the common ones, exact rounding for all.
+//! Numbers of the line protocol: common ones are parsed in one pass, and all are rounded correctly.
 
-use crate::Value;
+use crate::{Value, parse_int};
 
 /// Powers of ten that a double holds exactly.
 const POWERS: [f64; 23] = [
@@ -8,14 +8,14 @@ const POWERS: [f64; 23] = [
     1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
 ];
 
-/// Most digits whose value surely fits 53 bits.
+/// Any number with this many digits fits in 53 bits.
 const EXACT_DIGITS: usize = 15;
 
-/// Most digits whose value surely fits an i64.
+/// Any number with this many digits fits in an i64.
 const INT_DIGITS: usize = 18;
 
-/// Reads the plain number (sign, digits, fraction, exponent, `i`) that `text` starts with; the value and what
-/// follows it. `None` for whatever needs a second look.
+/// Reads the plain number (sign, digits, fraction, exponent, `i`) that `text` starts with. Returns the
+/// value and the rest, or `None` if the strict reader must decide.
 pub(super) fn quick(text: &[u8]) -> Option<(Value, &[u8])> {
     let unsigned = text.strip_prefix(b"-");
     let negative = unsigned.is_some();
@@ -53,7 +53,8 @@ pub(super) fn quick(text: &[u8]) -> Option<(Value, &[u8])> {
     value.is_finite().then_some((Value::Float(value), rest))
 }
 
-/// Appends the digits that `text` starts with to the decimal number `value`, modulo 2^64; how many they are.
+/// Appends the digits that `text` starts with to the decimal number `value`, modulo 2^64. Also
+/// returns their count.
 pub(super) fn digits(text: &[u8], mut value: u64) -> (u64, usize) {
     let mut count = 0;
     while let Some(number) = text[count..].first_chunk().copied().and_then(eight_digits) {
@@ -67,17 +68,17 @@ pub(super) fn digits(text: &[u8], mut value: u64) -> (u64, usize) {
     (value, count)
 }
 
-/// The number that eight digits make, without a loop over them.
+/// Converts eight digits at once.
 fn eight_digits(text: [u8; 8]) -> Option<u64> {
     if !text[7].is_ascii_digit() {
         return None;
     }
-    // A digit's byte becomes its value, and adding 0x76 sets the highest bit of all others.
+    // A digit's byte becomes its value, and adding 0x76 sets the high bit of any other byte.
     let word = u64::from_le_bytes(text) ^ 0x3030_3030_3030_3030;
     if (word.wrapping_add(0x7676_7676_7676_7676) | word) & 0x8080_8080_8080_8080 != 0 {
         return None;
     }
-    // Neighbours become pairs, and the four pairs the number.
+    // Combine neighboring digits into pairs, then the four pairs into the number.
     let pairs = (word * 10).wrapping_add(word >> 8);
     let outer = (pairs & 0x0000_00FF_0000_00FF).wrapping_mul(0x000F_4240_0000_0064);
     let inner = ((pairs >> 16) & 0x0000_00FF_0000_00FF).wrapping_mul(0x0000_2710_0000_0001);
@@ -88,38 +89,20 @@ fn ends_value(rest: &[u8]) -> bool {
     matches!(rest.first(), None | Some(b',' | b' ' | b'\n' | b'\r'))
 }
 
-/// Reads the whole of `text`, which starts with a digit, `.`, `-`, `N` or `n`.
+/// Parses all of `text`, which starts with a digit, `.`, `-`, `N` or `n`.
 pub(super) fn strict(text: &str) -> Result<Value, String> {
-    let invalid = || Err("invalid number".to_owned());
-    if let Some(digits) = text.strip_suffix('i') {
-        let unsigned = digits.strip_prefix('-').unwrap_or(digits);
-        if unsigned.is_empty() || !unsigned.bytes().all(|c| c.is_ascii_digit()) {
-            return invalid();
-        }
-        return match digits.parse() {
-            Ok(value) => Ok(Value::Int(value)),
-            Err(_) => Err(format!(
-                "unable to parse integer {digits}: strconv.ParseInt: parsing \"{digits}\": value out of range"
-            )),
-        };
-    }
+    let all_digits = |text: &str| text.bytes().all(|c| c.is_ascii_digit());
     let unsigned = text.strip_prefix('-').unwrap_or(text);
-    let (mantissa, exponent) = match unsigned.find(['e', 'E']) {
-        Some(at) => (&unsigned[..at], Some(&unsigned[at + 1..])),
-        None => (unsigned, None),
-    };
-    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();
-    if digits == 0
-        || mantissa.len() - digits > 1
-        || digits + mantissa.matches('.').count() != mantissa.len()
-    {
-        return invalid();
+    if unsigned.strip_suffix('i').is_some_and(|digits| !digits.is_empty() && all_digits(digits)) {
+        let integer = &text[..text.len() - 1];
+        let error = |error| format!("unable to parse integer {integer}: {error}");
+        return parse_int(integer).map(Value::Int).map_err(error);
     }
-    if let Some(exponent) = exponent {
-        let digits = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-        if !digits.bytes().all(|c| c.is_ascii_digit()) {
-            return invalid();
-        }
+    let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, ""));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+    if matches!(mantissa, "" | ".") || ![whole, fraction, exponent].into_iter().all(all_digits) {
+        return Err("invalid number".to_owned());
     }
     match text.parse::<f64>() {
         Ok(value) if value.is_finite() => Ok(Value::Float(value)),

@@ -1,6 +1,6 @@
-//! Reads a plain line of a known series in one pass: no escapes, no surprises.
+//! Reads a plain line of a known series in one pass. Does not handle escapes.
 //!
-//! Gives up (`None`) on anything else, without a trace; the strict reader then has the last word.
+//! Returns `None` for anything else, without adding a point; the strict reader then reads the line.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::{Point, Str, Time, Value};
 /// The last time that was read, and its text.
 pub(super) type Recent<'a> = Option<(&'a [u8], Time)>;
 
-/// Takes the line that `text` starts with; gives what follows it.
+/// Adds the line that `text` starts with to `selection`, and returns the rest.
 pub(super) fn read<'a>(
     text: &'a [u8],
     context: &Context<'_>,
@@ -20,14 +20,14 @@ pub(super) fn read<'a>(
     selection: &mut Selection,
 ) -> Option<&'a [u8]> {
     let furthest = text.len().min(MAX_KEY_BYTES + 1);
-    // Not beyond the line: else each of many lines without a space would cost a look at all.
+    // Stop at the end of the line; otherwise each line without a space would scan the lines after it.
     let space = memchr::memchr2(b' ', b'\n', &text[..furthest])?;
     if text[space] == b'\n' {
         return None;
     }
     let Interner { names, series, values, layout: last } = interner;
     let Series { name, tags, layout, wanted, .. } = series.find(&text[..space])?;
-    let measurement = selection.place(name, context.wanted);
+    let measurement = selection.index_of(name, context.wanted);
     let measurement = &mut selection.measurements[measurement];
     values.clear();
     let is_wanted = measurement.wants(tags, wanted, (context.wanted, context.version));
@@ -59,21 +59,21 @@ pub(super) fn read<'a>(
     end.map(|(_, rest)| rest)
 }
 
-/// Reads a blank and fields; their values go to `values`, and what follows them comes back.
+/// Reads a space and the fields. Appends their values to `values`, and returns the rest.
 fn fields<'a>(
     mut text: &'a [u8],
     layout: &mut Arc<Layout>,
     names: &mut Generations<Str>,
     mut values: Option<&mut Vec<Value>>,
 ) -> Option<&'a [u8]> {
-    for place in 0.. {
+    for index in 0.. {
         let field = &text[1..];
-        let known = layout.name(place).and_then(|name| after_name(field, name));
+        let known = layout.name(index).and_then(|name| after_name(field, name));
         let value = match known {
             Some(value) => value,
             None => {
                 let (name, value) = field_name(field)?;
-                Arc::make_mut(layout).set(place, names.intern(name));
+                Arc::make_mut(layout).set(index, names.intern(name));
                 value
             }
         };
@@ -89,7 +89,7 @@ fn fields<'a>(
     Some(text)
 }
 
-/// The field name that `text` starts with, and what follows its `=`.
+/// Returns the field name that `text` starts with, and the text after its `=`.
 fn field_name(text: &[u8]) -> Option<(&str, &[u8])> {
     let length = text
         .iter()
@@ -100,7 +100,7 @@ fn field_name(text: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(&text[..length]).ok()?, &text[length + 1..]))
 }
 
-/// The value that `text` starts with, and what follows it. A text that is not wanted is checked and not copied.
+/// Returns the value that `text` starts with, and the rest. An unwanted string is checked but not copied.
 fn field_value(text: &[u8], is_wanted: bool) -> Option<(Value, &[u8])> {
     match text {
         [b'0'..=b'9' | b'-', ..] => number::quick(text),
@@ -122,7 +122,7 @@ fn field_value(text: &[u8], is_wanted: bool) -> Option<(Value, &[u8])> {
     }
 }
 
-/// The time of a line whose fields end here, and what follows the line.
+/// Reads from the end of the fields. Returns the time of the line, and the text after the line.
 fn end_of_line<'a>(
     text: &'a [u8],
     context: &Context<'_>,
@@ -139,7 +139,7 @@ fn end_of_line<'a>(
     }
 }
 
-/// The time that `text` starts with, and what follows it. The line before often had the same one.
+/// Returns the time that `text` starts with, and the rest. It often equals that of the previous line.
 fn timestamp<'a>(
     text: &'a [u8],
     precision: Precision,

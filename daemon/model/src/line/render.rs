@@ -1,32 +1,30 @@
-//! A point as a line.
+//! Renders points as lines.
 
 use std::fmt::Write as _;
 
 use super::Precision;
 use crate::{Fields, Point, Str, Tags, Time, Value};
 
-/// What of a point stands in its line.
+/// The parts of a point that appear in its line.
 #[derive(Clone, Copy, Debug)]
-pub struct Row<'a> {
+pub struct LineParts<'a> {
     /// Measurement.
     pub name: &'a Str,
-    /// Tags; empty ones are left out.
+    /// Tags with empty values are omitted.
     pub tags: &'a Tags,
-    /// Field values.
     pub fields: &'a Fields,
-    /// Event time.
     pub time: Time,
 }
 
 /// Appends `point` as [`render_row`] does.
 pub fn render(point: &Point, precision: Precision, out: &mut String) -> bool {
     let Point { name, tags, fields, time, .. } = point;
-    render_row(&Row { name, tags, fields, time: *time }, precision, out)
+    render_row(&LineParts { name, tags, fields, time: *time }, precision, out)
 }
 
-/// Appends one line with its line end. Values that a line cannot hold (NaN, infinities, no value) are
-/// left out; `false`, and nothing appended, when no field is left.
-pub fn render_row(row: &Row<'_>, precision: Precision, out: &mut String) -> bool {
+/// Appends one line, including its line feed. Omits values that the protocol cannot represent (NaN,
+/// infinities, null). If no field remains, appends nothing and returns false.
+pub fn render_row(row: &LineParts<'_>, precision: Precision, out: &mut String) -> bool {
     let start = out.len();
     escape(row.name, b", ", out);
     for (key, value) in row.tags.iter().filter(|(_, value)| !value.is_empty()) {
@@ -77,7 +75,7 @@ fn float(value: f64, out: &mut String) {
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(value);
     if text.contains('e') {
-        write!(out, "{value}").expect("memory takes writes");
+        write!(out, "{value}").expect("writing to a string cannot fail");
     } else {
         out.push_str(text.strip_suffix(".0").unwrap_or(text));
     }

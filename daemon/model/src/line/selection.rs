@@ -1,4 +1,4 @@
-//! The lines of a body by measurement, and the points of those measurements that are wanted.
+//! Counts the lines of a body by measurement, and collects the points that are wanted.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,20 +7,20 @@ use rustc_hash::FxBuildHasher;
 
 use crate::{Point, Str, Tags};
 
-/// Which lines become points. A function of the measurement is one, too.
+/// Selects the lines that become points. Also implemented for predicates on the measurement.
 pub trait Wanted {
-    /// Whether those of a measurement do; `None` when it depends on their tags.
+    /// True if the lines of this measurement are wanted; `None` if that depends on their tags.
     fn measurement(&self, name: &Str) -> Option<bool>;
 
-    /// Whether those of a series do, when it depends on the tags.
+    /// True if the lines of this series are wanted. Called only if that depends on the tags.
     fn series(&self, name: &Str, tags: &Tags) -> bool;
 
-    /// Which answers these are, from 1: others have another number. An [`super::Interner`] remembers them by it.
+    /// Starts at 1, and must change when the results change: an [`super::Interner`] caches them by version.
     fn version(&self) -> u64;
 }
 
-/// The last answer for a series, and its version.
-pub(super) type Answer = (u64, bool);
+/// The version and the cached result of [`Wanted::series`].
+pub(super) type Decision = (u64, bool);
 
 impl<F: Fn(&Str) -> bool> Wanted for F {
     fn measurement(&self, name: &Str) -> Option<bool> {
@@ -36,34 +36,33 @@ impl<F: Fn(&Str) -> bool> Wanted for F {
     }
 }
 
-/// What a body held.
+/// The result of parsing a body.
 #[derive(Default)]
 pub struct Selection {
-    /// Points that are wanted, in order.
+    /// The wanted points, in order.
     pub points: Vec<Arc<Point>>,
-    /// All measurements; one may stand here more than once.
+    /// All measurements; one may be listed more than once.
     pub measurements: Vec<Measurement>,
-    /// Places in `measurements` by the address of the name.
-    places: HashMap<usize, usize, FxBuildHasher>,
-    /// Place of the measurement of the line before.
+    /// Indexes into `measurements`, by the address of the name.
+    indexes: HashMap<usize, usize, FxBuildHasher>,
+    /// The index of the previous line's measurement.
     last: usize,
 }
 
 /// A measurement of a body.
 pub struct Measurement {
-    /// Its name.
     pub name: Str,
-    /// How many lines it had.
+    /// The number of lines, wanted or not.
     pub lines: usize,
     is_wanted: Option<bool>,
 }
 
 impl Measurement {
-    /// Whether a line of it with these tags becomes a point.
+    /// True if a line with these tags becomes a point.
     pub(super) fn wants(
         &self,
         tags: &Tags,
-        known: &mut Answer,
+        known: &mut Decision,
         (wanted, version): (&dyn Wanted, u64),
     ) -> bool {
         self.is_wanted.unwrap_or_else(|| {
@@ -76,13 +75,13 @@ impl Measurement {
 }
 
 impl Selection {
-    /// The place in `measurements` of the one with this name. Asks once whether it is wanted.
-    pub(super) fn place(&mut self, name: &Str, wanted: &dyn Wanted) -> usize {
+    /// Returns the index of this name in `measurements`, and adds it if it is new.
+    pub(super) fn index_of(&mut self, name: &Str, wanted: &dyn Wanted) -> usize {
         let last = self.measurements.get(self.last);
         if !last.is_some_and(|last| Arc::ptr_eq(&last.name, name)) {
             let measurements = &mut self.measurements;
-            // The name stays here, so its address belongs to no other.
-            self.last = *self.places.entry(Arc::as_ptr(name).addr()).or_insert_with(|| {
+            // `measurements` keeps the name alive, so its address cannot be reused.
+            self.last = *self.indexes.entry(Arc::as_ptr(name).addr()).or_insert_with(|| {
                 let (name, is_wanted) = (name.clone(), wanted.measurement(name));
                 measurements.push(Measurement { name, lines: 0, is_wanted });
                 measurements.len() - 1
@@ -91,12 +90,11 @@ impl Selection {
         self.last
     }
 
-    /// Takes a line.
-    pub(super) fn take(&mut self, point: Point, wanted: &dyn Wanted) {
-        let place = self.place(&point.name, wanted);
-        let measurement = &mut self.measurements[place];
+    pub(super) fn add(&mut self, point: Point, wanted: &dyn Wanted) {
+        let index = self.index_of(&point.name, wanted);
+        let measurement = &mut self.measurements[index];
         measurement.lines += 1;
-        if measurement.wants(&point.tags, &mut Answer::default(), (wanted, wanted.version())) {
+        if measurement.wants(&point.tags, &mut Decision::default(), (wanted, wanted.version())) {
             self.points.push(Arc::new(point));
         }
     }
@@ -166,12 +164,12 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_line_of_a_measurement_that_nobody_wants_refuses_the_body() {
+    fn an_invalid_line_of_an_unwanted_measurement_rejects_the_body() {
         for bad in ["v=1.5i", "v=\"\u{7f}", "v=t 99999999999999999999", "v=1e999", "v"] {
             let body = format!("m v=1,w=\"x\" 1\nm {bad}");
             let (database, mut interner) = ("d".into(), Interner::new());
             let precision = Precision::Nanos;
-            let nobody = |_: &Str| false;
+            let none = |_: &Str| false;
             let read = select(
                 body.as_bytes(),
                 DEFAULT,
@@ -179,7 +177,7 @@ mod tests {
                 &mut interner,
                 &database,
                 &database,
-                &nobody,
+                &none,
             );
             let errors = read.err().expect(bad);
             assert_eq!(errors.lines[0].line, format!("m {bad}"));

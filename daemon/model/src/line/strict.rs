@@ -1,14 +1,14 @@
-//! Reads any line exactly as InfluxDB 1.x does, and says what is wrong with a bad one.
+//! Reads any line exactly like InfluxDB 1.x, with the same errors.
 //!
-//! Ours in addition: a carriage return before the line end is cut, and text must be UTF-8.
+//! There are two differences: a carriage return before the line feed is removed, and text must be UTF-8.
 
 use std::borrow::Cow;
 
 use super::intern::Interner;
 use super::{Context, MAX_KEY_BYTES, TIME_RANGE, number};
-use crate::{Fields, Point, Str, Tags, Value};
+use crate::{Fields, Point, Str, Tags, Value, parse_int};
 
-/// Where the line that starts at `at` ends: a line feed outside of a quoted field value.
+/// Finds the end of the line that starts at `at`: a line feed outside a quoted field value.
 pub(super) fn line_end(body: &[u8], at: usize) -> usize {
     let mut i = at;
     let (mut in_fields, mut quoted) = (false, false);
@@ -56,9 +56,9 @@ pub(super) fn read(
     let (name, tags) = match interner.series.find(&line[..end]) {
         Some(known) => (known.name.clone(), known.tags.clone()),
         None => {
-            let name = interner.intern(&measurement);
-            let shared = tags.iter().map(|(k, v)| (interner.intern(k), interner.intern(v)));
-            let tags: Tags = shared.collect();
+            let name = interner.names.intern(&measurement);
+            let names = &mut interner.names;
+            let tags: Tags = tags.iter().map(|(k, v)| (names.intern(k), names.intern(v))).collect();
             interner.remember(&line[..end], &name, &tags);
             (name, tags)
         }
@@ -73,7 +73,7 @@ pub(super) fn read(
     })
 }
 
-/// Place of the first of `stops` from `from` on that no backslash stands before.
+/// Finds the first of `stops` at or after `from` that is not preceded by a backslash.
 fn unescaped(text: &str, from: usize, stops: &[u8]) -> Option<usize> {
     let bytes = text.as_bytes();
     (from..bytes.len()).find(|&i| stops.contains(&bytes[i]) && (i == 0 || bytes[i - 1] != b'\\'))
@@ -81,7 +81,7 @@ fn unescaped(text: &str, from: usize, stops: &[u8]) -> Option<usize> {
 
 type Key<'a> = (Cow<'a, str>, Vec<(Cow<'a, str>, Cow<'a, str>)>, usize);
 
-/// Measurement, tags and where the series key ends.
+/// Returns the measurement, the tags, and the end of the series key.
 fn key(text: &str) -> Result<Key<'_>, &'static str> {
     if text.starts_with(',') || text.is_empty() {
         return Err("missing measurement");
@@ -115,7 +115,7 @@ fn key(text: &str) -> Result<Key<'_>, &'static str> {
     Ok((name, tags, end))
 }
 
-/// Fields from `at` on and where they end.
+/// Returns the fields that start at `at`, and their end.
 fn fields(
     text: &str,
     at: usize,
@@ -137,7 +137,7 @@ fn fields(
         if key_bytes > MAX_KEY_BYTES {
             return Err(format!("max key length exceeded: {key_bytes} > {MAX_KEY_BYTES}"));
         }
-        let name = interner.intern(&unescape(&text[start..equals], b",=\" "));
+        let name = interner.names.intern(&unescape(&text[start..equals], b",=\" "));
         let (value, end) = value(text, equals + 1)?;
         entries.push((name, value));
         if bytes.get(end) != Some(&b',') {
@@ -147,7 +147,7 @@ fn fields(
     }
 }
 
-/// Place of the byte that ends a field name; a backslash protects whatever follows it.
+/// Finds the end of a field name. A backslash escapes any byte.
 fn name_end(bytes: &[u8], start: usize) -> Option<usize> {
     let mut i = start;
     while i < bytes.len() {
@@ -161,7 +161,7 @@ fn name_end(bytes: &[u8], start: usize) -> Option<usize> {
     None
 }
 
-/// The field value at `at` and where it ends.
+/// Returns the field value at `at`, and its end.
 fn value(text: &str, at: usize) -> Result<(Value, usize), String> {
     let bytes = text.as_bytes();
     let end = at + bytes[at..].iter().take_while(|c| !matches!(c, b',' | b' ')).count();
@@ -178,7 +178,7 @@ fn value(text: &str, at: usize) -> Result<(Value, usize), String> {
     }
 }
 
-/// The quoted text whose first byte is at `start`, and where its value ends.
+/// Returns the string whose content starts at `start`, and the end of its closing quote.
 fn string(text: &str, start: usize) -> Result<(Value, usize), String> {
     let bytes = text.as_bytes();
     let mut i = start;
@@ -194,7 +194,6 @@ fn string(text: &str, start: usize) -> Result<(Value, usize), String> {
     Ok((Value::Str(unescape(&text[start..i], b"\"\\").into()), i + 1))
 }
 
-/// The boolean that `text` spells.
 pub(super) fn boolean(text: &[u8]) -> Option<bool> {
     match text {
         b"t" | b"T" | b"true" | b"True" | b"TRUE" => Some(true),
@@ -203,7 +202,7 @@ pub(super) fn boolean(text: &[u8]) -> Option<bool> {
     }
 }
 
-/// The time at `at`, which ends the line.
+/// Reads the timestamp at `at`, which must end the line.
 fn time(text: &str, at: usize, context: &Context<'_>) -> Result<crate::Time, String> {
     let rest = &text[at.min(text.len())..];
     let (count, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
@@ -214,23 +213,16 @@ fn time(text: &str, at: usize, context: &Context<'_>) -> Result<crate::Time, Str
     if !digits.bytes().all(|c| c.is_ascii_digit()) {
         return Err("bad timestamp".to_owned());
     }
-    if digits.is_empty() {
-        return Err(format!("strconv.ParseInt: parsing \"{count}\": invalid syntax"));
-    }
-    let count: i64 = count
-        .parse()
-        .map_err(|_| format!("strconv.ParseInt: parsing \"{count}\": value out of range"))?;
-    let time = context
-        .precision
-        .time(count)
-        .ok_or_else(|| format!("time outside range {} - {}", TIME_RANGE.0, TIME_RANGE.1))?;
+    let time = context.precision.time(parse_int(count)?);
+    let time =
+        time.ok_or_else(|| format!("time outside range {} - {}", TIME_RANGE.0, TIME_RANGE.1))?;
     if after.bytes().any(|c| c != b' ') {
         return Err("point is invalid".to_owned());
     }
     Ok(time)
 }
 
-/// Takes the backslash away before each of `escapable`.
+/// Removes the backslash before each of the `escapable` characters.
 fn unescape<'a>(text: &'a str, escapable: &[u8]) -> Cow<'a, str> {
     if !text.contains('\\') {
         return Cow::Borrowed(text);

@@ -1,48 +1,47 @@
-//! A deserializer around another one: passes everything on, and charges lists, texts and bytes.
+//! Wraps postcard's deserializer, and charges lists, strings and bytes to a memory budget.
 
 use std::cell::Cell;
 use std::fmt;
 
 use serde::de::{
-    DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor,
+    DeserializeSeed, Deserializer, EnumAccess, Error, SeqAccess, VariantAccess, Visitor,
 };
 
-/// Bytes that the largest element of a list has in memory. Room for a list is made in advance only as
-/// far as the budget goes with elements of this size.
+/// The size of the largest list element. Preallocation assumes that all elements have this size.
 const LARGEST: usize = 144;
-/// Elements up to this size may be copied once more, into an `Arc` of them.
+/// Elements up to this size may be copied once more, into an `Arc`.
 const SHARED: usize = 40;
-/// Bytes that an `Arc` costs besides its content, rounding included.
+/// The overhead of an `Arc` in bytes, including rounding.
 const ARC: usize = 24;
-/// Bytes that serde makes room for in advance at most.
+/// The most bytes that serde preallocates.
 const ADVANCE: usize = 1024 * 1024;
 
-/// Bytes of memory that may still be used, and how many of them in advance for one list.
-pub(super) struct Budget(Cell<usize>, usize);
+pub(super) struct Budget {
+    /// Bytes of memory that are still available.
+    pub(super) left: Cell<usize>,
+    /// The most bytes that one list may preallocate.
+    pub(super) preallocation: usize,
+}
 
 impl Budget {
-    pub(super) fn new(bytes: usize, in_advance: usize) -> Self {
-        Self(Cell::new(bytes), in_advance)
-    }
-
     pub(super) fn meter<T>(&self, inner: T) -> Metered<'_, T> {
         Metered { inner, budget: self }
     }
 
     fn charge<E: Error>(&self, bytes: usize) -> Result<(), E> {
-        let left = self.0.get().checked_sub(bytes);
-        self.0.set(left.ok_or_else(|| E::custom("larger in memory than its bytes justify"))?);
+        let left = self.left.get().checked_sub(bytes);
+        self.left.set(left.ok_or_else(|| E::custom("memory budget exceeded"))?);
         Ok(())
     }
 }
 
-/// Something of serde's, under a budget.
+/// A deserializer, visitor or other serde type, with a budget.
 pub(super) struct Metered<'b, T> {
     inner: T,
     budget: &'b Budget,
 }
 
-/// Forwards what neither nests nor allocates.
+/// Forwards the methods that neither nest nor allocate.
 macro_rules! pass {
     ($($method:ident)*) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
@@ -51,7 +50,7 @@ macro_rules! pass {
     };
 }
 
-/// Forwards with a visitor that goes on metering.
+/// Forwards methods with a metered visitor.
 macro_rules! meter {
     ($($method:ident($($name:ident: $type:ty),*))*) => {
         $(fn $method<V: Visitor<'de>>(
@@ -96,7 +95,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Metered<'_, D> {
     }
 }
 
-/// A visitor of a list, as against one of a structure or tuple, which lies where its parent does.
+/// Marks the visitor of a list. Structs and tuples are stored inline, so they are not charged.
 struct List<V>(V);
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for Metered<'_, List<V>> {
@@ -112,6 +111,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Metered<'_, List<V>> {
     }
 }
 
+/// `visit_map` is omitted, so maps are rejected: their memory use is unknown.
 impl<'de, V: Visitor<'de>> Visitor<'de> for Metered<'_, V> {
     type Value = V::Value;
 
@@ -159,16 +159,12 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Metered<'_, V> {
         self.inner.visit_seq(self.budget.meter(fields))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, _: A) -> Result<V::Value, A::Error> {
-        Err(A::Error::custom("a message has no maps: what they cost is not known"))
-    }
-
     fn visit_enum<A: EnumAccess<'de>>(self, of: A) -> Result<V::Value, A::Error> {
         self.inner.visit_enum(self.budget.meter(of))
     }
 }
 
-/// Fields of a structure or tuple.
+/// Fields of a struct or tuple.
 impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Metered<'_, A> {
     type Error = A::Error;
 
@@ -190,9 +186,9 @@ struct Elements<'b, A> {
     budget: &'b Budget,
     /// Elements read.
     len: usize,
-    /// Elements that room was promised for in advance.
+    /// The capacity that `size_hint` allowed.
     room: Cell<usize>,
-    /// Elements whose room is charged.
+    /// The capacity that has been charged.
     paid: usize,
 }
 
@@ -232,7 +228,10 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Elements<'_, A> {
     }
 
     fn size_hint(&self) -> Option<usize> {
-        let room = self.seq.size_hint()?.min(self.budget.0.get().min(self.budget.1) / LARGEST);
+        let room = self
+            .seq
+            .size_hint()?
+            .min(self.budget.left.get().min(self.budget.preallocation) / LARGEST);
         self.room.set(room);
         Some(room)
     }

@@ -1,4 +1,4 @@
-//! Lists and texts are charged for; what is honest is read, what only promises is refused.
+//! Valid messages are decoded; lists and strings beyond the budget are rejected.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::*;
 use crate::Str;
 
-/// Everything that messages are made of.
+/// Contains every construct that messages use.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Part {
     Unit,
@@ -34,9 +34,21 @@ fn parts() -> impl Strategy<Value = Part> {
     })
 }
 
+#[test]
+fn only_the_current_version_is_opened() {
+    assert_eq!(open(&[begin(), vec![7]].concat()), Ok(&[7][..]));
+    assert_eq!(open(&[]), Err(VersionError::Empty));
+    assert_eq!(open(&[2, 7]), Err(VersionError::Version(2)));
+}
+
+#[test]
+fn maps_are_rejected_because_their_memory_is_not_metered() {
+    assert!(take::<std::collections::BTreeMap<u8, u8>>(&[1, 2, 3]).is_err());
+}
+
 proptest! {
     #[test]
-    fn what_was_written_is_read_with_what_follows(part in parts(), rest in any::<[u8; 3]>()) {
+    fn values_round_trip_and_leave_the_rest(part in parts(), rest in any::<[u8; 3]>()) {
         let mut bytes = postcard::to_allocvec(&part).expect("plain data");
         bytes.extend(rest);
         prop_assert_eq!(take::<Part>(&bytes), Ok((part, &rest[..])));
@@ -56,13 +68,13 @@ fn a_list_is_read_as_far_as_its_bytes_pay_for_its_elements() {
     let bytes = &mut Vec::new();
     assert!(zeros::<Vec<u8>>(bytes, MANY), "a byte in memory for a byte");
     assert!(!zeros::<Vec<Vec<u8>>>(bytes, MANY), "24 for one, and more as the list grows");
-    assert!(!zeros::<Vec<Str>>(bytes, MANY), "a name costs its place and its content");
+    assert!(!zeros::<Vec<Str>>(bytes, MANY), "a name costs its slot and its content");
     assert!(!zeros::<Arc<[Option<[u64; 8]>]>>(bytes, MANY), "72 for one");
-    assert!(zeros::<Vec<Str>>(bytes, 40), "few are within what any message may cost");
+    assert!(zeros::<Vec<Str>>(bytes, 40), "a few fit in the allowance");
 }
 
 #[test]
-fn a_length_that_nothing_follows_is_refused() {
+fn a_length_without_elements_is_rejected() {
     for length in [1usize, 1000, usize::MAX] {
         let bytes = postcard::to_allocvec(&length).expect("plain data");
         assert!(take::<Vec<u64>>(&bytes).is_err());
