@@ -1,14 +1,9 @@
-//! Times and durations as Go prints them.
+//! Formats times with Go's layouts.
 
+use jiff::Zoned;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
 
-pub(crate) const MONTHS: &str =
-    "January February March April May June July August September October November December";
-
-pub(crate) const DAYS: &str = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday";
-
-/// Parts of Go's layouts, as `strftime` has them. Where one begins like another, the longer stands first.
+/// Elements of Go's layouts with their `strftime` equivalents. An element precedes its prefixes.
 const PARTS: [(&str, &str); 29] = [
     ("January", "%B"),
     ("Jan", "%b"),
@@ -41,27 +36,17 @@ const PARTS: [(&str, &str); 29] = [
     ("Z07", "%:::z"),
 ];
 
-fn timestamp(at: i64) -> Timestamp {
-    Timestamp::from_nanosecond(at.into())
-        .expect("64 bits of nanoseconds lie within the range of a timestamp")
-}
-
-/// A time in the zone, or in UTC; nanoseconds since the Unix epoch.
+/// Converts nanoseconds since the Unix epoch to a time in `zone`, or in UTC.
 pub(crate) fn zoned(at: i64, zone: Option<&TimeZone>) -> Zoned {
-    timestamp(at).to_zoned(zone.cloned().unwrap_or(TimeZone::UTC))
+    model::Time(at).to_timestamp().to_zoned(zone.cloned().unwrap_or(TimeZone::UTC))
 }
 
 /// Go's `String`: `2017-07-14 02:40:10.25 +0000 UTC`.
-pub(crate) fn text(moment: &Zoned) -> String {
-    format(moment, "2006-01-02 15:04:05.999999999 -0700 MST")
+pub(crate) fn text(at: i64, zone: Option<&TimeZone>) -> String {
+    format(&zoned(at, zone), "2006-01-02 15:04:05.999999999 -0700 MST")
 }
 
-/// As JSON carries it.
-pub(crate) fn rfc3339(at: i64) -> String {
-    timestamp(at).to_string()
-}
-
-/// Go's `Format`: the layout is a time written as Mon Jan 2 15:04:05 MST 2006 would be.
+/// Go's `Format`. The layout shows how to write the time Mon Jan 2 15:04:05 MST 2006.
 pub(crate) fn format(moment: &Zoned, layout: &str) -> String {
     let mut out = String::with_capacity(layout.len() + 8);
     let mut rest = layout;
@@ -86,7 +71,7 @@ pub(crate) fn format(moment: &Zoned, layout: &str) -> String {
     out
 }
 
-/// `.000` or `.999` in front of a layout: how many digits, at most 9, and whether zeros at the end go.
+/// Reads `.000` or `.999`. Returns the number of digits (at most 9), and true to trim trailing zeros.
 fn fraction_part(rest: &str) -> Option<(usize, bool)> {
     let digits = rest.strip_prefix('.')?;
     let first = digits.chars().next().filter(|c| matches!(c, '0' | '9'))?;
@@ -97,12 +82,7 @@ fn fraction_part(rest: &str) -> Option<(usize, bool)> {
 
 fn named_part(rest: &str) -> Option<(&'static str, &'static str)> {
     let (part, pattern) = PARTS.into_iter().find(|(part, _)| rest.starts_with(part))?;
-    // `Month` is no weekday.
-    let goes_on = rest[part.len()..].starts_with(|c: char| c.is_ascii_lowercase());
-    (!(matches!(part, "Jan" | "Mon") && goes_on)).then_some((part, pattern))
-}
-
-/// Go's `Duration.String`: `1h1m39s`, `1.5µs`, `0s`.
-pub(crate) fn duration_text(length: i64) -> String {
-    model::Duration(length).to_go_string()
+    // `Month` and `Janet` are literal text.
+    let continues = rest[part.len()..].starts_with(|c: char| c.is_ascii_lowercase());
+    (!(matches!(part, "Jan" | "Mon") && continues)).then_some((part, pattern))
 }

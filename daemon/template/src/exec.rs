@@ -1,89 +1,68 @@
-//! Renders a tree over data: the walk through nodes, variables, and the limits.
+//! Renders a template: walks its nodes, tracks variables, and enforces the limits.
 
 mod eval;
-mod field;
 mod time;
 
-use std::fmt::Display;
-
-use jiff::tz::TimeZone;
+use std::fmt::{Display, Write as _};
+use std::mem;
 
 use crate::datum::Datum;
-use crate::func::Function;
 use crate::html::Document;
-use crate::tree::{Body, Branch, Call, Node, Pipe, TermKind};
-use crate::{Mode, Object, Value, print};
+use crate::tree::{Branch, Node, Operand, Pipeline, Span, TemplateCall};
+use crate::{Mode, Object, Template, Value};
 
-/// How deep templates may call each other.
+/// Maximum depth of template calls.
 const MAX_CALL_DEPTH: u32 = 100;
 
-/// How deep lists of nodes may nest while templates call each other: it bounds the stack.
+/// Maximum depth of control structures across template calls. Bounds the stack.
 const MAX_WALK_DEPTH: u32 = 250;
 
-/// The longest output of one render, in bytes.
 const MAX_OUTPUT_BYTES: usize = 8 << 20;
 
-/// How much one render may do: a step per node, pipeline and function, a step per 16 bytes looked at or produced.
+/// Maximum work of one render. Each node and function is a step, as is every 16 bytes read or written.
 const MAX_STEPS: usize = 2 << 20;
 
-/// Why a template could not be rendered.
-pub(crate) struct Failure {
-    pub(crate) text: String,
-    /// It asks for a field that a struct does not have, whatever the data.
-    pub(crate) is_certain: bool,
+pub(crate) struct RenderError {
+    pub(crate) message: String,
+    /// True if the template reads a field that a struct lacks. That fails with any data.
+    pub(crate) is_unknown_field: bool,
 }
 
-/// Renders the first of the bodies.
-pub(crate) fn render(
-    bodies: &[Body],
-    source: &str,
-    (zone, mode): (&TimeZone, Mode),
-    data: &dyn Object,
-) -> Result<String, Failure> {
-    let body = &bodies[0];
-    let mut run = Run {
-        bodies,
-        source,
-        zone,
-        body,
+pub(crate) fn render(template: &Template, data: &dyn Object) -> Result<String, RenderError> {
+    let mut renderer = Renderer {
+        template,
+        name: &template.name,
         root: Datum::Root(data),
         variables: Vec::new(),
-        out: String::with_capacity(source.len() + 32),
-        document: (mode == Mode::Html).then(Document::default),
-        at: (0, &""),
+        out: String::with_capacity(template.source.len() + 32),
+        document: (template.mode == Mode::Html).then(Document::default),
+        at: (0, ""),
         steps: 0,
-        depth: 0,
-        nested: 0,
-        asks_in_vain: false,
+        call_depth: 0,
+        walk_depth: 0,
     };
-    match run.walk(&body.nodes, &Datum::Root(data)) {
-        Ok(_) => Ok(run.out),
-        Err(text) => Err(Failure { text, is_certain: run.asks_in_vain }),
-    }
+    renderer.walk(&template.tree.main, &Datum::Root(data))?;
+    Ok(renderer.out)
 }
 
-struct Run<'t, 'a> {
-    bodies: &'t [Body],
-    source: &'t str,
-    zone: &'t TimeZone,
-    /// The body that is executed.
-    body: &'t Body,
-    /// `$`
+struct Renderer<'a> {
+    template: &'a Template,
+    /// The name of the template or definition being executed.
+    name: &'a str,
+    /// The value of `$`.
     root: Datum<'a>,
-    variables: Vec<(&'t str, Datum<'a>)>,
+    variables: Vec<(&'a str, Datum<'a>)>,
     out: String,
-    /// In HTML mode: where `out` ends.
+    /// In HTML mode, the context at the end of `out`.
     document: Option<Document>,
-    /// What is evaluated, for errors: byte offset and source.
-    at: (u32, &'t dyn Display),
+    /// Byte offset and text of the expression being evaluated, for errors.
+    at: (usize, &'a str),
     steps: usize,
-    depth: u32,
-    nested: u32,
-    /// A struct does not have a field that was asked for.
-    asks_in_vain: bool,
+    call_depth: u32,
+    walk_depth: u32,
 }
 
-/// How a list of nodes was left.
+/// The way a list of nodes ended.
 #[derive(PartialEq, Eq)]
 enum Flow {
     Next,
@@ -91,221 +70,163 @@ enum Flow {
     Continue,
 }
 
-impl<'t, 'a> Run<'t, 'a> {
-    fn wrong<T>(&self, message: impl Display) -> Result<T, String> {
-        let (offset, what) = self.at;
-        let before = &self.source.as_bytes()[..(offset as usize).min(self.source.len())];
-        let line = before.split(|byte| *byte == b'\n').count();
-        let column =
-            before.len() - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
-        let (name, body) = (&self.bodies[0].name, &self.body.name);
-        Err(format!("template: {name}:{line}:{column}: executing {body:?} at <{what}>: {message}"))
+impl<'a> Renderer<'a> {
+    fn locate(&mut self, span: Span) {
+        self.at = (span.at, &self.template.source[span.start..span.end]);
     }
 
-    /// Counts work done against the limit.
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    fn error(&self, message: impl Display) -> RenderError {
+        let (offset, text) = self.at;
+        let before = &self.template.source[..offset];
+        let line = before.matches('\n').count() + 1;
+        let column = offset - before.rfind('\n').map_or(0, |at| at + 1);
+        let position = format!("{}:{line}:{column}", self.template.name);
+        let message =
+            format!("template: {position}: executing {:?} at <{text}>: {message}", self.name);
+        RenderError { message, is_unknown_field: false }
+    }
+
+    /// Counts one step that reads or writes `bytes`.
+    fn spend(&mut self, bytes: usize) -> Result<(), RenderError> {
         self.steps += 1 + bytes / 16;
         if self.steps > MAX_STEPS {
-            return self.wrong("the template works for too long");
+            return Err(self.error("the template takes too long to render"));
         }
         if self.out.len() > MAX_OUTPUT_BYTES {
-            return self.wrong("the output exceeds 8 MiB");
+            return Err(self.error("the output exceeds 8 MiB"));
         }
         Ok(())
     }
 
-    fn walk(&mut self, nodes: &'t [Node], dot: &Datum<'a>) -> Result<Flow, String> {
-        if self.nested == MAX_WALK_DEPTH {
-            return self.wrong("exceeded maximum depth of control structures (250)");
+    fn walk(&mut self, nodes: &'a [Node], dot: &Datum<'a>) -> Result<Flow, RenderError> {
+        if self.walk_depth == MAX_WALK_DEPTH {
+            return Err(self.error("exceeded maximum depth of control structures (250)"));
         }
-        self.nested += 1;
-        let flow = self.nodes(nodes, dot);
-        self.nested -= 1;
+        self.walk_depth += 1;
+        let mut flows = nodes.iter().map(|node| self.node(node, dot));
+        let flow = flows.find(|flow| !matches!(flow, Ok(Flow::Next))).unwrap_or(Ok(Flow::Next));
+        self.walk_depth -= 1;
         flow
     }
 
-    fn nodes(&mut self, nodes: &'t [Node], dot: &Datum<'a>) -> Result<Flow, String> {
-        for node in nodes {
-            self.spend(0)?;
-            match node {
-                Node::Text(text) => match &mut self.document {
-                    Some(document) => document.write(&mut self.out, text),
-                    None => self.out.push_str(text),
-                },
-                Node::Action(pipe) => self.action(pipe, dot)?,
-                Node::If(branch) => {
-                    let flow = self.branch(branch, dot, false)?;
-                    if flow != Flow::Next {
-                        return Ok(flow);
-                    }
-                }
-                Node::With(branch) => {
-                    let flow = self.branch(branch, dot, true)?;
-                    if flow != Flow::Next {
-                        return Ok(flow);
-                    }
-                }
-                Node::Range(branch) => {
-                    let flow = self.range(branch, dot)?;
-                    if flow != Flow::Next {
-                        return Ok(flow);
-                    }
-                }
-                Node::Call(call) => self.call(call, dot)?,
-                Node::Break => return Ok(Flow::Break),
-                Node::Continue => return Ok(Flow::Continue),
+    fn node(&mut self, node: &'a Node, dot: &Datum<'a>) -> Result<Flow, RenderError> {
+        self.spend(0)?;
+        match node {
+            Node::Text(text) => match &mut self.document {
+                Some(document) => document.write(&mut self.out, text),
+                None => self.out.push_str(text),
+            },
+            Node::Action(pipeline) => self.action(pipeline, dot)?,
+            Node::Call(call) => self.call(call, dot)?,
+            Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
+                let outer_variables = self.variables.len();
+                let value = self.pipeline(&branch.pipeline, dot)?;
+                let flow = match node {
+                    Node::Range(_) => self.range(branch, &value, dot),
+                    _ if !value.is_true() => self.walk(&branch.otherwise, dot),
+                    Node::With(_) => self.walk(&branch.body, &value),
+                    _ => self.walk(&branch.body, dot),
+                };
+                self.variables.truncate(outer_variables);
+                return flow;
             }
+            Node::Break => return Ok(Flow::Break),
+            Node::Continue => return Ok(Flow::Continue),
         }
         Ok(Flow::Next)
     }
 
-    fn action(&mut self, pipe: &'t Pipe, dot: &Datum<'a>) -> Result<(), String> {
-        self.at = (pipe.at, pipe);
-        let value = self.pipe(pipe, dot)?;
-        if !pipe.variables.is_empty() {
+    fn action(&mut self, pipeline: &'a Pipeline, dot: &Datum<'a>) -> Result<(), RenderError> {
+        let value = self.pipeline(pipeline, dot)?;
+        if !pipeline.variables.is_empty() {
             return Ok(());
         }
-        let start = self.out.len();
         let Some(document) = &mut self.document else {
-            print::write(&mut self.out, &value, self.zone);
+            let start = self.out.len();
+            match &value {
+                Datum::Value(Value::Str(text)) => self.out.push_str(text),
+                value if value.is_nil() => self.out.push_str("<no value>"),
+                value => write!(self.out, "{value}").expect("writing to a string cannot fail"),
+            }
             return self.spend(self.out.len() - start);
         };
-        let text = if value.is_nil() { String::new() } else { print::text(&value, self.zone) };
-        let is_encoded = pipe.commands.last().is_some_and(|last| {
-            matches!(last.terms[0].kind, TermKind::Function(Function::Urlquery))
-        });
-        match document.write_value(&mut self.out, &text, is_encoded) {
-            Ok(seen) => self.spend(seen),
-            Err(message) => {
-                self.at = (pipe.at, pipe);
-                self.wrong(message)
-            }
-        }
+        let text = if value.is_nil() { String::new() } else { value.to_string() };
+        let last = pipeline.commands.last().map(|command| &command[0].operand);
+        let is_encoded = matches!(last, Some(Operand::Function(last)) if last.name == "urlquery");
+        let written = document.write_value(&mut self.out, &text, is_encoded);
+        self.locate(pipeline.span);
+        self.spend(written.map_err(|message| self.error(message))?)
     }
 
-    fn branch(
+    fn range(
         &mut self,
-        branch: &'t Branch,
+        branch: &'a Branch,
+        value: &Datum<'a>,
         dot: &Datum<'a>,
-        rebinds: bool,
-    ) -> Result<Flow, String> {
-        let scope = self.variables.len();
-        let value = self.pipe(&branch.pipe, dot)?;
-        let flow = match (value.is_true(), rebinds) {
-            (true, true) => self.walk(&branch.body, &value),
-            (true, false) => self.walk(&branch.body, dot),
-            (false, _) => self.walk(&branch.other, dot),
+    ) -> Result<Flow, RenderError> {
+        let Some(mut entries) = value.entries().map(Iterator::peekable) else {
+            self.locate(branch.pipeline.span);
+            return Err(self.error(format_args!("range can't iterate over {value}")));
         };
-        self.variables.truncate(scope);
-        flow
-    }
-
-    fn range(&mut self, branch: &'t Branch, dot: &Datum<'a>) -> Result<Flow, String> {
-        let scope = self.variables.len();
-        self.at = (branch.pipe.at, &branch.pipe);
-        let value = self.pipe(&branch.pipe, dot)?;
-        let mut any = false;
-        let mut each = |run: &mut Self, key: Datum<'a>, item: Datum<'a>| {
-            any = true;
-            run.spend(0)?;
-            let inner = run.variables.len();
-            run.bind(branch, &key, &item)?;
-            let flow = run.walk(&branch.body, &item)?;
-            run.variables.truncate(inner);
-            Ok::<_, String>(flow != Flow::Break)
-        };
-        match &value {
-            Datum::Value(Value::List(items)) => {
-                for (i, item) in items.iter().enumerate() {
-                    if !each(self, Datum::Int(i as i64), Datum::Value(item.clone()))? {
-                        break;
-                    }
-                }
-            }
-            Datum::Value(Value::Map(map) | Value::Tags(map)) => {
-                for (key, item) in &**map {
-                    if !each(self, Datum::text(key.as_str()), Datum::Value(item.clone()))? {
-                        break;
-                    }
-                }
-            }
-            Datum::Int(count) => {
-                for i in 0..*count {
-                    if !each(self, Datum::Int(i), Datum::Int(i))? {
-                        break;
-                    }
-                }
-            }
-            Datum::Value(Value::Int(count)) => {
-                for i in 0..*count {
-                    let item = Datum::Value(Value::Int(i));
-                    if !each(self, item.clone(), item)? {
-                        break;
-                    }
-                }
-            }
-            value if value.is_nil() => {}
-            value => {
-                self.at = (branch.pipe.at, &branch.pipe);
-                let text = print::text(value, self.zone);
-                return self.wrong(format_args!("range can't iterate over {text}"));
-            }
+        if entries.peek().is_none() {
+            return self.walk(&branch.otherwise, dot);
         }
-        let flow = if any { Flow::Next } else { self.walk(&branch.other, dot)? };
-        self.variables.truncate(scope);
-        Ok(flow)
+        let Pipeline { variables, assigns, .. } = &branch.pipeline;
+        let outer_variables = self.variables.len();
+        for (key, item) in entries {
+            self.spend(0)?;
+            // A single variable gets the item.
+            for (name, value) in variables.iter().rev().zip([&item, &key]) {
+                self.set(name, value, *assigns)?;
+            }
+            if self.walk(&branch.body, &item)? == Flow::Break {
+                break;
+            }
+            self.variables.truncate(outer_variables);
+        }
+        Ok(Flow::Next)
     }
 
-    /// Gives a turn of a `range` its variables.
-    fn bind(
-        &mut self,
-        branch: &'t Branch,
-        key: &Datum<'a>,
-        item: &Datum<'a>,
-    ) -> Result<(), String> {
-        let pipe = &branch.pipe;
-        match &pipe.variables[..] {
-            [] => Ok(()),
-            [one] => self.declare(one, item, pipe.assign),
-            [first, second, ..] => {
-                self.declare(first, key, pipe.assign)?;
-                self.declare(second, item, pipe.assign)
-            }
+    fn variable(&mut self, name: &str) -> Result<&mut Datum<'a>, RenderError> {
+        self.spend(self.variables.len())?;
+        match self.variables.iter().rposition(|(known, _)| *known == name) {
+            Some(index) => Ok(&mut self.variables[index].1),
+            None if name == "$" => Ok(&mut self.root),
+            None => Err(self.error(format_args!("undefined variable: {name}"))),
         }
     }
 
-    fn declare(&mut self, name: &'t str, value: &Datum<'a>, assign: bool) -> Result<(), String> {
-        if !assign {
+    /// Declares a variable, or assigns to an existing one.
+    fn set(&mut self, name: &'a str, value: &Datum<'a>, assigns: bool) -> Result<(), RenderError> {
+        if assigns {
+            self.variable(name)?.clone_from(value);
+        } else {
             self.variables.push((name, value.clone()));
-            return Ok(());
-        }
-        match self.variables.iter_mut().rev().find(|(known, _)| *known == name) {
-            Some((_, slot)) => slot.clone_from(value),
-            None if name == "$" => self.root = value.clone(),
-            None => return self.wrong(format_args!("undefined variable: {name}")),
         }
         Ok(())
     }
 
-    fn call(&mut self, call: &'t Call, dot: &Datum<'a>) -> Result<(), String> {
-        self.at = (call.at, call);
-        let Some(body) = call.body.map(|index| &self.bodies[index]) else {
-            return self.wrong(format_args!("template {:?} not defined", call.name));
-        };
-        if self.depth == MAX_CALL_DEPTH {
-            return self.wrong("exceeded maximum template depth (100)");
+    fn call(&mut self, call: &'a TemplateCall, dot: &Datum<'a>) -> Result<(), RenderError> {
+        self.at = (call.at, &call.label);
+        self.spend(call.name.len())?;
+        let Template { name, tree, .. } = self.template;
+        let body = tree.defined.get(&call.name).or((call.name == *name).then_some(&tree.main));
+        let body =
+            body.ok_or_else(|| self.error(format!("template {:?} not defined", call.name)))?;
+        if self.call_depth == MAX_CALL_DEPTH {
+            return Err(self.error("exceeded maximum template depth (100)"));
         }
-        let dot = match &call.pipe {
-            Some(pipe) => self.pipe(pipe, dot)?,
+        let dot = match &call.argument {
+            Some(pipeline) => self.pipeline(pipeline, dot)?,
             None => Datum::Missing,
         };
-        let root = std::mem::replace(&mut self.root, dot.clone());
-        let variables = std::mem::take(&mut self.variables);
-        let caller = std::mem::replace(&mut self.body, body);
-        self.depth += 1;
-        self.walk(&body.nodes, &dot)?;
-        self.depth -= 1;
-        (self.root, self.variables, self.body) = (root, variables, caller);
+        let root = mem::replace(&mut self.root, dot.clone());
+        let variables = mem::take(&mut self.variables);
+        let caller = mem::replace(&mut self.name, &call.name);
+        self.call_depth += 1;
+        self.walk(body, &dot)?;
+        self.call_depth -= 1;
+        (self.root, self.variables, self.name) = (root, variables, caller);
         Ok(())
     }
 }

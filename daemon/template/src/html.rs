@@ -1,40 +1,41 @@
-//! HTML mode: escapes what actions print by its place in the document.
+//! HTML mode: escapes the output of actions according to its context in the document.
 //!
-//! A [`Document`] reads the output while it is written, so it knows the place whichever branches were taken.
-//! Scripts and styles take no values: mail programs run no scripts, and a wrong escape there does harm.
+//! A [`Document`] parses the output as it is written, so it knows the context in every branch.
+//! Values are rejected in scripts and styles: mail clients do not run scripts, and wrong escaping
+//! there is dangerous.
 
 use std::fmt::Write as _;
 
 use crate::func::escape;
 
-/// Elements that hold code, by their end tags.
+/// End tags of the elements that contain code.
 const CODE: [&str; 2] = ["/script", "/style"];
 
-/// How names of attributes end that hold a link.
+/// Name suffixes of the attributes that contain a URL.
 const LINKS: [&str; 3] = ["href", "src", "action"];
 
-/// The schemes that a value may begin a link with.
+/// URL schemes that a value is allowed to set.
 const SCHEMES: [&str; 3] = ["http", "https", "mailto"];
 
-/// What Go prints in place of a link that might run a script.
+/// Go's replacement for a URL that might run a script.
 const UNSAFE_LINK: &str = "#ZgotmplZ";
 
-/// Where the output ends.
+/// The context at the end of the output.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Place {
+enum Context {
     #[default]
     Text,
-    /// In an element that holds code, up to this end tag.
+    /// In an element that contains code, up to this end tag.
     Code(&'static str),
     /// In a tag, outside of values.
     Tag,
     /// Between the `=` of an attribute and its value.
     BeforeValue,
-    /// In the value of an attribute: where it begins in the output, and its quote.
+    /// In an attribute value, with its offset in the output and its quote.
     Value(usize, Option<char>),
 }
 
-/// What the value of an attribute is.
+/// The content type of an attribute.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Attribute {
     #[default]
@@ -43,75 +44,77 @@ enum Attribute {
     Script,
 }
 
-/// The document as far as it is written.
+/// The parser state of the output so far.
 #[derive(Default)]
 pub(crate) struct Document {
-    place: Place,
-    /// The end tag of the code that follows the open tag.
+    context: Context,
+    /// The matching end tag, if the current tag starts a code element.
     code: Option<&'static str>,
     attribute: Attribute,
 }
 
 impl Document {
-    /// Writes text of the template. A `<` that opens no tag is escaped.
+    /// Writes literal text of the template. Escapes a `<` that does not open a tag.
     pub(crate) fn write(&mut self, out: &mut String, text: &str) {
         for (at, c) in text.char_indices() {
             let rest = &text[at + c.len_utf8()..];
-            self.place = match (self.place, c) {
-                (Place::Text, '<') if opens_tag(rest) => {
+            self.context = match (self.context, c) {
+                (Context::Text, '<') if opens_tag(rest) => {
                     self.code = CODE.into_iter().find(|end| begins_with(rest, &end[1..]));
-                    Place::Tag
+                    Context::Tag
                 }
-                (Place::Text, '<') if !rest.starts_with('!') => {
+                (Context::Text, '<') if !rest.starts_with('!') => {
                     out.push_str("&lt;");
                     continue;
                 }
-                (Place::Code(end), '<') if begins_with(rest, end) => {
+                (Context::Code(end), '<') if begins_with(rest, end) => {
                     self.code = None;
-                    Place::Tag
+                    Context::Tag
                 }
-                (Place::Tag | Place::BeforeValue | Place::Value(_, None), '>') => {
-                    self.code.map_or(Place::Text, Place::Code)
+                (Context::Tag | Context::BeforeValue | Context::Value(_, None), '>') => {
+                    self.code.map_or(Context::Text, Context::Code)
                 }
-                (Place::Tag, '=') => {
+                (Context::Tag, '=') => {
                     self.attribute = attribute(out);
-                    Place::BeforeValue
+                    Context::BeforeValue
                 }
-                (Place::BeforeValue, '"' | '\'') => Place::Value(out.len() + 1, Some(c)),
-                (Place::BeforeValue, c) if !c.is_ascii_whitespace() => {
-                    Place::Value(out.len(), None)
+                (Context::BeforeValue, '"' | '\'') => Context::Value(out.len() + 1, Some(c)),
+                (Context::BeforeValue, c) if !c.is_ascii_whitespace() => {
+                    Context::Value(out.len(), None)
                 }
-                (Place::Value(_, Some(quote)), c) if c == quote => Place::Tag,
-                (Place::Value(_, None), c) if c.is_ascii_whitespace() => Place::Tag,
-                (place, _) => place,
+                (Context::Value(_, Some(quote)), c) if c == quote => Context::Tag,
+                (Context::Value(_, None), c) if c.is_ascii_whitespace() => Context::Tag,
+                (context, _) => context,
             };
             out.push(c);
         }
     }
 
-    /// Writes what an action prints, and returns how many bytes it looked at. `is_encoded`: it comes from `urlquery`.
+    /// Writes the value of an action, and returns the number of bytes read. `is_encoded` is true
+    /// for the result of `urlquery`.
     pub(crate) fn write_value(
         &mut self,
         out: &mut String,
         value: &str,
         is_encoded: bool,
     ) -> Result<usize, &'static str> {
-        if self.place == Place::BeforeValue {
-            self.place = Place::Value(out.len(), None);
+        if self.context == Context::BeforeValue {
+            self.context = Context::Value(out.len(), None);
         }
-        let before = match self.place {
-            Place::Code(_) => return Err("a value cannot stand in <script> or <style>"),
-            Place::Value(..) if self.attribute == Attribute::Script => {
-                return Err("a value cannot stand in an attribute that holds a script");
+        let before = match self.context {
+            Context::Code(_) => return Err("values are not allowed in <script> or <style>"),
+            Context::Value(..) if self.attribute == Attribute::Script => {
+                return Err("values are not allowed in event handler attributes");
             }
-            Place::Value(start, _) => &out[start..],
-            Place::Text | Place::Tag | Place::BeforeValue => "",
+            Context::Value(start, _) => &out[start..],
+            Context::Text | Context::Tag | Context::BeforeValue => "",
         };
         let seen = before.len() + value.len();
-        let is_link = matches!(self.place, Place::Value(..)) && self.attribute == Attribute::Link;
+        let is_link =
+            matches!(self.context, Context::Value(..)) && self.attribute == Attribute::Link;
         let link = (is_link && !is_encoded).then(|| link(before, value));
         let mut text = escape::html(link.as_deref().unwrap_or(value)).replace('+', "&#43;");
-        if matches!(self.place, Place::Tag | Place::Value(_, None)) {
+        if matches!(self.context, Context::Tag | Context::Value(_, None)) {
             text = text.replace('=', "&#61;").replace(char::is_whitespace, "&#32;");
         }
         out.push_str(&text);
@@ -119,17 +122,17 @@ impl Document {
     }
 }
 
-/// Whether a `<` before this text opens a tag.
+/// True if a `<` before this text opens a tag.
 fn opens_tag(rest: &str) -> bool {
     rest.strip_prefix('/').unwrap_or(rest).starts_with(|c: char| c.is_ascii_alphabetic())
 }
 
-/// In any case.
+/// Ignores ASCII case.
 fn begins_with(text: &str, start: &str) -> bool {
     text.get(..start.len()).is_some_and(|text| text.eq_ignore_ascii_case(start))
 }
 
-/// What the attribute holds whose name ends this output.
+/// Classifies the attribute whose name is at the end of `out`.
 fn attribute(out: &str) -> Attribute {
     let is_end = |c: char| !c.is_ascii_alphanumeric() && c != '-';
     let name = out.trim_end().rsplit(is_end).next().unwrap_or_default().to_ascii_lowercase();
@@ -142,7 +145,7 @@ fn attribute(out: &str) -> Attribute {
     }
 }
 
-/// A value behind the beginning of a link: percent-encoded, in the query with all that has a meaning there.
+/// Percent-encodes a value that follows `before` in a URL. In the query, also encodes delimiters.
 fn link(before: &str, value: &str) -> String {
     let bytes = value.as_bytes();
     let is_query = before.contains('?');
@@ -158,8 +161,7 @@ fn link(before: &str, value: &str) -> String {
         if keeps {
             out.push(*byte as char);
         } else {
-            // Writing to a string does not fail.
-            let _ = write!(out, "%{byte:02x}");
+            write!(out, "%{byte:02x}").expect("writing to a string cannot fail");
         }
     }
     let start = if before.contains(':') { None } else { out.split_once(':') };

@@ -1,9 +1,9 @@
-//! Go's `text/template` and `html/template`, as far as alerts and nodes need them.
+//! The parts of Go's `text/template` and `html/template` that alerts and nodes need.
 //!
-//! Layer 1. [`Template`] is parsed once and rendered over an [`Object`].
-//! A render is bounded in depth, steps and output; what goes beyond is an error, like every other
-//! mistake of a script. The time zone of `.Local` is a value: [`Template::in_zone`].
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Layer 1. A [`Template`] is parsed once and rendered with an [`Object`] as its data. Rendering is
+//! limited in depth, steps and output size; exceeding a limit is an ordinary error. The time zone
+//! of `.Local` is passed in with [`Template::in_zone`].
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod clock;
 mod datum;
@@ -26,56 +26,45 @@ use std::sync::Arc;
 
 pub use template::Template;
 
-/// How actions are escaped.
+/// Selects the escaping and the available functions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// `text/template`: nothing is escaped.
     Text,
     /// `text/template` with the functions `json` and `jsonCompact`: inline templates of `httppost`.
     TextWithJson,
-    /// `html/template`: by the place in the document, and with the functions `json` and `jsonCompact`.
+    /// `html/template`: escapes by context, and has the functions `json` and `jsonCompact`.
     Html,
 }
 
-/// A value a template works on.
+/// A value that is passed to a template. Each variant behaves like the corresponding Go type.
 #[derive(Clone)]
 pub enum Value {
-    /// Go's nil.
     Nil,
-    /// bool
     Bool(bool),
-    /// int64
     Int(i64),
-    /// float64
     Float(f64),
-    /// string
     Str(Arc<str>),
-    /// `time.Time`, nanoseconds since the Unix epoch; prints as Go prints it in UTC.
+    /// `time.Time` in UTC, in nanoseconds since the Unix epoch.
     Time(i64),
-    /// `time.Duration`, nanoseconds.
+    /// `time.Duration`, in nanoseconds.
     Duration(i64),
-    /// A number with a name, such as a level: it prints as its name, and equals that as well as the number.
+    /// A number with a name, such as a level. Prints as the name, and equals both.
     Named {
-        /// The number.
         number: i64,
-        /// Its name.
         name: &'static str,
         /// The name of the Go type.
         type_name: &'static str,
     },
-    /// A slice.
     List(Arc<[Value]>),
-    /// A map with text keys and values of any kind; ranged over in key order. `index` of an absent
-    /// key prints `<no value>`.
+    /// A map with values of any type. `index` of a missing key prints `<no value>`.
     Map(Arc<BTreeMap<String, Value>>),
-    /// A map from text to text, such as tags: [`Value::Map`] but that `index` of an absent key gives
-    /// the empty text. All values should be [`Value::Str`].
+    /// A map whose values are all [`Value::Str`]. `index` of a missing key is the empty string.
     Tags(Arc<BTreeMap<String, Value>>),
-    /// A struct.
     Object(Arc<dyn Object + Send + Sync>),
 }
 
-/// A struct whose fields are made when a template asks for them.
+/// A struct whose fields are computed when a template reads them.
 pub trait Object {
     /// Field names in declaration order, which is the order `json` prints them in.
     fn fields(&self) -> &'static [&'static str];
@@ -83,12 +72,12 @@ pub trait Object {
     /// The field's value; `None` for an unknown name.
     fn field(&self, name: &str) -> Option<Value>;
 
-    /// The name of the Go type, for error texts: `can't evaluate field X in type alert.AlertData`.
+    /// The name of the Go type, for errors: `can't evaluate field X in type alert.AlertData`.
     fn type_name(&self) -> &'static str {
         "struct"
     }
 
-    /// The key that `json` writes for a field, where it is not the field's name.
+    /// The key that `json` writes for a field.
     fn json_name(&self, name: &'static str) -> &'static str {
         name
     }

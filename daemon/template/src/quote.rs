@@ -1,6 +1,6 @@
-//! Go's literals of texts and characters.
+//! Go's string and character literals.
 
-/// The text of a Go literal in double, single or back quotes; `None` for a bad escape.
+/// Returns the value of a literal in double, single or back quotes; `None` for an invalid escape.
 pub(crate) fn unquote(literal: &str) -> Option<String> {
     let inner = literal.get(1..literal.len().checked_sub(1)?)?;
     if literal.starts_with('`') {

@@ -4,71 +4,59 @@ use std::fmt;
 
 use jiff::tz::TimeZone;
 
-use crate::exec::Failure;
-use crate::lex::{Kind, tokens};
-use crate::tree::Body;
+use crate::lex::{self, TokenKind};
+use crate::tree::Tree;
 use crate::{Mode, Object, exec, parse};
 
-/// A template, parsed once and rendered often.
+/// A template, parsed once and rendered many times.
 #[derive(Clone)]
 pub struct Template {
-    source: Box<str>,
-    bodies: Box<[Body]>,
-    zone: TimeZone,
-    mode: Mode,
+    pub(crate) name: Box<str>,
+    pub(crate) source: Box<str>,
+    pub(crate) tree: Tree,
+    pub(crate) zone: TimeZone,
+    pub(crate) mode: Mode,
 }
 
 impl Template {
-    /// Parses a text. The name stands in error texts, which read as Go's:
-    /// `template: id:1: unclosed action`.
+    /// Parses `text`. Errors match Go's and include `name`: `template: id:1: unclosed action`.
     pub fn parse(name: &str, text: &str, mode: Mode) -> Result<Self, String> {
-        let bodies = parse::parse(name, text, mode)?.into();
-        Ok(Self { source: text.into(), bodies, zone: TimeZone::UTC, mode })
+        let tree = parse::parse(name, text, mode)?;
+        Ok(Self { name: name.into(), source: text.into(), tree, zone: TimeZone::UTC, mode })
     }
 
-    /// The same template with the zone that `.Local` of a time shows; UTC unless given.
-    pub fn in_zone(mut self, zone: TimeZone) -> Self {
-        self.zone = zone;
-        self
+    /// Sets the time zone of `.Local`. The default is UTC.
+    pub fn in_zone(self, zone: TimeZone) -> Self {
+        Self { zone, ..self }
     }
 
-    /// The fields that the text names, each with the name or the constant key behind it, which may be empty:
-    /// `.Tags.host` and `index .Tags "host"` both read `host` of `Tags`.
+    /// Returns the fields that the template reads, each with the constant key that follows it, or
+    /// an empty key. `.Tags.host` and `index .Tags "host"` both give `("Tags", "host")`.
     pub fn reads(&self) -> Vec<(String, String)> {
-        let tokens = tokens(&self.source);
-        let kind = |at: usize| tokens.get(at).map(|token| token.kind);
-        let fields = (0..tokens.len()).filter(|at| {
-            kind(*at) == Some(Kind::Field) && (*at == 0 || kind(at - 1) != Some(Kind::Field))
+        let (tokens, _) = lex::tokens(&self.source);
+        let chains = tokens.chunk_by(|token, next| match (token.kind, next.kind) {
+            (TokenKind::Field, TokenKind::Field) => token.end() == next.at,
+            (token, next) => token == TokenKind::Field && next == TokenKind::String,
         });
-        let read = |at: usize| {
-            let key = match (kind(at + 1), kind(at + 2)) {
-                (Some(Kind::Field), _) => &tokens[at + 1].text[1..],
-                (Some(Kind::Space), Some(Kind::String | Kind::RawString)) => {
-                    tokens[at + 2].text.trim_matches(['"', '`'])
-                }
-                _ => "",
-            };
-            (tokens[at].text[1..].to_owned(), key.to_owned())
+        let read = |chain: &[lex::Token<'_>]| {
+            let key = chain.get(1).map_or("", |key| key.text[1..].trim_end_matches(['"', '`']));
+            (chain[0].text[1..].to_owned(), key.to_owned())
         };
-        fields.map(read).collect()
+        chains.filter(|chain| chain[0].kind == TokenKind::Field).map(read).collect()
     }
 
-    /// Executes the template. Errors read as Go's:
+    /// Renders the template. Errors match Go's:
     /// `template: message:1:9: executing "message" at <.Time.Nothing>: can't evaluate field …`.
     pub fn render(&self, data: &dyn Object) -> Result<String, String> {
-        self.run(data).map_err(|failure| failure.text)
+        exec::render(self, data).map_err(|error| error.message)
     }
 
-    /// Looks for fields that the data cannot have, by rendering a sample. Other errors may be due to the sample.
+    /// Renders sample data to find unknown fields. Ignores other errors: the sample may cause them.
     pub fn check(&self, sample: &dyn Object) -> Result<(), String> {
-        match self.run(sample) {
-            Err(Failure { text, is_certain: true }) => Err(text),
+        match exec::render(self, sample) {
+            Err(error) if error.is_unknown_field => Err(error.message),
             _ => Ok(()),
         }
-    }
-
-    fn run(&self, data: &dyn Object) -> Result<String, Failure> {
-        exec::render(&self.bodies, &self.source, (&self.zone, self.mode), data)
     }
 }
 

@@ -1,152 +1,83 @@
-//! The tree of a parsed template, and how its terms read in error texts.
+//! The syntax tree of a template.
 
-use std::fmt;
+use std::collections::BTreeMap;
 
+use crate::Value;
 use crate::func::Function;
 
-/// The body of the template itself or of one `define`.
-#[derive(Clone, Debug)]
-pub(crate) struct Body {
-    pub(crate) name: Box<str>,
-    pub(crate) nodes: Vec<Node>,
+#[derive(Clone)]
+pub(crate) struct Tree {
+    pub(crate) main: Vec<Node>,
+    /// The bodies of `define` and `block`, by name.
+    pub(crate) defined: BTreeMap<Box<str>, Vec<Node>>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) enum Node {
     Text(Box<str>),
-    /// A pipeline whose value is printed unless it declares a variable.
-    Action(Pipe),
+    /// A pipeline whose value is printed unless it sets a variable.
+    Action(Pipeline),
     If(Branch),
     With(Branch),
     Range(Branch),
-    Call(Call),
+    Call(TemplateCall),
     Break,
     Continue,
 }
 
-/// `if`, `with` and `range`; `else if` is a branch inside `other`.
-#[derive(Clone, Debug)]
+/// `if`, `with` or `range`. An `else if` is a branch inside `otherwise`.
+#[derive(Clone)]
 pub(crate) struct Branch {
-    pub(crate) pipe: Pipe,
+    pub(crate) pipeline: Pipeline,
     pub(crate) body: Vec<Node>,
-    pub(crate) other: Vec<Node>,
+    pub(crate) otherwise: Vec<Node>,
 }
 
-/// `{{template "name" pipe}}`
-#[derive(Clone, Debug)]
-pub(crate) struct Call {
-    pub(crate) at: u32,
+/// `{{template "name" pipeline}}`
+#[derive(Clone)]
+pub(crate) struct TemplateCall {
+    /// Byte offset of the name.
+    pub(crate) at: usize,
+    /// The call as errors quote it.
+    pub(crate) label: Box<str>,
     pub(crate) name: Box<str>,
-    pub(crate) pipe: Option<Pipe>,
-    /// Index into the bodies; resolved after parsing, `None` where no such template is defined.
-    pub(crate) body: Option<usize>,
+    pub(crate) argument: Option<Pipeline>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct Pipe {
-    pub(crate) at: u32,
-    /// `=` instead of `:=`.
-    pub(crate) assign: bool,
+#[derive(Clone)]
+pub(crate) struct Pipeline {
+    pub(crate) span: Span,
     pub(crate) variables: Vec<Box<str>>,
-    pub(crate) commands: Vec<Command>,
+    /// True for `=`, false for `:=`.
+    pub(crate) assigns: bool,
+    /// Each command is a term followed by its arguments.
+    pub(crate) commands: Vec<Vec<Term>>,
 }
 
-/// Never without a term.
-#[derive(Clone, Debug)]
-pub(crate) struct Command {
-    pub(crate) terms: Vec<Term>,
-}
-
-#[derive(Clone, Debug)]
+/// An operand and the fields that follow it: `$x.a.b`. The operand of `.a.b` is the dot.
+#[derive(Clone)]
 pub(crate) struct Term {
-    pub(crate) at: u32,
-    pub(crate) kind: TermKind,
+    pub(crate) span: Span,
+    pub(crate) operand: Operand,
+    pub(crate) fields: Vec<Box<str>>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) enum TermKind {
+#[derive(Clone)]
+pub(crate) enum Operand {
     Dot,
-    Nil,
-    Bool(bool),
-    Text {
-        value: std::sync::Arc<str>,
-        source: Box<str>,
-    },
-    Number {
-        value: Number,
-        source: Box<str>,
-    },
-    Function(Function),
-    /// `.a.b`
-    Field(Vec<Box<str>>),
-    /// `$x.a.b`
-    Variable(Box<str>, Vec<Box<str>>),
-    /// `(…).a.b` and a function's `.a`
-    Chain(Box<Term>, Vec<Box<str>>),
-    Pipe(Box<Pipe>),
-}
-
-/// The value of a number or character literal.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Number {
+    /// An integer or character literal.
     Int(i64),
-    Float(f64),
+    /// Any other literal.
+    Literal(Value),
+    Function(&'static Function),
+    Variable(Box<str>),
+    Pipeline(Pipeline),
 }
 
-impl fmt::Display for Term {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.kind {
-            TermKind::Dot => f.write_str("."),
-            TermKind::Nil => f.write_str("nil"),
-            TermKind::Bool(value) => write!(f, "{value}"),
-            TermKind::Text { source, .. } | TermKind::Number { source, .. } => f.write_str(source),
-            TermKind::Function(function) => f.write_str(function.name()),
-            TermKind::Field(names) => write_fields(f, names),
-            TermKind::Variable(name, names) => {
-                f.write_str(name)?;
-                write_fields(f, names)
-            }
-            TermKind::Chain(term, names) => {
-                write!(f, "{term}")?;
-                write_fields(f, names)
-            }
-            TermKind::Pipe(pipe) => write!(f, "({pipe})"),
-        }
-    }
-}
-
-fn write_fields(f: &mut fmt::Formatter<'_>, names: &[Box<str>]) -> fmt::Result {
-    names.iter().try_for_each(|name| write!(f, ".{name}"))
-}
-
-impl fmt::Display for Command {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, term) in self.terms.iter().enumerate() {
-            write!(f, "{}{term}", if i > 0 { " " } else { "" })?;
-        }
-        Ok(())
-    }
-}
-
-impl fmt::Display for Pipe {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.variables.join(", "))?;
-        if !self.variables.is_empty() {
-            f.write_str(if self.assign { " = " } else { " := " })?;
-        }
-        for (i, command) in self.commands.iter().enumerate() {
-            write!(f, "{}{command}", if i > 0 { " | " } else { "" })?;
-        }
-        Ok(())
-    }
-}
-
-impl fmt::Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{{{{template {:?}", self.name)?;
-        if let Some(pipe) = &self.pipe {
-            write!(f, " {pipe}")?;
-        }
-        f.write_str("}}")
-    }
+/// Byte offsets into the source: an error reports the position `at` and quotes `start..end`.
+#[derive(Clone, Copy)]
+pub(crate) struct Span {
+    pub(crate) at: usize,
+    pub(crate) start: usize,
+    pub(crate) end: usize,
 }

@@ -1,203 +1,159 @@
-//! Values of pipelines, commands and terms.
+//! Evaluates pipelines: operands, fields, and calls of functions and methods.
 
-use super::Run;
+use super::{RenderError, Renderer, time};
 use crate::Value;
 use crate::datum::Datum;
-use crate::func::{Args, Function};
-use crate::tree::{Command, Number, Pipe, Term, TermKind};
+use crate::func::Function;
+use crate::tree::{Operand, Pipeline, Span, Term};
 
-impl<'t, 'a> Run<'t, 'a> {
-    /// The value of a pipeline; its variables are set.
-    pub(super) fn pipe(&mut self, pipe: &'t Pipe, dot: &Datum<'a>) -> Result<Datum<'a>, String> {
-        self.at = (pipe.at, pipe);
-        let mut value = None;
-        for command in &pipe.commands {
-            let mut next = self.command(command, dot, value)?;
-            if matches!(next, Datum::Value(Value::Nil)) {
-                next = Datum::Missing;
+/// The arguments of a command: its remaining terms, then the value of the previous command.
+#[derive(Default)]
+struct Arguments<'a> {
+    terms: &'a [Term],
+    piped: Option<Datum<'a>>,
+}
+
+impl Arguments<'_> {
+    fn count(&self) -> usize {
+        self.terms.len() + usize::from(self.piped.is_some())
+    }
+}
+
+type Evaluated<'a> = Result<Datum<'a>, RenderError>;
+
+impl<'a> Renderer<'a> {
+    /// Evaluates a pipeline and sets its variable.
+    pub(super) fn pipeline(&mut self, pipeline: &'a Pipeline, dot: &Datum<'a>) -> Evaluated<'a> {
+        let mut piped = None;
+        for command in &pipeline.commands {
+            let (first, terms) = command.split_first().expect("a command has a term");
+            let value = self.term(first, dot, Arguments { terms, piped })?;
+            if matches!(first.operand, Operand::Literal(Value::Nil)) {
+                return Err(self.error("nil is not a command"));
             }
-            value = Some(next);
+            piped = Some(if value.is_nil() { Datum::Missing } else { value });
         }
-        let value = value.unwrap_or(Datum::Missing);
-        // A range sets its variables in each turn.
-        if let [name] = &pipe.variables[..] {
-            self.declare(name, &value, pipe.assign)?;
+        let value = piped.unwrap_or(Datum::Missing);
+        // Only a range has two variables, and it sets them in each iteration.
+        if let [name] = &pipeline.variables[..] {
+            self.set(name, &value, pipeline.assigns)?;
         }
         Ok(value)
     }
 
-    fn command(
+    /// Evaluates a term. The arguments go to its last field, or to its operand if it has none.
+    fn term(&mut self, term: &'a Term, dot: &Datum<'a>, args: Arguments<'a>) -> Evaluated<'a> {
+        let Some((last, fields)) = term.fields.split_last() else {
+            return self.operand(term, dot, args);
+        };
+        let mut value = self.operand(term, dot, Arguments::default())?;
+        self.locate(term.span);
+        for name in fields {
+            value = self.field(&value, name, dot, Arguments::default())?;
+        }
+        self.field(&value, last, dot, args)
+    }
+
+    fn operand(&mut self, term: &'a Term, dot: &Datum<'a>, args: Arguments<'a>) -> Evaluated<'a> {
+        self.locate(term.span);
+        match &term.operand {
+            Operand::Function(function) => self.function(function, term.span, dot, args),
+            _ if args.count() > 0 => {
+                Err(self.error(format_args!("can't give argument to non-function {}", self.at.1)))
+            }
+            Operand::Dot => Ok(dot.clone()),
+            Operand::Int(value) => Ok(Datum::Int(*value)),
+            Operand::Literal(value) => Ok(value.into()),
+            Operand::Variable(name) => self.variable(name).cloned(),
+            Operand::Pipeline(pipeline) => self.pipeline(pipeline, dot),
+        }
+    }
+
+    /// Reads a map entry or a struct field, or calls a method.
+    fn field(
         &mut self,
-        command: &'t Command,
+        value: &Datum<'a>,
+        name: &str,
         dot: &Datum<'a>,
-        piped: Option<Datum<'a>>,
-    ) -> Result<Datum<'a>, String> {
-        let (first, args) = command.terms.split_first().expect("a command has a term");
-        match &first.kind {
-            TermKind::Field(names) => {
-                self.at = (first.at, first);
-                self.chain(dot.clone(), names, first, dot, args, piped)
-            }
-            TermKind::Variable(name, names) => {
-                self.at = (first.at, first);
-                let value = self.variable(name)?;
-                if names.is_empty() {
-                    self.not_a_function(first, args, piped.as_ref())?;
-                    return Ok(value);
+        args: Arguments<'a>,
+    ) -> Evaluated<'a> {
+        let unknown = || format!("can't evaluate field {name} in type {}", value.type_name());
+        let message = match value {
+            Datum::Missing => return Ok(Datum::Missing),
+            Datum::Value(Value::Nil) => format!("nil pointer evaluating interface {{}}.{name}"),
+            Datum::Value(Value::Map(map) | Value::Tags(map)) => match args.count() {
+                0 => return Ok(map.get(name).map_or(Datum::Missing, Datum::from)),
+                _ => format!("{name} is not a method but has arguments"),
+            },
+            _ if let Some(object) = value.object() => match object.field(name).map(Datum::Value) {
+                None => {
+                    return Err(RenderError { is_unknown_field: true, ..self.error(unknown()) });
                 }
-                self.chain(value, names, first, dot, args, piped)
-            }
-            TermKind::Chain(inner, names) => {
-                let value = self.inner(inner, dot)?;
-                self.chain(value, names, first, dot, args, piped)
-            }
-            TermKind::Function(function) => self.function(*function, command, dot, args, piped),
+                Some(_) if args.count() > 0 => {
+                    format!("{name} has arguments but cannot be invoked as function")
+                }
+                Some(field) if field.object().is_some() => return Ok(field),
+                Some(field) => return self.spend(field.weight()).map(|()| field),
+            },
             _ => {
-                self.not_a_function(first, args, piped.as_ref())?;
-                if matches!(first.kind, TermKind::Nil) {
-                    return self.wrong("nil is not a command");
-                }
-                self.term(first, dot)
-            }
-        }
-    }
-
-    /// The front of a chain.
-    fn inner(&mut self, term: &'t Term, dot: &Datum<'a>) -> Result<Datum<'a>, String> {
-        self.at = (term.at, term);
-        if matches!(term.kind, TermKind::Nil) {
-            return self.wrong(format_args!("indirection through explicit nil in {term}"));
-        }
-        self.term(term, dot)
-    }
-
-    fn not_a_function(
-        &mut self,
-        first: &'t Term,
-        args: &[Term],
-        piped: Option<&Datum<'a>>,
-    ) -> Result<(), String> {
-        self.at = (first.at, first);
-        if args.is_empty() && piped.is_none() {
-            return Ok(());
-        }
-        self.wrong(format_args!("can't give argument to non-function {first}"))
-    }
-
-    fn variable(&mut self, name: &str) -> Result<Datum<'a>, String> {
-        self.spend(self.variables.len())?;
-        match self.variables.iter().rev().find(|(known, _)| *known == name) {
-            Some((_, value)) => Ok(value.clone()),
-            None if name == "$" => Ok(self.root.clone()),
-            None => self.wrong(format_args!("undefined variable: {name}")),
-        }
-    }
-
-    /// The value of a term that is an argument.
-    pub(super) fn term(&mut self, term: &'t Term, dot: &Datum<'a>) -> Result<Datum<'a>, String> {
-        self.at = (term.at, term);
-        Ok(match &term.kind {
-            TermKind::Dot => dot.clone(),
-            TermKind::Nil => Datum::Value(Value::Nil),
-            TermKind::Bool(value) => Datum::bool(*value),
-            TermKind::Text { value, .. } => Datum::text(value.clone()),
-            TermKind::Number { value: Number::Int(value), .. } => Datum::Int(*value),
-            TermKind::Number { value: Number::Float(value), .. } => Datum::float(*value),
-            TermKind::Field(names) => self.chain(dot.clone(), names, term, dot, &[], None)?,
-            TermKind::Variable(name, names) => {
-                let value = self.variable(name)?;
-                self.chain(value, names, term, dot, &[], None)?
-            }
-            TermKind::Chain(inner, names) => {
-                let value = self.inner(inner, dot)?;
-                self.chain(value, names, term, dot, &[], None)?
-            }
-            TermKind::Pipe(pipe) => self.pipe(pipe, dot)?,
-            TermKind::Function(function) => {
-                self.spend(0)?;
-                match function.call(Args { values: Vec::new(), zone: self.zone }) {
-                    Ok(value) => value,
-                    Err(message) => return self.called_wrong(*function, &message),
+                let at = self.at;
+                let terms =
+                    args.terms.iter().map(|term| self.term(term, dot, Arguments::default()));
+                let values: Vec<_> = terms.chain(args.piped.map(Ok)).collect::<Result<_, _>>()?;
+                self.at = at;
+                self.spend(values.iter().map(Datum::weight).sum())?;
+                match time::call(value, name, &values, &self.template.zone) {
+                    Ok(Some(result)) => return Ok(result),
+                    Ok(None) => unknown(),
+                    Err(message) => message,
                 }
             }
-        })
+        };
+        Err(self.error(message))
     }
 
     fn function(
         &mut self,
-        function: Function,
-        command: &'t Command,
+        function: &Function,
+        span: Span,
         dot: &Datum<'a>,
-        args: &'t [Term],
-        piped: Option<Datum<'a>>,
-    ) -> Result<Datum<'a>, String> {
-        let at = command.terms[0].at;
-        self.at = (at, &command.terms[0]);
+        args: Arguments<'a>,
+    ) -> Evaluated<'a> {
         self.spend(0)?;
-        let count = args.len() + usize::from(piped.is_some());
-        if let Err(message) = function.check_count(count) {
-            return self.wrong(message);
-        }
-        if matches!(function, Function::And | Function::Or) {
-            let mut value = Datum::Missing;
-            for (i, term) in args.iter().enumerate() {
-                if i > 0 && value.is_true() == (function == Function::Or) {
-                    return Ok(value);
-                }
-                value = self.term(term, dot)?;
+        function.check_count(args.count()).map_err(|message| self.error(message))?;
+        let mut values = Vec::with_capacity(args.count());
+        for term in args.terms {
+            let value = self.term(term, dot, Arguments::default())?;
+            match function.name {
+                "and" if !value.is_true() => return Ok(value),
+                "or" if value.is_true() => return Ok(value),
+                "printf" if values.is_empty() => self.check_format(&value, term)?,
+                _ => {}
             }
-            let decided = !args.is_empty() && value.is_true() == (function == Function::Or);
-            return Ok(if decided { value } else { piped.unwrap_or(value) });
-        }
-        let mut values = Vec::with_capacity(count);
-        for (i, term) in args.iter().enumerate() {
-            let value = self.term(term, dot)?;
-            self.check_text(function, i, &value, Some(term))?;
             values.push(value);
         }
-        if let Some(value) = piped {
-            self.check_text(function, values.len(), &value, None)?;
-            values.push(value);
-        }
+        values.extend(args.piped);
         self.spend(values.iter().map(Datum::weight).sum())?;
-        match function.call(Args { values, zone: self.zone }) {
-            Ok(value) => {
-                self.spend(value.weight())?;
-                Ok(value)
-            }
-            Err(message) => {
-                self.at = (at, command);
-                self.called_wrong(function, &message)
-            }
-        }
+        let result = (function.call)(&values).map_err(|message| {
+            self.locate(Span {
+                end: args.terms.last().map_or(span.end, |last| last.span.end),
+                ..span
+            });
+            self.error(format_args!("error calling {}: {message}", function.name))
+        })?;
+        self.spend(result.weight())?;
+        Ok(result)
     }
 
-    fn called_wrong<T>(&self, function: Function, message: &str) -> Result<T, String> {
-        self.wrong(format_args!("error calling {}: {message}", function.name()))
-    }
-
-    /// The format of `printf` must be text.
-    fn check_text(
-        &self,
-        function: Function,
-        index: usize,
-        value: &Datum<'a>,
-        term: Option<&Term>,
-    ) -> Result<(), String> {
-        if function != Function::Printf || index > 0 {
-            return Ok(());
-        }
-        match (value, term.map(|term| (&term.kind, term))) {
-            (Datum::Value(Value::Str(_)), _) => Ok(()),
-            (_, Some((TermKind::Nil, _))) => self.wrong("cannot assign nil to string"),
-            (_, Some((TermKind::Number { .. } | TermKind::Bool(_), term))) => {
-                self.wrong(format_args!("expected string; found {term}"))
+    /// Checks that the format of `printf` is a string.
+    fn check_format(&self, value: &Datum<'a>, term: &Term) -> Result<(), RenderError> {
+        let Err(wrong_type) = value.as_str() else { return Ok(()) };
+        Err(self.error(match term.operand {
+            Operand::Literal(Value::Nil) => "cannot assign nil to string".to_owned(),
+            Operand::Literal(_) | Operand::Int(_) => {
+                format!("expected string; found {}", self.at.1)
             }
-            (value, _) if value.is_nil() => self.wrong("invalid value; expected string"),
-            (value, _) => {
-                let found = value.type_name();
-                self.wrong(format_args!("wrong type for value; expected string; got {found}"))
-            }
-        }
+            _ => wrong_type,
+        }))
     }
 }

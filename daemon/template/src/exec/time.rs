@@ -2,103 +2,98 @@
 
 use jiff::tz::TimeZone;
 
-use crate::datum::{Basic, Datum};
-use crate::{Value, clock, print};
+use crate::datum::Datum;
+use crate::{Value, clock};
+
+const MONTHS: &str =
+    "January February March April May June July August September October November December";
+
+const DAYS: &str = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday";
 
 /// Methods that take one argument; the others take none.
 const WITH_ARGUMENT: [&str; 8] =
     ["Format", "Add", "Sub", "After", "Before", "Equal", "Truncate", "Round"];
 
-/// Calls a method; `None` if the value has none of that name. The error is what Go says after the place.
+/// The result of a method; `None` if there is no such method.
+type Called<'a> = Result<Option<Datum<'a>>, String>;
+
+/// Calls a method. `zone` is the zone of `.Local`.
 pub(super) fn call<'a>(
     value: &Datum<'a>,
     name: &str,
     args: &[Datum<'a>],
-    zone: &TimeZone,
-) -> Result<Option<Datum<'a>>, String> {
+    zone: &'a TimeZone,
+) -> Called<'a> {
     let (want, got) = (usize::from(WITH_ARGUMENT.contains(&name)), args.len());
     if got != want {
         return Err(format!("wrong number of args for {name}: want {want} got {got}"));
     }
     match value {
-        Datum::Value(Value::Time(at)) => of_time(*at, false, name, args, zone),
-        Datum::Local(at) => of_time(*at, true, name, args, zone),
-        Datum::Value(Value::Duration(length)) => of_duration(*length, name, args),
-        Datum::Value(Value::Named { .. }) if name == "String" => {
-            Ok(Some(Datum::text(print::text(value, zone))))
+        Datum::Value(Value::Time(_) | Value::Duration(_) | Value::Named { .. })
+        | Datum::Local(..)
+            if name == "String" =>
+        {
+            Ok(Some(Datum::text(value.to_string())))
         }
+        Datum::Value(Value::Time(at)) | Datum::Local(at, _) if name == "Local" => {
+            Ok(Some(Datum::Local(*at, zone)))
+        }
+        Datum::Value(Value::Time(at)) => time_method(*at, None, name, args),
+        Datum::Local(at, zone) => time_method(*at, Some(zone), name, args),
+        Datum::Value(Value::Duration(nanos)) => duration_method(*nanos, name, args),
         _ => Ok(None),
     }
 }
 
-fn of_duration<'a>(
-    length: i64,
-    name: &str,
-    args: &[Datum<'a>],
-) -> Result<Option<Datum<'a>>, String> {
-    let in_unit = |unit: i64| {
-        // The whole units and the rest apart, as Go does, so that the last digits agree.
-        Datum::float((length / unit) as f64 + (length % unit) as f64 / unit as f64)
-    };
-    let int = |value: i64| Datum::Value(Value::Int(value));
-    let truncated = |length: i64, unit: i64| {
-        let rest = if unit > 0 { length % unit } else { 0 };
-        Datum::Value(Value::Duration(length - rest))
-    };
-    Ok(Some(match name {
-        "Hours" => in_unit(3_600_000_000_000),
-        "Minutes" => in_unit(60_000_000_000),
-        "Seconds" => in_unit(1_000_000_000),
-        "Milliseconds" => int(length / 1_000_000),
-        "Microseconds" => int(length / 1_000),
-        "Nanoseconds" => int(length),
-        "String" => Datum::text(clock::duration_text(length)),
-        "Truncate" => truncated(length, integer(&args[0])?),
+fn duration_method<'a>(nanos: i64, name: &str, args: &[Datum<'a>]) -> Called<'a> {
+    // Go converts the whole units and the remainder separately, which affects the last digits.
+    let in_unit = |unit: i64| (nanos / unit) as f64 + (nanos % unit) as f64 / unit as f64;
+    let truncate = |nanos: i64, unit: i64| if unit > 0 { nanos - nanos % unit } else { nanos };
+    Ok(Some(Datum::Value(match name {
+        "Hours" => Value::Float(in_unit(3_600_000_000_000)),
+        "Minutes" => Value::Float(in_unit(60_000_000_000)),
+        "Seconds" => Value::Float(in_unit(1_000_000_000)),
+        "Milliseconds" => Value::Int(nanos / 1_000_000),
+        "Microseconds" => Value::Int(nanos / 1_000),
+        "Nanoseconds" => Value::Int(nanos),
+        "Truncate" => Value::Duration(truncate(nanos, duration(&args[0])?)),
         "Round" => {
-            let unit = integer(&args[0])?.max(0);
-            truncated(length.saturating_add(unit / 2 * length.signum()), unit)
+            let unit = duration(&args[0])?.max(0);
+            Value::Duration(truncate(nanos.saturating_add(unit / 2 * nanos.signum()), unit))
         }
         _ => return Ok(None),
-    }))
+    })))
 }
 
-fn of_time<'a>(
+fn time_method<'a>(
     at: i64,
-    is_local: bool,
+    zone: Option<&'a TimeZone>,
     name: &str,
     args: &[Datum<'a>],
-    zone: &TimeZone,
-) -> Result<Option<Datum<'a>>, String> {
-    let moment = clock::zoned(at, is_local.then_some(zone));
+) -> Called<'a> {
+    let moment = clock::zoned(at, zone);
     let int64 = |value: i64| Datum::Value(Value::Int(value));
-    let named = |names: &'static str, index: i8, first: i8, type_name| {
-        let name = names.split(' ').nth(usize::from((index - first).unsigned_abs()));
-        Datum::Value(Value::Named { number: index.into(), name: name.unwrap_or(""), type_name })
+    let named = |names: &'static str, number: i8, first: i8, type_name| {
+        let name = names.split(' ').nth((number - first) as usize).unwrap_or_default();
+        Datum::Value(Value::Named { number: number.into(), name, type_name })
     };
     Ok(Some(match name {
         "Unix" => int64(at.div_euclid(1_000_000_000)),
         "UnixMilli" => int64(at.div_euclid(1_000_000)),
         "UnixMicro" => int64(at.div_euclid(1_000)),
         "UnixNano" => int64(at),
-        "Format" => match &args[0] {
-            Datum::Value(Value::Str(layout)) => Datum::text(clock::format(&moment, layout)),
-            other => return Err(wrong_type("string", other)),
-        },
-        "Local" => Datum::Local(at),
+        "Format" => Datum::text(clock::format(&moment, args[0].as_str()?)),
         "UTC" => Datum::Value(Value::Time(at)),
-        "String" => Datum::text(clock::text(&moment)),
         "Year" => Datum::Int(moment.year().into()),
-        "Month" => named(clock::MONTHS, moment.month(), 1, "time.Month"),
+        "Month" => named(MONTHS, moment.month(), 1, "time.Month"),
         "Day" => Datum::Int(moment.day().into()),
         "Hour" => Datum::Int(moment.hour().into()),
         "Minute" => Datum::Int(moment.minute().into()),
         "Second" => Datum::Int(moment.second().into()),
-        "Weekday" => {
-            named(clock::DAYS, moment.weekday().to_sunday_zero_offset(), 0, "time.Weekday")
-        }
+        "Weekday" => named(DAYS, moment.weekday().to_sunday_zero_offset(), 0, "time.Weekday"),
         "Add" => {
-            let at = at.saturating_add(integer(&args[0])?);
-            if is_local { Datum::Local(at) } else { Datum::Value(Value::Time(at)) }
+            let at = at.saturating_add(duration(&args[0])?);
+            zone.map_or(Datum::Value(Value::Time(at)), |zone| Datum::Local(at, zone))
         }
         "Sub" => Datum::Value(Value::Duration(at.saturating_sub(time(&args[0])?))),
         "After" => Datum::bool(at > time(&args[0])?),
@@ -108,24 +103,16 @@ fn of_time<'a>(
     }))
 }
 
-fn wrong_type(want: &str, value: &Datum<'_>) -> String {
-    if value.is_nil() {
-        return format!("invalid value; expected {want}");
-    }
-    format!("wrong type for value; expected {want}; got {}", value.type_name())
-}
-
-/// The nanoseconds of an argument that is a duration.
-fn integer(value: &Datum<'_>) -> Result<i64, String> {
-    match (value, value.basic()) {
-        (Datum::Value(Value::Duration(_)) | Datum::Int(_), Basic::Int(value)) => Ok(value),
-        _ => Err(wrong_type("time.Duration", value)),
+fn duration(value: &Datum<'_>) -> Result<i64, String> {
+    match value {
+        Datum::Value(Value::Duration(nanos)) | Datum::Int(nanos) => Ok(*nanos),
+        _ => Err(value.wrong_type("time.Duration")),
     }
 }
 
 fn time(value: &Datum<'_>) -> Result<i64, String> {
     match value {
-        Datum::Value(Value::Time(at)) | Datum::Local(at) => Ok(*at),
-        _ => Err(wrong_type("time.Time", value)),
+        Datum::Value(Value::Time(at)) | Datum::Local(at, _) => Ok(*at),
+        _ => Err(value.wrong_type("time.Time")),
     }
 }

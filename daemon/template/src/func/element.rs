@@ -1,38 +1,24 @@
 //! `index`, `slice` and `len`.
 
-use std::sync::Arc;
-
 use crate::Value;
 use crate::datum::{Basic, Datum};
 
-/// Goes into a value by keys and positions.
-pub(super) fn index<'a>(values: &[Datum<'a>]) -> Result<Datum<'a>, String> {
-    let (first, keys) = values.split_first().expect("one argument is required");
-    if first.is_nil() {
+pub(super) fn index<'a>(item: &Datum<'a>, keys: &[Datum<'a>]) -> Result<Datum<'a>, String> {
+    if item.is_nil() {
         return Err("index of untyped nil".to_owned());
     }
-    let mut item = first.clone();
-    for key in keys {
-        item = match &item {
-            Datum::Value(Value::Map(map)) => {
-                let key = map_key(key)?;
-                map.get(key).map_or(Datum::Value(Value::Nil), |value| Datum::Value(value.clone()))
-            }
-            Datum::Value(Value::Tags(map)) => {
-                let key = map_key(key)?;
-                map.get(key).map_or_else(|| Datum::text(""), |value| Datum::Value(value.clone()))
-            }
-            Datum::Value(Value::List(items)) => {
-                Datum::Value(items[position(key, items.len(), false)?].clone())
-            }
-            Datum::Value(Value::Str(text)) => {
-                Datum::Int(text.as_bytes()[position(key, text.len(), false)?].into())
-            }
-            item if item.is_nil() => return Err("index of nil pointer".to_owned()),
-            item => return Err(format!("can't index item of type {}", item.type_name())),
-        };
-    }
-    Ok(item)
+    keys.iter().try_fold(item.clone(), |item, key| match &item {
+        Datum::Value(Value::Map(map)) => Ok(map.get(map_key(key)?).unwrap_or(&Value::Nil).into()),
+        Datum::Value(Value::Tags(map)) => {
+            Ok(map.get(map_key(key)?).map_or_else(|| Datum::text(""), Datum::from))
+        }
+        Datum::Value(Value::List(items)) => Ok(Datum::from(&items[position(key, items.len())?])),
+        Datum::Value(Value::Str(text)) => {
+            Ok(Datum::Int(text.as_bytes()[position(key, text.len())?].into()))
+        }
+        _ if item.is_nil() => Err("index of nil pointer".to_owned()),
+        _ => Err(format!("can't index item of type {}", item.type_name())),
+    })
 }
 
 fn map_key<'d>(key: &'d Datum<'_>) -> Result<&'d str, String> {
@@ -43,67 +29,48 @@ fn map_key<'d>(key: &'d Datum<'_>) -> Result<&'d str, String> {
     }
 }
 
-/// A position below the length, or at it where `inclusive`.
-fn position(key: &Datum<'_>, length: usize, inclusive: bool) -> Result<usize, String> {
-    let position = match key.basic() {
-        Basic::Int(position) => position,
-        _ if key.is_nil() => return Err("cannot index slice/array with nil".to_owned()),
-        _ => {
-            let found = key.type_name();
-            return Err(format!("cannot index slice/array with type {found}"));
-        }
-    };
-    let limit = length + usize::from(inclusive);
-    usize::try_from(position)
-        .ok()
-        .filter(|position| *position < limit)
-        .ok_or_else(|| format!("index out of range: {position}"))
+/// Converts `key` to an index below `limit`.
+fn position(key: &Datum<'_>, limit: usize) -> Result<usize, String> {
+    match key.basic() {
+        Basic::Int(index) if (0..limit as i64).contains(&index) => Ok(index as usize),
+        Basic::Int(index) => Err(format!("index out of range: {index}")),
+        _ if key.is_nil() => Err("cannot index slice/array with nil".to_owned()),
+        _ => Err(format!("cannot index slice/array with type {}", key.type_name())),
+    }
 }
 
-/// `slice x from to`; bytes of a text that split a character become the replacement character.
-pub(super) fn slice<'a>(values: &[Datum<'a>]) -> Result<Datum<'a>, String> {
-    let (item, bounds) = values.split_first().expect("one argument is required");
-    if item.is_nil() {
-        return Err("slice of untyped nil".to_owned());
-    }
-    if bounds.len() > 3 {
-        return Err(format!("too many slice indexes: {}", bounds.len()));
-    }
-    let length = match item {
+/// `slice x from to`. A character that is cut in half becomes the replacement character.
+pub(super) fn slice<'a>(item: &Datum<'a>, bounds: &[Datum<'a>]) -> Result<Datum<'a>, String> {
+    let range = |length: usize| {
+        let mut range = [0, length, length];
+        for (slot, bound) in range.iter_mut().zip(bounds) {
+            *slot = position(bound, length + 1)?;
+        }
+        match range.windows(2).find(|pair| pair[0] > pair[1]) {
+            Some(pair) => Err(format!("invalid slice index: {} > {}", pair[0], pair[1])),
+            None => Ok(range[0]..range[1]),
+        }
+    };
+    match item {
+        _ if item.is_nil() => Err("slice of untyped nil".to_owned()),
+        _ if bounds.len() > 3 => Err(format!("too many slice indexes: {}", bounds.len())),
         Datum::Value(Value::Str(_)) if bounds.len() == 3 => {
-            return Err("cannot 3-index slice a string".to_owned());
+            Err("cannot 3-index slice a string".to_owned())
         }
-        Datum::Value(Value::Str(text)) => text.len(),
-        Datum::Value(Value::List(items)) => items.len(),
-        item => return Err(format!("can't slice item of type {}", item.type_name())),
-    };
-    let mut range = [0, length, length];
-    for (slot, bound) in range.iter_mut().zip(bounds) {
-        *slot = position(bound, length, true)?;
-    }
-    let [from, to, capacity] = range;
-    if from > to {
-        return Err(format!("invalid slice index: {from} > {to}"));
-    }
-    if to > capacity {
-        return Err(format!("invalid slice index: {to} > {capacity}"));
-    }
-    Ok(match item {
         Datum::Value(Value::Str(text)) => {
-            Datum::text(String::from_utf8_lossy(&text.as_bytes()[from..to]).as_ref())
+            Ok(Datum::text(String::from_utf8_lossy(&text.as_bytes()[range(text.len())?])))
         }
-        Datum::Value(Value::List(items)) => Datum::Value(Value::List(Arc::from(&items[from..to]))),
-        _ => item.clone(),
-    })
+        Datum::Value(Value::List(items)) => {
+            Ok(Datum::Value(Value::List(items[range(items.len())?].into())))
+        }
+        _ => Err(format!("can't slice item of type {}", item.type_name())),
+    }
 }
 
-pub(super) fn len<'a>(value: &Datum<'_>) -> Result<Datum<'a>, String> {
-    let length = match value {
-        Datum::Value(Value::Str(text)) => text.len(),
-        Datum::Value(Value::List(items)) => items.len(),
-        Datum::Value(Value::Map(map) | Value::Tags(map)) => map.len(),
-        value if value.is_nil() => return Err("len of nil pointer".to_owned()),
-        value => return Err(format!("len of type {}", value.type_name())),
-    };
-    Ok(Datum::Int(length as i64))
+pub(super) fn len<'a>(value: &Datum<'a>) -> Result<Datum<'a>, String> {
+    match value.length() {
+        Some(length) => Ok(Datum::Int(length as i64)),
+        None if value.is_nil() => Err("len of nil pointer".to_owned()),
+        None => Err(format!("len of type {}", value.type_name())),
+    }
 }

@@ -1,70 +1,37 @@
 //! `html`, `js` and `urlquery`.
 
-use std::fmt::Write;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// `html`: the five characters that matter in text and attributes, and NUL.
+/// Escapes the five characters that are special in text and attributes, and replaces NUL.
 pub(crate) fn html(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 16);
-    let mut from = 0;
-    for (at, byte) in text.bytes().enumerate() {
-        if let Some(entity) = attribute_safe(byte) {
-            out.push_str(&text[from..at]);
-            out.push_str(entity);
-            from = at + 1;
-        }
-    }
-    out.push_str(&text[from..]);
-    out
-}
-
-/// What stands for a byte between quotes of an attribute.
-fn attribute_safe(byte: u8) -> Option<&'static str> {
-    Some(match byte {
-        b'"' => "&#34;",
-        b'\'' => "&#39;",
-        b'&' => "&amp;",
-        b'<' => "&lt;",
-        b'>' => "&gt;",
-        0 => "\u{fffd}",
-        _ => return None,
-    })
-}
-
-/// `js`
-pub(super) fn js(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
     for c in text.chars() {
         match c {
-            '\\' => out.push_str("\\\\"),
-            '\'' => out.push_str("\\'"),
-            '"' => out.push_str("\\\""),
-            '<' => out.push_str("\\u003C"),
-            '>' => out.push_str("\\u003E"),
-            '&' => out.push_str("\\u0026"),
-            '=' => out.push_str("\\u003D"),
-            c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
-                // Writing to a string does not fail.
-                let _ = write!(out, "\\u{:04X}", u32::from(c));
-            }
+            '"' => out.push_str("&#34;"),
+            '\'' => out.push_str("&#39;"),
+            '&' => out.push_str("&amp;"),
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '\0' => out.push(char::REPLACEMENT_CHARACTER),
             c => out.push(c),
         }
     }
     out
 }
 
-/// `urlquery`
-pub(super) fn query(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 16);
-    for byte in text.bytes() {
-        match byte {
-            b' ' => out.push('+'),
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-                out.push(byte as char);
-            }
-            _ => {
-                let _ = write!(out, "%{byte:02X}");
-            }
+pub(super) fn js(text: &str) -> String {
+    let escape = |c: char| match c {
+        '\\' | '\'' | '"' => format!("\\{c}"),
+        c if c.is_control() || "<>&=\u{2028}\u{2029}".contains(c) => {
+            format!("\\u{:04X}", u32::from(c))
         }
-    }
-    out
+        c => c.to_string(),
+    };
+    text.chars().map(escape).collect()
+}
+
+pub(super) fn query(text: &str) -> String {
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string().replace("%20", "+")
 }

@@ -1,216 +1,144 @@
-//! Pipelines, commands and their terms.
+//! Pipelines, commands and terms.
 
-use super::Parser;
+use super::{Parser, is_keyword};
+use crate::Value;
 use crate::func::Function;
-use crate::lex::{Keyword, Kind, Token};
+use crate::lex::{Token, TokenKind};
 use crate::quote::unquote;
-use crate::tree::{Command, Number, Pipe, Term, TermKind};
+use crate::tree::{Operand, Pipeline, Span, Term};
 
-/// How often variables may be set in one body.
+/// Maximum number of declarations and assignments that are in scope.
 const MAX_VARIABLES: usize = 1_000;
 
 impl Parser<'_> {
-    /// A pipeline up to and with the token that ends it.
-    pub(super) fn pipeline(&mut self, context: &str, end: Kind) -> Result<Pipe, String> {
-        self.peek_solid();
-        let at = self.tokens[self.next.min(self.tokens.len() - 1)].at;
-        let (variables, assign) = self.variables(context)?;
-        let mut pipe = Pipe { at, assign, variables, commands: Vec::new() };
-        loop {
-            let token = self.take_solid();
-            match token.kind {
-                kind if kind == end => {
-                    self.check(&pipe, context)?;
-                    return Ok(pipe);
-                }
-                Kind::Bool
-                | Kind::CharConstant
-                | Kind::Dot
-                | Kind::Field
-                | Kind::Identifier
-                | Kind::Number
-                | Kind::Keyword(Keyword::Nil)
-                | Kind::RawString
-                | Kind::String
-                | Kind::Variable
-                | Kind::LeftParen => {
-                    self.back();
-                    pipe.commands.push(self.command()?);
-                }
-                _ => return self.unexpected(&token, context),
-            }
+    /// Parses a pipeline up to and including the symbol `end`.
+    pub(super) fn pipeline(&mut self, context: &str, end: &str) -> Result<Pipeline, String> {
+        let start = self.peek().at;
+        let (variables, assigns) = self.variables(context)?;
+        let mut commands = Vec::new();
+        while !self.sees(end) {
+            commands.push(self.command(context)?);
         }
+        let span = Span { at: start, start, end: self.previous().end() };
+        self.take();
+        if commands.is_empty() {
+            return self.fail(format_args!("missing value for {context}"));
+        }
+        if let Some(index) = commands[1..].iter().position(|command| is_constant(&command[0])) {
+            let stage = index + 2;
+            return self.fail(format_args!("non executable command in pipeline stage {stage}"));
+        }
+        Ok(Pipeline { span, variables, assigns, commands })
     }
 
-    /// `$a, $b :=` in front of a pipeline, and whether it assigns.
+    /// Parses `$a, $b :=` before a pipeline. The flag is true for `=`.
     fn variables(&mut self, context: &str) -> Result<(Vec<Box<str>>, bool), String> {
-        let mut names: Vec<Box<str>> = Vec::new();
-        while self.peek_solid() == Kind::Variable {
-            if self.variables.len() > MAX_VARIABLES {
-                return self.wrong(format_args!("more than {MAX_VARIABLES} variables"));
+        let mut names = Vec::new();
+        while self.peek().kind == TokenKind::Variable
+            && matches!(self.token(self.next + 1).text, ":=" | "=" | ",")
+        {
+            if self.scope.variables.len() == MAX_VARIABLES {
+                return self.fail(format_args!("more than {MAX_VARIABLES} variables"));
             }
-            let start = self.next;
-            let name: Box<str> = self.take().text.into();
-            match self.peek_solid() {
-                kind @ (Kind::Assign | Kind::Declare) => {
-                    self.take();
-                    names.push(name.clone());
-                    self.variables.push(name);
-                    return Ok((names, kind == Kind::Assign));
-                }
-                Kind::Char if self.tokens[self.next].text == "," => {
-                    self.take();
-                    names.push(name.clone());
-                    self.variables.push(name);
-                    if context != "range" || names.len() >= 2 {
-                        return self.wrong(format_args!("too many declarations in {context}"));
-                    }
-                    if !matches!(
-                        self.peek_solid(),
-                        Kind::Variable | Kind::RightDelim | Kind::RightParen
-                    ) {
-                        return self.wrong("range can only initialize variables");
-                    }
-                }
-                _ => {
-                    self.next = start;
-                    break;
-                }
+            let (name, separator) = (self.take().text, self.take().text);
+            self.scope.variables.push(name);
+            names.push(name.into());
+            if separator != "," {
+                return Ok((names, separator == "="));
+            }
+            if context != "range" || names.len() == 2 {
+                return self.fail(format_args!("too many declarations in {context}"));
+            }
+            if self.peek().kind != TokenKind::Variable {
+                return self.fail("range can only initialize variables");
             }
         }
         Ok((names, false))
     }
 
-    fn check(&mut self, pipe: &Pipe, context: &str) -> Result<(), String> {
-        if pipe.commands.is_empty() {
-            return self.wrong(format_args!("missing value for {context}"));
+    /// Parses terms that are separated by white space, and the `|` after them.
+    fn command(&mut self, context: &str) -> Result<Vec<Term>, String> {
+        let Some(first) = self.term()? else { return self.unexpected(context) };
+        let mut terms = vec![first];
+        while self.sees_space()
+            && let Some(term) = self.term()?
+        {
+            terms.push(term);
         }
-        for (i, command) in pipe.commands.iter().enumerate().skip(1) {
-            if matches!(
-                command.terms[0].kind,
-                TermKind::Bool(_)
-                    | TermKind::Dot
-                    | TermKind::Nil
-                    | TermKind::Number { .. }
-                    | TermKind::Text { .. }
-            ) {
-                let stage = i + 1;
-                return self
-                    .wrong(format_args!("non executable command in pipeline stage {stage}"));
-            }
+        if self.eat("|") || self.sees("}}") || self.sees(")") {
+            return Ok(terms);
         }
-        Ok(())
+        self.unexpected("operand")
     }
 
-    fn command(&mut self) -> Result<Command, String> {
-        let mut terms = Vec::new();
-        loop {
-            self.peek_solid();
-            terms.extend(self.operand()?);
-            let token = self.take();
-            match token.kind {
-                Kind::Space => {}
-                Kind::RightDelim | Kind::RightParen => {
-                    self.back();
-                    break;
-                }
-                Kind::Pipe => break,
-                _ => return self.unexpected(&token, "operand"),
-            }
-        }
-        if terms.is_empty() {
-            return self.wrong("empty command");
-        }
-        Ok(Command { terms })
+    fn sees_space(&self) -> bool {
+        self.previous().end() < self.peek().at
     }
 
-    /// A term with its fields.
-    fn operand(&mut self) -> Result<Option<Term>, String> {
-        let Some(mut term) = self.term()? else { return Ok(None) };
-        let at = self.tokens[self.next.min(self.tokens.len() - 1)].at;
-        let mut fields: Vec<Box<str>> = Vec::new();
-        while self.peek() == Kind::Field {
-            fields.push(self.take().text[1..].into());
-        }
-        if fields.is_empty() {
-            return Ok(Some(term));
-        }
-        let before = std::mem::replace(&mut term.at, at);
-        match &mut term.kind {
-            TermKind::Field(names) | TermKind::Variable(_, names) => names.extend(fields),
-            TermKind::Function(_) | TermKind::Pipe(_) | TermKind::Chain(..) => {
-                term.at = before;
-                return Ok(Some(Term { at, kind: TermKind::Chain(Box::new(term), fields) }));
+    fn term(&mut self) -> Result<Option<Term>, String> {
+        let first = self.peek();
+        let Some(operand) = self.operand()? else { return Ok(None) };
+        let span = Span { at: first.at, start: first.at, end: self.previous().end() };
+        let fields = (first.kind == TokenKind::Field).then(|| first.text[1..].into());
+        let mut term = Term { span, operand, fields: fields.into_iter().collect() };
+        while self.peek().kind == TokenKind::Field && !self.sees_space() {
+            if is_constant(&term) {
+                return self.fail(format_args!("unexpected . after term {:?}", first.text));
             }
-            TermKind::Dot
-            | TermKind::Nil
-            | TermKind::Bool(_)
-            | TermKind::Text { .. }
-            | TermKind::Number { .. } => {
-                let term = term.to_string();
-                return self.wrong(format_args!("unexpected . after term {term:?}"));
-            }
+            let field = self.take();
+            term.fields.push(field.text[1..].into());
+            // Go reports a chain at its second token.
+            term.span = Span { at: span.end, end: field.end(), ..span };
         }
         Ok(Some(term))
     }
 
-    fn term(&mut self) -> Result<Option<Term>, String> {
-        let token = self.take_solid();
-        let kind = match token.kind {
-            Kind::Identifier => match Function::named(&token.text, self.mode) {
-                Some(function) => TermKind::Function(function),
-                None => {
-                    return self.wrong(format_args!("function {:?} not defined", token.text));
-                }
+    fn operand(&mut self) -> Result<Option<Operand>, String> {
+        if self.peek().kind == TokenKind::String {
+            return Ok(Some(Operand::Literal(Value::Str(self.string("operand")?.into()))));
+        }
+        let Token { kind, text, .. } = self.take();
+        Ok(Some(match (kind, text) {
+            (TokenKind::Field, _) | (_, ".") => Operand::Dot,
+            (_, "nil") => Operand::Literal(Value::Nil),
+            (_, "true" | "false") => Operand::Literal(Value::Bool(text == "true")),
+            (_, "(") => Operand::Pipeline(
+                self.nested(|parser| parser.pipeline("parenthesized pipeline", ")"))?,
+            ),
+            (TokenKind::Word, _) if !is_keyword(text) => match Function::find(text, self.mode) {
+                Some(function) => Operand::Function(function),
+                None => return self.fail(format_args!("function {text:?} not defined")),
             },
-            Kind::Dot => TermKind::Dot,
-            Kind::Keyword(Keyword::Nil) => TermKind::Nil,
-            Kind::Variable => {
-                if !self.variables.iter().any(|name| **name == *token.text) {
-                    return self.wrong(format_args!("undefined variable {:?}", token.text));
-                }
-                TermKind::Variable(token.text.into(), Vec::new())
+            (TokenKind::Variable, _) if text != "$" && !self.scope.variables.contains(&text) => {
+                return self.fail(format_args!("undefined variable {text:?}"));
             }
-            Kind::Field => TermKind::Field(vec![token.text[1..].into()]),
-            Kind::Bool => TermKind::Bool(token.text == "true"),
-            Kind::CharConstant | Kind::Number => match number(&token) {
-                Some(value) => TermKind::Number { value, source: token.text.into() },
-                None => {
-                    return self.wrong(format_args!("illegal number syntax: {:?}", token.text));
-                }
+            (TokenKind::Variable, _) => Operand::Variable(text.into()),
+            (TokenKind::Number, _) => match number(text) {
+                Some(number) => number,
+                None => return self.fail(format_args!("illegal number syntax: {text:?}")),
             },
-            Kind::LeftParen => {
-                self.deeper()?;
-                let pipe = self.pipeline("parenthesized pipeline", Kind::RightParen)?;
-                self.nesting -= 1;
-                TermKind::Pipe(Box::new(pipe))
-            }
-            Kind::String | Kind::RawString => {
-                TermKind::Text { value: self.text(&token)?.into(), source: token.text.into() }
-            }
             _ => {
-                self.back();
+                self.next -= 1;
                 return Ok(None);
             }
-        };
-        Ok(Some(Term { at: token.at, kind }))
+        }))
     }
 }
 
-/// The value of a number or character literal.
-fn number(token: &Token<'_>) -> Option<Number> {
-    let text = &*token.text;
-    if token.kind == Kind::CharConstant {
-        let value = unquote(text)?;
-        let mut chars = value.chars();
-        let code = u32::from(chars.next()?);
-        return chars.next().is_none().then_some(Number::Int(code.into()));
+/// True for a literal or a bare dot: these accept neither fields nor arguments.
+fn is_constant(term: &Term) -> bool {
+    term.fields.is_empty()
+        && matches!(term.operand, Operand::Dot | Operand::Int(_) | Operand::Literal(_))
+}
+
+/// Parses a number or character literal.
+fn number(text: &str) -> Option<Operand> {
+    if text.starts_with('\'') {
+        return Some(Operand::Int(u32::from(unquote(text)?.parse::<char>().ok()?).into()));
     }
-    match text.strip_prefix("0x") {
-        Some(digits) => i64::from_str_radix(digits, 16).ok().map(Number::Int),
-        None => {
-            let float = || text.parse().ok().map(Number::Float);
-            text.parse().ok().map(Number::Int).or_else(float)
-        }
+    if let Some(digits) = text.strip_prefix("0x") {
+        return i64::from_str_radix(digits, 16).ok().map(Operand::Int);
     }
+    let float = || text.parse().ok().map(|value| Operand::Literal(Value::Float(value)));
+    text.parse().ok().map(Operand::Int).or_else(float)
 }

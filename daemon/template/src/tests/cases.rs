@@ -1,5 +1,5 @@
-//! Many templates with what they give, which is what Go makes of them but for scripts, styles and comments in HTML:
-//! one JSON list `[mode, template, output or error]` a line.
+//! Templates and their results, which match Go's except for scripts, styles and comments in HTML.
+//! Each line is a JSON list: `[mode, template, output or error]`.
 
 use super::render;
 use crate::Mode;

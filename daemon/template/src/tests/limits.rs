@@ -1,4 +1,4 @@
-//! Hostile templates end in errors, and soon.
+//! Hostile templates fail quickly.
 
 use proptest::prelude::*;
 
@@ -23,17 +23,17 @@ fn a_template_that_calls_itself_for_ever_is_an_error() {
 #[test]
 fn a_long_loop_is_an_error() {
     let found = render(Mode::Text, "{{ range 1000000000 }}{{ end }}");
-    assert!(found.ends_with("the template works for too long"), "{found}");
+    assert!(found.ends_with("the template takes too long to render"), "{found}");
     let found = render(Mode::Text, r#"{{ range 1000000 }}{{ printf "%1000d" 1 }}{{ end }}"#);
     assert!(found.contains("8 MiB") || found.contains("too long"), "{found}");
-    // What a function looks at counts, too, whatever it makes of it.
+    // The bytes that a function reads count too, however small its result is.
     let long = format!("{{{{ $x := {:?} }}}}", "x".repeat(100_000));
     for action in ["if eq $x $x", "with printf `%.0s` $x", "with $.Time.Format $x"] {
         let found = render(
             Mode::Text,
             &format!("{long}{{{{ range 1000 }}}}{{{{ {action} }}}}{{{{ end }}}}{{{{ end }}}}"),
         );
-        assert!(found.ends_with("the template works for too long"), "{action}: {found}");
+        assert!(found.ends_with("the template takes too long to render"), "{action}: {found}");
     }
     let doubling = format!("{{{{ $x := \"ab\" }}}}{}", "{{ $x = print $x $x }}".repeat(60));
     let found = render(Mode::Text, &doubling);

@@ -4,12 +4,13 @@ use super::check_all;
 use crate::{Mode, Template};
 
 #[test]
-fn a_template_tells_which_fields_and_keys_it_reads() {
+fn a_template_reports_which_fields_and_keys_it_reads() {
     for (text, expect) in [
         (r#"{{ index .Tags "host" }}:{{ .Name }} Tags"#, "Tags.host Name."),
         (r"{{ $t := .Tags }}{{ with .Tags.dc }}{{ . }}{{ end }}", "Tags. Tags.dc"),
         (r"{{ if eq .Level `OK` }}{{ $.Tags.host }}{{ end }}", "Level.OK Tags.host"),
         ("{{ range .Tags }}{{ . }}{{ end }}{{ 1.5 }}", "Tags."),
+        ("{{ print .Name .Tags.a.b }}", "Name. Tags.a"),
     ] {
         let template = Template::parse("id", text, Mode::Text).expect("valid");
         let reads = template.reads().into_iter().map(|(field, key)| format!("{field}.{key}"));
@@ -75,6 +76,7 @@ fn recorded_templates_render_as_in_kapacitor() {
                 r#"template: message:1:3: executing "message" at <index .Tags "bay" 1 2>: error calling index: can't index item of type int"#,
             ),
             ("{{ .ServerInfo.Hostname }}", "localhost"),
+            ("{{ if false }}a{{ else }}if{{ end }}", "if"),
             (
                 r#"{{- with $b := index .Tags "bay" -}} bay is {{ $b }} {{- else -}} no bay {{- end -}} {{ $x := .Level }}{{ if true }}{{ $x = "changed" }}{{ end }} / {{ $x }} {{/* remark */ -}} !"#,
                 "bay is north 1 / changed !",
@@ -97,7 +99,7 @@ fn local_times_show_the_zone_that_was_given() {
 }
 
 #[test]
-fn json_is_a_function_of_text_templates_only_where_asked_for() {
+fn json_is_a_function_of_text_templates_only_when_enabled() {
     check_all(
         Mode::TextWithJson,
         &[(
@@ -105,6 +107,8 @@ fn json_is_a_function_of_text_templates_only_where_asked_for() {
             "{\"bay\":\"north 1\",\"row\":\"r2\"}\n|\"m \\u003cCRITICAL\\u003e\"",
         )],
     );
+    let floats = "{{ json 0.0 }}{{ json 2.0 }}{{ json 1e-6 }}{{ json -1e-7 }}{{ json 1.5e21 }}";
+    check_all(Mode::TextWithJson, &[(floats, "0\n2\n0.000001\n-1e-7\n1.5e+21\n")]);
     check_all(
         Mode::Text,
         &[("{{ json . }}", "template: message:1: function \"json\" not defined")],
