@@ -140,11 +140,8 @@ mod tests {
         let long = |text: &str| format!("strReplace({text}, '', '{by}', -1)");
         let event = event("t", "x", Level::Critical, 5);
         for (text, expect) in [
-            (format!("{} == ''", long(&long("\"bay\""))), "the text gets longer than 1 MiB"),
-            (
-                format!("{} =~ /(?:x?){{1000}}y/", long("\"bay\"")),
-                "works on its texts for too long",
-            ),
+            (format!("{} == ''", long(&long("\"bay\""))), "the resulting string exceeds 1 MiB"),
+            (format!("{} =~ /(?:x?){{1000}}y/", long("\"bay\"")), "processes too much text"),
         ] {
             let matching = Match::compile(&text).expect("valid");
             let error = matching.matches(&event).expect_err("too long");

@@ -1,8 +1,8 @@
-//! The syntax tree of a script: what was written, where, and with which comments.
+//! The syntax tree of a script, with positions and comments.
 //!
-//! The tree is what the formatter prints, the evaluator walks and the lambda engine compiles. It is
-//! immutable after parsing and shared by `Arc`, so a lambda may be kept by a node for ever.
-//! No tree is deeper than [`MAX_DEPTH`], which makes plain recursion over it safe.
+//! The formatter prints the tree, the evaluator walks it, and the lambda engine compiles it. It is
+//! immutable after parsing and shared by `Arc`, so nodes can keep their lambdas. No tree is deeper
+//! than [`MAX_DEPTH`], so it is safe to recurse over it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,216 +11,173 @@ use model::Duration;
 
 use crate::pattern::Pattern;
 
-/// The deepest tree the parser builds, in nested expressions. A left-deep sum counts one per term.
-/// More is the error `expression is nested too deep`; more would endanger the stack of recursion.
+/// Maximum depth of an expression. Each term of a sum adds a level. Bounds the stack.
 pub const MAX_DEPTH: u32 = 1_000;
 
-/// A place in a script. Columns count bytes, as Kapacitor's messages do.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// A position in a script, counted from 1. Columns count bytes, as in Kapacitor's messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pos {
-    /// Bytes from the start of the text.
-    pub offset: u32,
-    /// Line number, from 1.
     pub line: u32,
-    /// Byte in its line, from 1.
     pub column: u32,
 }
 
-/// `line 3 char 7`
 impl fmt::Display for Pos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {} char {}", self.line, self.column)
     }
 }
 
-/// The comment before an element: blocks of `//` lines, parted by blank lines in the script.
+/// The comment before an element: blocks of `//` lines, separated by blank lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comment {
-    /// The blocks in order; each holds its lines without slashes and outer white space.
+    /// The lines of each block, without the slashes.
     pub blocks: Vec<Vec<Arc<str>>>,
 }
 
 /// A whole script.
 #[derive(Clone, Debug, Default)]
 pub struct Program {
-    /// Its statements in order.
     pub statements: Vec<Statement>,
 }
 
-/// One statement with the place where it starts.
 #[derive(Clone, Debug)]
 pub struct Statement {
-    /// Its first token.
-    pub pos: Pos,
-    /// What it says.
     pub kind: StatementKind,
-    /// The comment above it.
     pub comment: Option<Comment>,
 }
 
-/// The kinds of statement.
 #[derive(Clone, Debug)]
 pub enum StatementKind {
     /// `var name = value`
-    Declaration {
-        /// The name that is declared.
-        name: Ident,
-        /// What it is bound to.
-        value: Expr,
-    },
-    /// `var name type`: a var the user must supply.
-    TypeDeclaration {
-        /// The name that is declared.
-        name: Ident,
-        /// The type word as written; may be unknown.
-        kind: Ident,
-    },
+    Declaration { name: Ident, value: Expr },
+    /// `var name kind`: a var that the user must supply. The parser does not check `kind`.
+    TypeDeclaration { name: Ident, kind: Ident },
     /// `dbrp "database"."retention policy"`
-    Dbrp {
-        /// The database.
-        database: Arc<str>,
-        /// Its retention policy.
-        retention_policy: Arc<str>,
-    },
-    /// A chain or any other expression standing alone.
+    Dbrp { database: Arc<str>, retention_policy: Arc<str> },
+    /// A chain, or any other expression by itself.
     Expression(Expr),
-    /// Comments with nothing after them.
+    /// Comments at the end of the script.
     Trailing,
 }
 
-/// A name with its place.
 #[derive(Clone, Debug)]
 pub struct Ident {
-    /// The name.
     pub name: Arc<str>,
-    /// Where it stands.
     pub pos: Pos,
 }
 
-/// An expression with the place errors about it name: the first byte of a literal or name, the
-/// operator of a binary or unary.
 #[derive(Clone, Debug)]
 pub struct Expr {
-    /// Where it stands.
+    /// The position that errors report: the operator of a binary expression, else the first token.
     pub pos: Pos,
-    /// What it is.
     pub kind: ExprKind,
-    /// The comment before it.
     pub comment: Option<Comment>,
-    /// Levels of nesting below, itself included; at most [`MAX_DEPTH`].
+    /// Height of the tree, including this node; at most [`MAX_DEPTH`].
     pub depth: u32,
 }
 
-/// The kinds of expression. In an expression held by a [`Lambda`] neither `Identifier`, `List`,
-/// `Chain` nor comments occur.
+/// A resolved [`Lambda`] contains no `Identifier`, `List` or `Chain`, and no comments.
 #[derive(Clone, Debug)]
 pub enum ExprKind {
-    /// `42`, or `052` when `octal`.
-    Int {
-        /// Its value.
-        value: i64,
-        /// Written with a leading zero, base 8.
-        octal: bool,
-    },
+    /// `42`, or `052` if `octal`.
+    Int { value: i64, octal: bool },
     /// `4.2`
     Float(f64),
-    /// `'text'`, or `'''text'''` when `raw`.
-    String {
-        /// The text, escapes resolved.
-        value: Arc<str>,
-        /// Written with triple quotes.
-        raw: bool,
-    },
+    /// `'text'`, or `'''text'''` if `raw`. Escapes are already resolved.
+    String { value: Arc<str>, raw: bool },
     /// `TRUE` or `FALSE`
     Bool(bool),
-    /// `5m`
-    Duration {
-        /// Its length.
-        value: Duration,
-        /// As spelt in the script.
-        literal: Arc<str>,
-    },
+    /// `5m`; `literal` is the spelling in the script.
+    Duration { value: Duration, literal: Arc<str> },
     /// `/text/`
     Regex(Pattern),
     /// `*`
     Star,
     /// `"name"`: a field, a tag, an earlier eval result or the time of a point.
     Reference(Arc<str>),
-    /// A var or the root.
+    /// A var, `stream` or `batch`.
     Identifier(Arc<str>),
     /// `-x` or `!x`
-    Unary {
-        /// Which of the two.
-        op: UnaryOp,
-        /// What it applies to.
-        operand: Box<Expr>,
-    },
-    /// `left op right`
-    Binary {
-        /// The operator.
-        op: BinaryOp,
-        /// The left operand.
-        left: Box<Expr>,
-        /// The right operand.
-        right: Box<Expr>,
-        /// Written in parentheses.
-        parens: bool,
-        /// The operands start on different lines.
-        multi_line: bool,
-    },
+    Unary { op: UnaryOp, operand: Box<Expr> },
+    /// `left op right`; `multi_line` if the operands start on different lines.
+    Binary { op: BinaryOp, left: Box<Expr>, right: Box<Expr>, parens: bool, multi_line: bool },
     /// `name(args)`: a function inside a lambda, or a global function outside.
     Call(Call),
     /// `['a', b, *]`
     List(Vec<Expr>),
-    /// `lambda: expression`. Inside a lambda: an inlined lambda var, with state of its own.
+    /// `lambda: expression`. Inside a lambda, it is an inlined lambda var with separate state.
     Lambda(Arc<Expr>),
-    /// `head|link().link()@link()`
-    Chain {
-        /// The var, root or global call it starts with.
-        head: Box<Expr>,
-        /// At least one link.
-        links: Vec<Link>,
-    },
+    /// `head|link().link()@link()`, with at least one link.
+    Chain { head: Box<Expr>, links: Vec<Link> },
 }
 
 impl Expr {
-    fn calls(&self, names: &[&str]) -> bool {
-        match &self.kind {
-            ExprKind::Unary { operand, .. } => operand.calls(names),
-            ExprKind::Binary { left, right, .. } => left.calls(names) || right.calls(names),
-            ExprKind::Lambda(inner) => inner.calls(names),
-            ExprKind::Call(call) => {
-                names.contains(&&*call.name) || call.args.iter().any(|arg| arg.calls(names))
+    /// The caller must check the depth against [`MAX_DEPTH`].
+    pub(crate) fn new(pos: Pos, kind: ExprKind) -> Self {
+        let depth = kind.children().iter().map(|child| child.depth).max().unwrap_or(0) + 1;
+        Self { pos, kind, comment: None, depth }
+    }
+
+    /// Visits this expression and all its subexpressions, parents first, from left to right.
+    pub(crate) fn walk(&self) -> impl Iterator<Item = &Self> {
+        let mut stack = vec![self];
+        std::iter::from_fn(move || {
+            let expr = stack.pop()?;
+            stack.extend(expr.kind.children().into_iter().rev());
+            Some(expr)
+        })
+    }
+
+    /// The names of all references, with their positions.
+    pub(crate) fn references(&self) -> impl Iterator<Item = (&Arc<str>, Pos)> {
+        self.walk().filter_map(|expr| match &expr.kind {
+            ExprKind::Reference(name) => Some((name, expr.pos)),
+            _ => None,
+        })
+    }
+}
+
+impl ExprKind {
+    fn children(&self) -> Vec<&Expr> {
+        match self {
+            Self::Unary { operand, .. } => vec![operand],
+            Self::Binary { left, right, .. } => vec![left, right],
+            Self::Lambda(inner) => vec![inner],
+            Self::Call(Call { args: items, .. }) | Self::List(items) => items.iter().collect(),
+            Self::Chain { head, links } => {
+                let args = links.iter().filter_map(Link::call).flat_map(|call| &call.args);
+                std::iter::once(&**head).chain(args).collect()
             }
-            _ => false,
+            _ => Vec::new(),
         }
     }
 }
 
-/// A function, method or property call.
+/// A call of a function, method or property.
 #[derive(Clone, Debug)]
 pub struct Call {
-    /// The name as written.
     pub name: Arc<str>,
-    /// The arguments in order.
     pub args: Vec<Expr>,
-    /// A line break stands before the last argument: one argument per line.
+    /// True if a line break precedes the last argument. Each argument is then formatted on its own line.
     pub multi_line: bool,
 }
 
 /// One step of a chain.
 #[derive(Clone, Debug)]
 pub struct Link {
-    /// `|`, `.` or `@`.
     pub op: ChainOp,
-    /// Where the operator stands.
     pub op_pos: Pos,
-    /// Where the name stands.
+    /// The position of the name.
     pub pos: Pos,
     /// The comment before the operator or the name.
     pub comment: Option<Comment>,
-    /// What is called, or named without parentheses.
     pub target: LinkTarget,
+}
+
+impl Link {
+    pub(crate) fn call(&self) -> Option<&Call> {
+        if let LinkTarget::Call(call) = &self.target { Some(call) } else { None }
+    }
 }
 
 /// The right side of a chain operator.
@@ -228,138 +185,96 @@ pub struct Link {
 pub enum LinkTarget {
     /// `f(x)`
     Call(Call),
-    /// `f`: parses after `.` and `@`, and does not evaluate.
+    /// `f` without parentheses. It is valid syntax after `.` and `@`, but has no usable value.
     Name(Arc<str>),
 }
 
-/// How a link is tied to what stands before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::AsRefStr, strum::EnumString)]
 pub enum ChainOp {
-    /// `|`: a new child node.
+    /// Adds a child node.
+    #[strum(serialize = "|")]
     Chain,
-    /// `.`: a property of the same node.
+    /// Sets a property of the same node.
+    #[strum(serialize = ".")]
     Property,
-    /// `@`: a user-defined function as child node.
+    /// Adds a user-defined function as a child node.
+    #[strum(serialize = "@")]
     Dynamic,
 }
 
-impl ChainOp {
-    /// The operator as written.
-    pub fn symbol(self) -> &'static str {
-        match self {
-            Self::Chain => "|",
-            Self::Property => ".",
-            Self::Dynamic => "@",
-        }
-    }
-}
-
-/// Operators with one operand.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::AsRefStr)]
 pub enum UnaryOp {
-    /// `-`
+    #[strum(serialize = "-")]
     Minus,
-    /// `!`
+    #[strum(serialize = "!")]
     Not,
 }
 
-impl UnaryOp {
-    /// The operator as written.
-    pub fn symbol(self) -> &'static str {
-        match self {
-            Self::Minus => "-",
-            Self::Not => "!",
-        }
-    }
-}
-
-/// Operators with two operands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BinaryOp {
-    /// `OR`
     Or,
-    /// `AND`
     And,
-    /// `==`
     Equal,
-    /// `!=`
     NotEqual,
-    /// `=~`
     Match,
-    /// `!~`
     NotMatch,
-    /// `<`
-    Less,
-    /// `<=`
     LessEqual,
-    /// `>`
-    Greater,
-    /// `>=`
+    Less,
     GreaterEqual,
-    /// `+`
+    Greater,
     Plus,
-    /// `-`
     Minus,
-    /// `*`
     Times,
-    /// `/`
     Divide,
-    /// `%`
     Modulo,
 }
 
+/// Each operator with its symbol and precedence, in declaration order. `<=` precedes its prefix `<`.
+pub(crate) const OPERATORS: [(BinaryOp, &str, u8); 15] = [
+    (BinaryOp::Or, "OR", 0),
+    (BinaryOp::And, "AND", 1),
+    (BinaryOp::Equal, "==", 2),
+    (BinaryOp::NotEqual, "!=", 2),
+    (BinaryOp::Match, "=~", 2),
+    (BinaryOp::NotMatch, "!~", 2),
+    (BinaryOp::LessEqual, "<=", 3),
+    (BinaryOp::Less, "<", 3),
+    (BinaryOp::GreaterEqual, ">=", 3),
+    (BinaryOp::Greater, ">", 3),
+    (BinaryOp::Plus, "+", 4),
+    (BinaryOp::Minus, "-", 4),
+    (BinaryOp::Times, "*", 5),
+    (BinaryOp::Divide, "/", 5),
+    (BinaryOp::Modulo, "%", 5),
+];
+
 impl BinaryOp {
-    /// The operator as written.
     pub fn symbol(self) -> &'static str {
-        match self {
-            Self::Or => "OR",
-            Self::And => "AND",
-            Self::Equal => "==",
-            Self::NotEqual => "!=",
-            Self::Match => "=~",
-            Self::NotMatch => "!~",
-            Self::Less => "<",
-            Self::LessEqual => "<=",
-            Self::Greater => ">",
-            Self::GreaterEqual => ">=",
-            Self::Plus => "+",
-            Self::Minus => "-",
-            Self::Times => "*",
-            Self::Divide => "/",
-            Self::Modulo => "%",
-        }
+        OPERATORS[self as usize].1
     }
 
-    /// How tight it binds, 0 (`OR`) to 5 (`*`).
-    pub fn precedence(self) -> u8 {
-        match self {
-            Self::Or => 0,
-            Self::And => 1,
-            Self::Equal | Self::NotEqual | Self::Match | Self::NotMatch => 2,
-            Self::Less | Self::LessEqual | Self::Greater | Self::GreaterEqual => 3,
-            Self::Plus | Self::Minus => 4,
-            Self::Times | Self::Divide | Self::Modulo => 5,
-        }
+    /// From 0 (`OR`) to 5 (`*`), which binds tightest.
+    pub(crate) fn precedence(self) -> u8 {
+        OPERATORS[self as usize].2
     }
 
-    /// `+ - * / %`, called "math" in messages.
-    pub fn is_math(self) -> bool {
-        self.precedence() >= 4
-    }
-
-    /// `== != =~ !~ < <= > >=`, called "comparison" in messages.
-    pub fn is_comparison(self) -> bool {
+    pub(crate) fn is_comparison(self) -> bool {
         matches!(self.precedence(), 2 | 3)
     }
 
-    /// `AND OR`, called "logical" in messages.
-    pub fn is_logical(self) -> bool {
-        self.precedence() <= 1
+    pub(crate) fn is_logical(self) -> bool {
+        matches!(self, Self::And | Self::Or)
     }
 }
 
-/// A lambda ready to be compiled: identifiers are already replaced by literals of their var's value,
-/// and a var that is itself a lambda stands as a nested [`ExprKind::Lambda`] with state of its own.
+impl fmt::Display for BinaryOp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.symbol())
+    }
+}
+
+/// A lambda that is ready to be compiled. The evaluator has replaced each var by its value; a lambda
+/// var becomes a nested [`ExprKind::Lambda`].
 #[derive(Clone, Debug)]
 pub struct Lambda {
     /// The expression after `lambda:`.
@@ -367,14 +282,9 @@ pub struct Lambda {
 }
 
 impl Lambda {
-    /// `lambda: TRUE`, which stands for a missing lambda while a template is checked.
-    pub fn always() -> Self {
-        let kind = ExprKind::Bool(true);
-        Self { expr: Arc::new(Expr { pos: Pos::default(), kind, comment: None, depth: 1 }) }
-    }
-
-    /// Whether any of these functions is called.
+    /// True if the lambda calls any of these functions.
     pub fn calls(&self, names: &[&str]) -> bool {
-        self.expr.calls(names)
+        let mut all = self.expr.walk();
+        all.any(|expr| matches!(&expr.kind, ExprKind::Call(call) if names.contains(&&*call.name)))
     }
 }

@@ -1,88 +1,49 @@
-//! What the engine tells about its nodes, and does when a script calls them.
+//! The interface through which the engine describes its nodes and builds them for a script.
 //!
-//! Names, operators, arity and types of arguments are checked here, against the engine's tables, so
-//! an implementation of [`Builder`] gets only arguments that fit its [`Signature`].
+//! The evaluator checks names, operators and arguments against the engine's tables, so a [`Builder`]
+//! only gets arguments that match its [`Signature`]s.
 
 use crate::program::TaskType;
 use crate::value::{NodeRef, Value};
 
-/// The type of one argument, or of the field a property sets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// The type of an argument, or of the field that a property sets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::AsRefStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum ArgType {
-    /// A string.
     String,
-    /// An int; no float.
     Int,
-    /// A float; no int.
     Float,
-    /// A boolean.
     Bool,
-    /// A duration.
     Duration,
-    /// A regex.
     Regex,
-    /// A lambda.
     Lambda,
-    /// A node.
     Node,
-    /// Anything; the builder checks.
+    /// Any value; the builder checks it.
     Any,
 }
 
 impl ArgType {
-    /// Its name in messages about calls.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::String => "string",
-            Self::Int => "int",
-            Self::Float => "float",
-            Self::Bool => "bool",
-            Self::Duration => "duration",
-            Self::Regex => "regex",
-            Self::Lambda => "lambda",
-            Self::Node => "node",
-            Self::Any => "value",
-        }
-    }
-
-    /// Whether a value may stand for it; nothing is converted.
-    pub fn takes(self, value: &Value) -> bool {
-        matches!(
-            (self, value),
-            (Self::Any, _)
-                | (Self::String, Value::String(_))
-                | (Self::Int, Value::Int(_))
-                | (Self::Float, Value::Float(_))
-                | (Self::Bool, Value::Bool(_))
-                | (Self::Duration, Value::Duration(_))
-                | (Self::Regex, Value::Regex(_))
-                | (Self::Lambda, Value::Lambda(_))
-                | (Self::Node, Value::Node(_))
-        )
+    /// True if the value has this type. Values are never converted, not even an int to a float.
+    pub(crate) fn accepts(self, value: &Value) -> bool {
+        self == Self::Any || self.as_ref() == value.type_name()
     }
 }
 
-/// How a chain method or property is called.
+/// The name and arguments of a chain method or property.
 #[derive(Clone, Copy, Debug)]
 pub struct Signature {
-    /// Its name in scripts: `groupBy`.
+    /// The name in scripts: `groupBy`.
     pub name: &'static str,
-    /// The arguments it takes.
     pub shape: Shape,
 }
 
-/// Two kinds of thing can be called: fields that are set, and methods.
+/// The arguments of a [`Signature`].
 #[derive(Clone, Copy, Debug)]
 pub enum Shape {
-    /// A property field: exactly one argument of exactly this type.
+    /// A property that sets a field: exactly one argument.
     Field(ArgType),
-    /// A method: these arguments, then any number of `rest` if there is one.
-    Method {
-        /// The arguments that must be given.
-        fixed: &'static [ArgType],
-        /// The type of any more arguments.
-        rest: Option<ArgType>,
-    },
+    /// A method: the `fixed` arguments, then any number of type `rest`, if it is set.
+    Method { fixed: &'static [ArgType], rest: Option<ArgType> },
 }
 
 impl Signature {
@@ -102,12 +63,11 @@ impl Signature {
     }
 }
 
-/// What can be called on a kind of node or handler. Each is a list of tables so that kinds share
-/// them: the chain methods of every node, the alert properties that each handler also offers. The
-/// first match counts.
+/// The methods of a type of node or handler. They are lists of tables, so that types can share
+/// tables, such as the chain methods of all nodes. The first match wins.
 #[derive(Clone, Copy, Debug)]
 pub struct Description {
-    /// Its name in messages and in the manual: `FromNode`.
+    /// The name in messages and in the manual: `FromNode`.
     pub go_type: &'static str,
     /// Chain methods, called with `|`.
     pub chains: &'static [&'static [Signature]],
@@ -115,32 +75,30 @@ pub struct Description {
     pub properties: &'static [&'static [Signature]],
 }
 
-/// Why a call was refused although its arguments fit.
+/// The reason a builder rejected a call whose arguments had the right types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallError {
     /// Shown as `line L char C: f of FromNode: TEXT`.
     Calling(String),
     /// Shown as `line L char C: TEXT`.
     Plain(String),
-    /// Shown as it is, without a place.
-    Bare(String),
 }
 
 /// Builds nodes while a script is evaluated. Implemented by the engine.
 ///
-/// Calls come in the order of evaluation; a node passed as an argument is made before the call's
-/// own node, so numbering nodes in the order of calls gives their ids.
+/// Calls arrive in evaluation order: a node that is passed as an argument is created before the node
+/// of the call. Numbering the nodes in that order gives their ids.
 pub trait Builder {
-    /// Makes the root, node 0.
+    /// Creates the root, node 0.
     fn root(&mut self, kind: TaskType) -> NodeRef;
 
-    /// What can be called on a node or handler.
+    /// Returns the methods of a node or handler.
     fn describe(&self, node: NodeRef) -> Description;
 
-    /// Whether a user-defined function has that name.
+    /// True if there is a user-defined function with this name.
     fn has_dynamic(&self, name: &str) -> bool;
 
-    /// `parent|name(args)`: makes a child and gives it back. `name` is spelt as in the signature.
+    /// `parent|name(args)`: creates and returns a child. `name` is spelled as in the signature.
     fn chain(
         &mut self,
         parent: NodeRef,
@@ -148,8 +106,8 @@ pub trait Builder {
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError>;
 
-    /// `node.name(args)`: sets a property. Gives back what the next link applies to: the node
-    /// itself, or a handler that the call added. `name` is spelt as in the signature.
+    /// `node.name(args)`: sets a property. Returns the target of the next link: the node itself,
+    /// or a handler that the call added. `name` is spelled as in the signature.
     fn property(
         &mut self,
         node: NodeRef,
@@ -157,7 +115,7 @@ pub trait Builder {
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError>;
 
-    /// `parent@name(args)`: makes the node of a user-defined function.
+    /// `parent@name(args)`: creates the node of a user-defined function.
     fn dynamic(
         &mut self,
         parent: NodeRef,
@@ -165,10 +123,9 @@ pub trait Builder {
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError>;
 
-    /// Whether a node has an option of that name beside its properties. Only user-defined functions
-    /// do: each says itself which.
+    /// True if the node is a user-defined function that declares an option with this name.
     fn has_option(&self, node: NodeRef, name: &str) -> bool;
 
-    /// `node.name(args)`: sets such an option. The arguments are not checked yet.
+    /// `node.name(args)`: sets such an option. The builder must check the arguments.
     fn option(&mut self, node: NodeRef, name: &str, args: Vec<Value>) -> Result<(), CallError>;
 }

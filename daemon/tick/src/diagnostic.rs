@@ -1,42 +1,34 @@
-//! What is wrong with a script, and where.
+//! Errors in scripts, with their positions.
 
-use std::fmt;
+use std::fmt::Display;
 
 use crate::ast::Pos;
 
-/// One error in a script.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An error in a script.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct Diagnostic {
-    /// The whole sentence, with the place in it where Kapacitor says it, and what to do.
+    /// The complete message. It includes the position if Kapacitor's message does.
     pub message: String,
-    /// Line of the error, from 1; 0 when it concerns no place.
+    /// Counted from 1; 0 if the error has no position.
     pub line: u32,
-    /// Byte in its line, from 1; 0 when it concerns no place.
+    /// In bytes, counted from 1; 0 if the error has no position.
     pub column: u32,
 }
 
 impl Diagnostic {
-    /// An error whose message does not name the place `pos`.
-    pub(crate) fn new(pos: Pos, message: impl Into<String>) -> Self {
-        Self { message: message.into(), line: pos.line, column: pos.column }
+    /// An error whose message does not mention `pos`.
+    pub(crate) fn new(pos: Pos, message: impl Display) -> Self {
+        Self { message: message.to_string(), line: pos.line, column: pos.column }
     }
 
-    /// An error whose message starts with its place: `line 1 char 7: …`.
-    pub(crate) fn at(pos: Pos, message: impl fmt::Display) -> Self {
+    /// An error whose message starts with the position: `line 1 char 7: …`.
+    pub(crate) fn at(pos: Pos, message: impl Display) -> Self {
         Self::new(pos, format!("{pos}: {message}"))
     }
 
-    /// Adds what to do.
-    pub(crate) fn with_hint(mut self, hint: impl fmt::Display) -> Self {
-        self.message = format!("{} ({hint})", self.message.trim_end());
-        self
+    /// Appends a suggested fix.
+    pub(crate) fn with_hint(self, hint: impl Display) -> Self {
+        Self { message: format!("{} ({hint})", self.message.trim_end()), ..self }
     }
 }
-
-impl fmt::Display for Diagnostic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Diagnostic {}

@@ -1,6 +1,6 @@
-//! Runs a script once, top to bottom: vars into a scope, calls into a [`Builder`].
+//! Runs a script once, from top to bottom: stores vars in a scope, and passes calls to a [`Builder`].
 //!
-//! No data is seen here. Lambdas are resolved (identifiers replaced by their values) and handed on.
+//! No points are involved. Lambdas are resolved, which replaces vars by their values, and passed on.
 
 mod call;
 mod constant;
@@ -15,26 +15,27 @@ use model::Duration;
 
 use crate::Diagnostic;
 use crate::ast::{
-    Call, ChainOp, Expr, ExprKind, Lambda, Link, LinkTarget, Pos, Program, StatementKind, UnaryOp,
+    Call, ChainOp, Comment, Expr, ExprKind, Ident, Lambda, Link, LinkTarget, Pos, Program,
+    Statement, StatementKind, UnaryOp,
 };
 use crate::builder::{Builder, CallError};
 use crate::limit::Budget;
-use crate::program::{TaskType, description};
-use crate::value::{Value, Var, VarType};
+use crate::program::TaskType;
+use crate::value::{NodeRef, Value, Var, VarType};
 
-/// With what a script is evaluated.
+/// The inputs of [`evaluate`].
 #[derive(Clone, Copy, Debug)]
 pub struct Inputs<'a> {
-    /// Which root the script sees.
+    /// Selects the root that is in scope.
     pub task_type: TaskType,
-    /// Values the user sends for vars; those the script does not declare are ignored.
+    /// The user's values for vars. Vars that the script does not declare are ignored.
     pub vars: &'a BTreeMap<String, Var>,
-    /// Whether declared vars may lack a value (templates): their type's zero stands in.
+    /// True for templates: a var without a value gets the zero value of its type.
     pub allow_missing: bool,
 }
 
-/// Parses nothing, validates nothing: evaluates `program` into `builder`, and gives back the vars
-/// the script declares with their default values and descriptions. Node vars are not among them.
+/// Evaluates `program` into `builder`. Returns the declared vars with their defaults and
+/// descriptions, except vars that hold nodes. Does not validate the resulting graph.
 pub fn evaluate(
     program: &Program,
     inputs: Inputs<'_>,
@@ -44,39 +45,11 @@ pub fn evaluate(
     let scope = BTreeMap::from([(inputs.task_type.word().into(), Value::Node(root))]);
     let (defaults, budget) = (BTreeMap::new(), Budget::of_script());
     let mut evaluator = Evaluator { inputs, builder, scope, defaults, budget };
-    for statement in &program.statements {
-        match &statement.kind {
-            StatementKind::Declaration { name, value } => {
-                let value = evaluator.value(value)?;
-                let description = description(statement.comment.as_ref());
-                evaluator.declare(&name.name, name.pos, value, description)?;
-            }
-            StatementKind::TypeDeclaration { name, kind } => {
-                let Some(known) = VarType::parse(&kind.name) else {
-                    let text = format!("invalid var type {:?}", kind.name);
-                    return Err(Diagnostic::new(kind.pos, text));
-                };
-                let description = description(statement.comment.as_ref());
-                evaluator.declare_type(&name.name, name.pos, known, description)?;
-            }
-            StatementKind::Dbrp { .. } | StatementKind::Trailing => {}
-            StatementKind::Expression(expr) => {
-                let value = evaluator.value(expr)?;
-                // Chronograf wrote 1m0s, of which the original's formatter made 1m and 0s.
-                let zero = matches!(value, Value::Duration(Duration(0)));
-                // Something is missing before it: `var limit = 80 5`.
-                if !zero && !matches!(value, Value::Node(_) | Value::Opaque) {
-                    let text =
-                        "a value that stands alone does nothing: is something missing before it?";
-                    return Err(Diagnostic::at(expr.pos, text));
-                }
-            }
-        }
-    }
+    program.statements.iter().try_for_each(|statement| evaluator.statement(statement))?;
     Ok(evaluator.defaults)
 }
 
-/// The one function of the scope.
+/// The only global function.
 const TIME: &str = "time";
 
 struct Evaluator<'a> {
@@ -105,83 +78,76 @@ impl Evaluator<'_> {
         })
     }
 
-    fn check_new(&self, name: &str, pos: Pos) -> Result<(), Diagnostic> {
-        if self.scope.contains_key(name) || name == TIME {
-            let text = format!("attempted to redefine {name}, vars are immutable");
-            return Err(Diagnostic::new(pos, text));
+    fn statement(&mut self, statement: &Statement) -> Result<(), Diagnostic> {
+        let comment = statement.comment.as_ref();
+        match &statement.kind {
+            StatementKind::Declaration { name, value } => {
+                let value = self.value(value)?;
+                self.declare(name, value.var_type(), Some(value), comment)
+            }
+            StatementKind::TypeDeclaration { name, kind } => match VarType::parse(&kind.name) {
+                None => Err(Diagnostic::new(kind.pos, format!("invalid var type {:?}", kind.name))),
+                kind => self.declare(name, kind, None, comment),
+            },
+            StatementKind::Dbrp { .. } | StatementKind::Trailing => Ok(()),
+            StatementKind::Expression(expr) => match self.value(expr)? {
+                // Chronograf wrote `1m0s`, which the original's formatter split into `1m` and `0s`.
+                Value::Node(_) | Value::Opaque | Value::Duration(Duration(0)) => Ok(()),
+                // For example, `var limit = 80 5`.
+                _ => Err(Diagnostic::at(expr.pos, "unused value: is something missing before it?")),
+            },
         }
-        Ok(())
     }
 
+    /// Adds a var to the scope, with the user's value or else the default.
     fn declare(
         &mut self,
-        name: &Arc<str>,
-        pos: Pos,
-        default: Value,
-        description: String,
+        Ident { name, pos }: &Ident,
+        kind: Option<VarType>,
+        default: Option<Value>,
+        comment: Option<&Comment>,
     ) -> Result<(), Diagnostic> {
-        self.check_new(name, pos)?;
-        let kind = default.var_type();
-        let supplied = self.supplied(name, pos, kind)?;
-        if let Some(value) = &supplied {
-            self.budget.spend_value(value, pos)?;
+        if self.scope.contains_key(name) || &**name == TIME {
+            let text = format!("attempted to redefine {name}, vars are immutable");
+            return Err(Diagnostic::new(*pos, text));
         }
-        if let Some(kind) = kind {
-            let value = Some(default.clone());
-            self.defaults.insert(name.to_string(), Var { kind, value, description });
-        }
-        self.scope.insert(name.clone(), supplied.unwrap_or(default));
-        Ok(())
-    }
-
-    fn declare_type(
-        &mut self,
-        name: &Arc<str>,
-        pos: Pos,
-        kind: VarType,
-        description: String,
-    ) -> Result<(), Diagnostic> {
-        self.check_new(name, pos)?;
-        let value = match self.supplied(name, pos, Some(kind))? {
-            Some(value) => {
-                self.budget.spend_value(&value, pos)?;
-                value
-            }
-            None if self.inputs.allow_missing => kind.zero(),
-            None => {
-                let text = format!("missing value for var {:?}.", &**name);
-                return Err(Diagnostic::new(pos, text));
-            }
+        let zero = || kind.filter(|_| self.inputs.allow_missing).map(VarType::zero);
+        let fallback = default.clone().or_else(zero);
+        let Some(value) = self.supplied(name, *pos, kind)?.or(fallback) else {
+            return Err(Diagnostic::new(*pos, format!("missing value for var {name:?}.")));
         };
-        self.defaults.insert(name.to_string(), Var { kind, value: None, description });
         self.scope.insert(name.clone(), value);
+        if let Some(kind) = kind {
+            let blocks = comment.iter().flat_map(|comment| &comment.blocks);
+            let description =
+                blocks.map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n\n");
+            self.defaults.insert(name.to_string(), Var { kind, value: default, description });
+        }
         Ok(())
     }
 
-    /// The user's value for a var, which must have the var's type.
+    /// Returns the user's value for a var. It must have the declared type.
     fn supplied(
-        &self,
+        &mut self,
         name: &str,
         pos: Pos,
         kind: Option<VarType>,
     ) -> Result<Option<Value>, Diagnostic> {
-        let Some(var) = self.inputs.vars.get(name) else {
-            return Ok(None);
-        };
+        let Some(var) = self.inputs.vars.get(name) else { return Ok(None) };
         if Some(var.kind) != kind {
             let (got, exp) = (var.kind.name(), kind.map_or("invalid type", VarType::name));
             let text = format!("invalid type supplied for {name}, got {got} exp {exp}");
             return Err(Diagnostic::new(pos, text));
         }
-        match &var.value {
-            Some(Value::Lambda(lambda)) => {
-                self.resolve_lambda(&lambda.expr).map(|lambda| Some(Value::Lambda(lambda)))
-            }
-            value => Ok(value.clone()),
-        }
+        let value = match &var.value {
+            Some(Value::Lambda(lambda)) => Value::Lambda(self.resolve_lambda(&lambda.expr)?),
+            Some(value) => value.clone(),
+            None => return Ok(None),
+        };
+        self.budget.spend_value(&value, pos).map(|()| Some(value))
     }
 
-    /// The value of an expression, within what a script may take.
+    /// Evaluates an expression, and charges the result to the script's budget.
     fn value(&mut self, expr: &Expr) -> Result<Value, Diagnostic> {
         let value = self.compute(expr)?;
         self.budget.spend_value(&value, expr.pos)?;
@@ -202,8 +168,7 @@ impl Evaluator<'_> {
             ExprKind::Lambda(inner) => Value::Lambda(self.resolve_lambda(inner)?),
             ExprKind::Unary { op, operand } => unary(*op, expr.pos, self.value(operand)?)?,
             ExprKind::Binary { .. } => {
-                let expr = Arc::new(self.resolve(expr)?);
-                constant::evaluate(&Lambda { expr })?
+                constant::evaluate(&Lambda { expr: self.resolve(expr)?.into() })?
             }
             ExprKind::List(items) => {
                 Value::List(items.iter().map(|item| self.value(item)).collect::<Result<_, _>>()?)
@@ -211,8 +176,7 @@ impl Evaluator<'_> {
             ExprKind::Call(call) => self.global_call(call, expr.pos)?,
             ExprKind::Chain { head, links } => {
                 let mut value = match &head.kind {
-                    // A global function is called at the end of a statement only: in front of a
-                    // chain it stands for itself.
+                    // As in Kapacitor, a global function at the head of a chain is not called.
                     ExprKind::Call(call) => self.args(call).map(|_| Value::Opaque)?,
                     _ => self.value(head)?,
                 };
@@ -224,7 +188,7 @@ impl Evaluator<'_> {
         })
     }
 
-    /// The values of a call's arguments; a list that stands alone is spread.
+    /// Evaluates the arguments of a call. If the only argument is a list, its items are the arguments.
     fn args(&mut self, call: &Call) -> Result<Vec<Value>, Diagnostic> {
         let mut args: Vec<Value> =
             call.args.iter().map(|arg| self.value(arg)).collect::<Result<_, _>>()?;
@@ -240,28 +204,20 @@ impl Evaluator<'_> {
             return Err(Diagnostic::at(pos, format!("no global function {:?} defined", call.name)));
         }
         call::check(&call::TIME, TIME, &args, pos)?;
-        let [length, rest @ ..] = &args[..] else {
-            return Ok(Value::Opaque);
-        };
-        let nanoseconds = |value: &Value| match value {
-            Value::Duration(duration) => *duration,
+        let duration = |index: usize| match args.get(index) {
+            Some(Value::Duration(duration)) => *duration,
             _ => Duration(0),
         };
-        let offset = rest.first().map_or(Duration(0), nanoseconds);
-        Ok(Value::Time { length: nanoseconds(length), offset })
+        Ok(Value::Time { length: duration(0), offset: duration(1) })
     }
 
     fn link(&mut self, object: &Value, link: &Link) -> Result<Value, Diagnostic> {
         let call = match &link.target {
             LinkTarget::Call(call) => call,
-            LinkTarget::Name(name) => return self.read(object, name, link),
+            LinkTarget::Name(name) => return self.read(object, name, link.op_pos),
         };
         let args = self.args(call)?;
-        let Value::Node(node) = *object else {
-            let text = "cannot get properties of non pointer value";
-            return Err(Diagnostic::at(link.pos, text)
-                .with_hint("methods and properties exist on nodes; are parentheses missing?"));
-        };
+        let node = as_node(object, link.pos)?;
         let name = &*call.name;
         let kind = self.builder.describe(node);
         let called = format!("{name} of {}", kind.go_type);
@@ -295,22 +251,22 @@ impl Evaluator<'_> {
         made.map(Value::Node).map_err(|error| match error {
             CallError::Calling(text) => Diagnostic::at(link.pos, format!("{called}: {text}")),
             CallError::Plain(text) => Diagnostic::at(link.pos, text),
-            CallError::Bare(text) => Diagnostic::new(link.pos, text),
         })
     }
 
-    /// `node.name` without parentheses reads a property, and nothing can be done with it.
-    fn read(&self, object: &Value, name: &str, link: &Link) -> Result<Value, Diagnostic> {
-        let Value::Node(node) = object else {
-            let text = "cannot get properties of non pointer value";
-            return Err(Diagnostic::at(link.op_pos, text));
-        };
-        let kind = self.builder.describe(*node);
-        if call::find(kind.properties, name).is_some() {
-            return Ok(Value::Opaque);
-        }
-        let text = format!("no property {name:?} on {}", kind.go_type);
-        Err(Diagnostic::at(link.op_pos, text))
+    /// Evaluates `node.name` without parentheses, which reads a property. The result is unusable.
+    fn read(&self, object: &Value, name: &str, pos: Pos) -> Result<Value, Diagnostic> {
+        let kind = self.builder.describe(as_node(object, pos)?);
+        let unknown = || Diagnostic::at(pos, format!("no property {name:?} on {}", kind.go_type));
+        call::find(kind.properties, name).map(|_| Value::Opaque).ok_or_else(unknown)
+    }
+}
+
+fn as_node(value: &Value, pos: Pos) -> Result<NodeRef, Diagnostic> {
+    match value {
+        Value::Node(node) => Ok(*node),
+        _ => Err(Diagnostic::at(pos, "cannot get properties of non pointer value")
+            .with_hint("only nodes have methods and properties; are parentheses missing?")),
     }
 }
 
@@ -326,7 +282,7 @@ fn unary(op: UnaryOp, pos: Pos, value: Value) -> Result<Value, Diagnostic> {
         (UnaryOp::Minus, Value::Duration(d)) => Value::Duration(Duration(d.0.wrapping_neg())),
         (UnaryOp::Not, Value::Bool(b)) => Value::Bool(!b),
         (op, value) => {
-            let text = format!("invalid argument to '{}' {}", op.symbol(), value.type_name());
+            let text = format!("invalid argument to '{}' {}", op.as_ref(), value.type_name());
             return Err(Diagnostic::at(pos, text));
         }
     })

@@ -1,237 +1,185 @@
-//! The tree to text, in Kapacitor's one style. Formatting what was formatted changes nothing.
+//! Prints the tree in Kapacitor's style. Repeated formatting converges, and changes only line breaks.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use crate::Diagnostic;
 use crate::ast::{
-    Call, ChainOp, Comment, Expr, ExprKind, Lambda, Link, LinkTarget, Program, Statement,
-    StatementKind,
+    Call, ChainOp, Comment, Expr, ExprKind, Lambda, Link, LinkTarget, Statement, StatementKind,
 };
 
+/// Spaces per level of indentation.
 const STEP: usize = 4;
 
-/// Formats a script as `tickfmt` does.
+/// Approximate length of an [`excerpt`] in bytes. Each argument of nested calls repeats the inner ones.
+const EXCERPT_BYTES: usize = 1_000;
+
+/// Formats a script like `tickfmt`.
 pub fn format(script: &str) -> Result<String, Diagnostic> {
-    crate::parser::parse(script).map(|program| program.to_string())
-}
-
-impl fmt::Display for Program {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = Printer { out: String::new() };
-        for (i, statement) in self.statements.iter().enumerate() {
-            if i != 0 {
-                out.out.push('\n');
-            }
-            out.statement(statement);
-            out.out.push('\n');
-        }
-        f.write_str(&out.out)
+    let mut printer = Printer { out: String::new(), limit: usize::MAX };
+    for (i, statement) in crate::parse(script)?.statements.iter().enumerate() {
+        printer.push(&[if i > 0 { "\n" } else { "" }]);
+        printer.statement(statement);
+        printer.push(&["\n"]);
     }
+    Ok(printer.out)
 }
 
-impl fmt::Display for Expr {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = Printer { out: String::new() };
-        out.expr(self, 0, true);
-        f.write_str(&out.out)
-    }
+/// The start of an expression on one line, for error messages.
+pub(crate) fn excerpt(expr: &Expr) -> String {
+    print(expr, EXCERPT_BYTES).lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
-/// The expression without the word `lambda:`, as the API shows lambda vars.
+fn print(expr: &Expr, limit: usize) -> String {
+    let mut printer = Printer { out: String::new(), limit };
+    printer.expr(expr, 0, true);
+    printer.out
+}
+
+/// The expression without `lambda:`, as the API shows lambda vars.
 impl fmt::Display for Lambda {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.expr.fmt(f)
+        f.write_str(&print(&self.expr, usize::MAX))
     }
 }
 
-/// In each method `indent` is the number of spaces of lines begun by it, and `fresh` says that the
-/// output stands at the start of a line, whose indent is still to be written.
+/// In each method, `indent` is the indentation of new lines, and `fresh` is true if the output is at
+/// the start of a line that is not yet indented.
 struct Printer {
     out: String,
+    /// Output beyond this many bytes may be omitted.
+    limit: usize,
 }
 
 impl Printer {
-    fn indent(&mut self, indent: usize, fresh: bool) {
-        if fresh {
-            self.out.extend(std::iter::repeat_n(' ', indent));
-        }
+    fn push(&mut self, parts: &[&str]) {
+        self.out.extend(parts.iter().map(|part| &part[..part.floor_char_boundary(self.limit)]));
     }
 
-    /// Prints the comment on lines of its own; true when it left the output at the start of a line.
+    fn indent(&mut self, indent: usize, fresh: bool) {
+        self.push(&[&" ".repeat(if fresh { indent } else { 0 })]);
+    }
+
+    /// Prints a comment on separate lines, and returns the new value of `fresh`.
     fn comment(&mut self, comment: Option<&Comment>, indent: usize, fresh: bool) -> bool {
-        let Some(comment) = comment else {
-            return fresh;
-        };
-        if !fresh {
-            self.out.push('\n');
-        }
-        for (i, block) in comment.blocks.iter().enumerate() {
-            if i != 0 {
-                self.out.push('\n');
-            }
+        for (i, block) in comment.iter().flat_map(|comment| &comment.blocks).enumerate() {
+            self.push(&[if i > 0 || !fresh { "\n" } else { "" }]);
             for line in block {
                 self.indent(indent, true);
-                self.out.push_str("//");
-                if !line.is_empty() {
-                    self.out.push(' ');
-                    self.out.push_str(line);
-                }
-                self.out.push('\n');
+                self.push(&[if line.is_empty() { "//" } else { "// " }, line, "\n"]);
             }
         }
-        true
+        fresh || comment.is_some()
     }
 
     fn statement(&mut self, statement: &Statement) {
         self.comment(statement.comment.as_ref(), 0, true);
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
-                self.out.push_str("var ");
-                self.out.push_str(&name.name);
-                self.out.push_str(" = ");
+                self.push(&["var ", &name.name, " = "]);
                 self.expr(value, 0, false);
             }
             StatementKind::TypeDeclaration { name, kind } => {
-                self.out.push_str("var ");
-                self.out.push_str(&name.name);
-                self.out.push(' ');
-                self.out.push_str(&kind.name);
+                self.push(&["var ", &name.name, " ", &kind.name]);
             }
             StatementKind::Dbrp { database, retention_policy } => {
-                self.out.push_str("dbrp ");
-                self.quoted(database, '"');
-                self.out.push('.');
-                self.quoted(retention_policy, '"');
+                self.push(&["dbrp "]);
+                self.quoted(database, "\"");
+                self.push(&["."]);
+                self.quoted(retention_policy, "\"");
             }
             StatementKind::Expression(expr) => self.expr(expr, 0, true),
             StatementKind::Trailing => {}
         }
     }
 
-    fn expr(&mut self, expr: &Expr, mut indent: usize, fresh: bool) {
-        let fresh = self.comment(expr.comment.as_ref(), indent, fresh);
-        if let ExprKind::Chain { head, links } = &expr.kind {
-            self.expr(head, indent, fresh);
-            for link in links {
-                self.link(link, indent);
-            }
+    fn expr(&mut self, expr: &Expr, indent: usize, fresh: bool) {
+        if self.out.len() > self.limit {
             return;
         }
-        let bare = matches!(expr.kind, ExprKind::Binary { parens: false, .. });
-        if !bare {
-            self.indent(indent, fresh);
-        }
+        let fresh = self.comment(expr.comment.as_ref(), indent, fresh);
+        // These start with a subexpression, which may print a comment before it indents.
+        let delegates =
+            matches!(expr.kind, ExprKind::Binary { parens: false, .. } | ExprKind::Chain { .. });
+        self.indent(indent, fresh && !delegates);
         match &expr.kind {
+            ExprKind::Int { value, octal: true } => self.push(&[&format!("0{value:o}")]),
+            ExprKind::Int { value, .. } => self.push(&[&value.to_string()]),
+            ExprKind::Float(value) => {
+                self.push(&[&value.to_string(), if value.fract() == 0.0 { ".0" } else { "" }]);
+            }
+            ExprKind::String { value, raw: true } => self.push(&["'''", value, "'''"]),
+            ExprKind::String { value, .. } => self.quoted(value, "'"),
+            ExprKind::Bool(value) => self.push(&[if *value { "TRUE" } else { "FALSE" }]),
+            ExprKind::Duration { literal: text, .. } | ExprKind::Identifier(text) => {
+                self.push(&[text]);
+            }
+            ExprKind::Regex(pattern) => self.quoted(pattern.source(), "/"),
+            ExprKind::Star => self.push(&["*"]),
+            ExprKind::Reference(name) => self.quoted(name, "\""),
             ExprKind::Unary { op, operand } => {
-                self.out.push_str(op.symbol());
+                self.push(&[op.as_ref()]);
                 self.expr(operand, indent, false);
             }
             ExprKind::Binary { op, left, right, parens, multi_line } => {
-                if *parens {
-                    self.out.push('(');
-                    indent += STEP;
-                }
-                self.expr(left, indent, fresh && bare);
-                self.out.push(' ');
-                self.out.push_str(op.symbol());
-                self.out.push(if *multi_line { '\n' } else { ' ' });
+                let (open, close, indent) =
+                    if *parens { ("(", ")", indent + STEP) } else { ("", "", indent) };
+                self.push(&[open]);
+                self.expr(left, indent, fresh && !parens);
+                self.push(&[" ", op.symbol(), if *multi_line { "\n" } else { " " }]);
                 self.expr(right, indent, *multi_line);
-                if *parens {
-                    self.out.push(')');
-                }
+                self.push(&[close]);
             }
             ExprKind::Call(call) => self.call(call, indent),
             ExprKind::List(items) => {
-                self.out.push('[');
-                for (i, item) in items.iter().enumerate() {
-                    if i != 0 {
-                        self.out.push_str(", ");
-                    }
-                    self.expr(item, indent, false);
-                }
-                self.out.push(']');
+                self.push(&["["]);
+                self.items(items, indent, false);
+                self.push(&["]"]);
             }
             ExprKind::Lambda(inner) => {
-                self.out.push_str("lambda: ");
+                self.push(&["lambda: "]);
                 self.expr(inner, indent, false);
             }
-            leaf => self.leaf(leaf),
+            ExprKind::Chain { head, links } => {
+                self.expr(head, indent, fresh);
+                for link in links {
+                    self.link(link, indent);
+                }
+            }
         }
     }
 
-    fn leaf(&mut self, kind: &ExprKind) {
-        match kind {
-            ExprKind::Int { value, octal: true } => {
-                self.out.push('0');
-                write!(self.out, "{value:o}").expect("writing to memory");
-            }
-            ExprKind::Int { value, .. } => self.out.push_str(&value.to_string()),
-            ExprKind::Float(value) => {
-                let text = value.to_string();
-                let whole = value.is_finite() && !text.contains('.');
-                self.out.push_str(&text);
-                self.out.push_str(if whole { ".0" } else { "" });
-            }
-            ExprKind::String { value, raw: true } => {
-                self.out.push_str("'''");
-                self.out.push_str(value);
-                self.out.push_str("'''");
-            }
-            ExprKind::String { value, .. } => self.quoted(value, '\''),
-            ExprKind::Bool(value) => self.out.push_str(if *value { "TRUE" } else { "FALSE" }),
-            ExprKind::Duration { literal, .. } => self.out.push_str(literal),
-            ExprKind::Regex(pattern) => self.quoted(pattern.source(), '/'),
-            ExprKind::Star => self.out.push('*'),
-            ExprKind::Reference(name) => self.quoted(name, '"'),
-            ExprKind::Identifier(name) => self.out.push_str(name),
-            ExprKind::Unary { .. }
-            | ExprKind::Binary { .. }
-            | ExprKind::Call(_)
-            | ExprKind::List(_)
-            | ExprKind::Lambda(_)
-            | ExprKind::Chain { .. } => {}
-        }
-    }
-
-    fn quoted(&mut self, text: &str, quote: char) {
-        self.out.push(quote);
-        for c in text.chars() {
-            if c == quote {
-                self.out.push('\\');
-            }
-            self.out.push(c);
-        }
-        self.out.push(quote);
+    fn quoted(&mut self, text: &str, quote: &str) {
+        let text = &text[..text.floor_char_boundary(self.limit)];
+        self.push(&[quote, &text.replace(quote, &format!("\\{quote}")), quote]);
     }
 
     fn link(&mut self, link: &Link, indent: usize) {
         let indent = indent + if link.op == ChainOp::Property { 2 * STEP } else { STEP };
-        self.out.push('\n');
+        self.push(&["\n"]);
         self.comment(link.comment.as_ref(), indent, true);
         self.indent(indent, true);
-        self.out.push_str(link.op.symbol());
+        self.push(&[link.op.as_ref()]);
         match &link.target {
             LinkTarget::Call(call) => self.call(call, indent),
-            LinkTarget::Name(name) => self.out.push_str(name),
+            LinkTarget::Name(name) => self.push(&[name]),
         }
     }
 
     fn call(&mut self, call: &Call, indent: usize) {
-        self.out.push_str(&call.name);
-        self.out.push('(');
-        for (i, arg) in call.args.iter().enumerate() {
-            if i != 0 {
-                self.out.push_str(if call.multi_line { "," } else { ", " });
+        let newline = if call.multi_line { "\n" } else { "" };
+        self.push(&[&call.name, "(", newline]);
+        self.items(&call.args, indent + STEP, call.multi_line);
+        self.push(&[newline]);
+        self.indent(indent, call.multi_line);
+        self.push(&[")"]);
+    }
+
+    fn items(&mut self, items: &[Expr], indent: usize, multi_line: bool) {
+        for (i, item) in items.iter().enumerate() {
+            if i > 0 {
+                self.push(&[if multi_line { ",\n" } else { ", " }]);
             }
-            if call.multi_line {
-                self.out.push('\n');
-            }
-            self.expr(arg, indent + STEP, call.multi_line);
+            self.expr(item, indent, multi_line);
         }
-        if call.multi_line {
-            self.out.push('\n');
-            self.indent(indent, true);
-        }
-        self.out.push(')');
     }
 }

@@ -1,11 +1,12 @@
-//! Lambda expressions: type check and evaluation.
+//! Lambda expressions: type checking and evaluation.
 //!
-//! A [`Lambda`] is compiled once into a [`Compiled`], and evaluated per point against a [`Scope`]
-//! with the [`FunctionState`] of the point's group. Types are dynamic: a field may change its type between
-//! points, and what does not fit is an [`EvalError`] of that point alone, in Kapacitor's words.
+//! A [`Lambda`] is compiled once into a [`Compiled`], and evaluated for each point against a [`Scope`],
+//! with the [`FunctionState`] of the point's group. Types are dynamic: a field may change its type
+//! between points. A mismatch is an [`EvalError`] for that point only, worded like Kapacitor's.
 //!
-//! One function family, one file: `convert`, `math`, `text`, `clock`, `stateful`, `choose`.
+//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `choose`.
 
+mod check;
 mod choose;
 mod clock;
 mod compile;
@@ -15,7 +16,6 @@ mod evaluate;
 mod function;
 mod math;
 mod operator;
-mod render;
 mod scope;
 mod stateful;
 #[cfg(test)]
@@ -23,69 +23,70 @@ mod tests;
 mod text;
 mod value;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use function::function_names;
-pub use scope::{Empty, Found, PointScope, Scope};
+use model::Time;
+
+pub use scope::{Found, PointScope, Scope};
 pub use stateful::FunctionState;
 pub use value::{LKind, LValue};
 
 use crate::Lambda;
 use crate::ast::Call;
 use crate::limit::Work;
-use model::Time;
+use evaluate::Evaluation;
 
-/// Most arguments a function call may have.
-pub const MAX_ARGS: usize = 4;
+/// No function has more arguments.
+const MAX_ARGS: usize = 4;
 
-/// What the place of a lambda needs.
+/// The result type that the user of a lambda needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
     /// A condition.
     Bool,
-    /// A whole number (replicas of an autoscale node).
+    /// An integer, such as the replicas of an autoscale node.
     Int,
-    /// A field value: int, float, string, boolean or duration (`eval`).
+    /// A field value for `eval`: int, float, string, boolean or duration.
     Any,
-    /// Whatever comes out, times and regexes included (computing vars of a script).
+    /// Any value, including times and regexes. Used for the vars of a script.
     Raw,
 }
 
-/// Names that only some places know, such as `match` of a topic handler.
+/// Names that exist only in some contexts, such as the `match` of a topic handler.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Extra {
-    /// Functions without arguments and their results; [`Scope::call`] answers them.
+    /// Functions without arguments, with their result types. [`Scope::call`] implements them.
     pub functions: &'static [(&'static str, LKind)],
-    /// Identifiers that stand for ints.
+    /// Named integers.
     pub constants: &'static [(&'static str, i64)],
 }
 
-/// What evaluation needs of the world.
+/// The inputs of an evaluation that do not come from the point.
 #[derive(Clone, Copy, Debug)]
 pub struct Env<'a> {
-    /// Answer of `now()`.
+    /// The result of `now()`.
     pub now: Time,
-    /// Zone of `hour()`, `day()` and their like.
+    /// The zone of `hour()`, `day()` and similar functions.
     pub zone: &'a jiff::tz::TimeZone,
-    /// Seed of `rand()`; used when a [`FunctionState`] draws for the first time.
+    /// Seeds `rand()` on its first call with a [`FunctionState`].
     pub seed: u64,
-    /// How long functions may work on texts.
+    /// The budget for string processing.
     pub work: &'a Work,
 }
 
-/// Refuses a call that would fail for each point: of a function that does not exist, or with too many or too
-/// few arguments.
+/// Rejects a call of an unknown function, or with the wrong number of arguments.
 pub(crate) fn check_call(call: &Call) -> Result<(), String> {
-    function::resolve(&call.name, call.args.len(), &[]).map(drop)
+    function::resolve(call, &[]).map(drop)
 }
 
-/// Why a lambda cannot be compiled. Nodes prefix it (`Failed to compile expression in where
-/// clause: `).
+/// The reason a lambda cannot be compiled. Nodes add a prefix, such as `Failed to compile expression
+/// in where clause: `.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct CompileError(pub String);
 
-/// Why a point has no result; the point is dropped, the text is logged.
+/// The reason a lambda failed for a point. The node drops the point and logs the error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct EvalError(Box<str>);
@@ -96,48 +97,52 @@ impl From<String> for EvalError {
     }
 }
 
-/// A lambda ready to be evaluated. Cloning shares the code and the state of inlined lambdas.
+/// A lambda that is ready to be evaluated. Clones share the code and the state of inlined lambdas.
 #[derive(Clone, Debug)]
 pub struct Compiled {
     root: Arc<compile::Node>,
     expected: Expected,
-    /// The result is a boolean for every point.
+    /// True if the result is a boolean for every point.
     is_condition: bool,
-    /// Results depend on earlier evaluations.
     is_stateful: bool,
     references: Arc<[Arc<str>]>,
 }
 
 impl Compiled {
-    /// Compiles `lambda` and checks the types of what is written in it.
+    /// Compiles `lambda`, and checks the types that do not depend on the point.
     pub fn new(lambda: &Lambda, expected: Expected) -> Result<Self, CompileError> {
         Self::with_extra(lambda, expected, Extra::default())
     }
 
-    /// Like [`Self::new`], with names that only this place knows.
+    /// Like [`Self::new`], with additional names.
     pub fn with_extra(
         lambda: &Lambda,
         expected: Expected,
         extra: Extra,
     ) -> Result<Self, CompileError> {
-        let (root, references) = compile::compile(&lambda.expr, extra)?;
-        let is_condition = root.kind() == Some(LKind::Bool);
-        let is_stateful = root.is_stateful();
-        let (root, references) = (Arc::new(root), references.into());
-        Ok(Self { root, expected, is_condition, is_stateful, references })
+        let root = Arc::new(compile::compile(&lambda.expr, extra).map_err(CompileError)?);
+        let (is_condition, is_stateful) = (root.kind() == Some(LKind::Bool), root.is_stateful());
+        let names: BTreeSet<_> = lambda.expr.references().map(|(name, _)| name.clone()).collect();
+        Ok(Self {
+            root,
+            expected,
+            is_condition,
+            is_stateful,
+            references: names.into_iter().collect(),
+        })
     }
 
-    /// Names of all references, each once, sorted. `time` is one of them where it is used.
+    /// The distinct names of all references, sorted, including `time`.
     pub fn references(&self) -> &[Arc<str>] {
         &self.references
     }
 
-    /// Whether results depend on earlier evaluations; without, any [`FunctionState`] will do.
+    /// True if results depend on earlier evaluations. Otherwise the [`FunctionState`] is unused.
     pub fn is_stateful(&self) -> bool {
         self.is_stateful
     }
 
-    /// The result for `scope`, of the kind that is expected.
+    /// Evaluates the lambda, and checks that the result has the expected type.
     pub fn eval(
         &self,
         state: &mut FunctionState,
@@ -145,9 +150,9 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<LValue, EvalError> {
         if self.is_stateful {
-            evaluate::type_all(&self.root, scope)?;
+            check::all(&self.root, scope)?;
         }
-        let value = evaluate::eval(&self.root, state, scope, env)?;
+        let value = Evaluation { state, scope, env }.eval(&self.root)?;
         let kind = value.kind();
         let fits = match self.expected {
             Expected::Bool => kind == LKind::Bool,
@@ -158,7 +163,7 @@ impl Compiled {
         if fits { Ok(value) } else { Err(self.unexpected(kind)) }
     }
 
-    /// The result of a condition.
+    /// Evaluates a condition.
     pub fn test(
         &self,
         state: &mut FunctionState,
@@ -166,12 +171,13 @@ impl Compiled {
         env: &Env<'_>,
     ) -> Result<bool, EvalError> {
         if self.is_stateful {
-            evaluate::type_all(&self.root, scope)?;
+            check::all(&self.root, scope)?;
         }
+        let mut evaluation = Evaluation { state, scope, env };
         if self.is_condition {
-            return condition::truth(&self.root, state, scope, env);
+            return evaluation.truth(&self.root);
         }
-        match evaluate::eval(&self.root, state, scope, env)? {
+        match evaluation.eval(&self.root)? {
             LValue::Bool(value) => Ok(value),
             other => Err(self.unexpected(other.kind())),
         }

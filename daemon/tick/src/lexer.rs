@@ -1,21 +1,18 @@
-//! Text to tokens.
+//! Splits a script into tokens.
 //!
-//! One rule needs memory: after a *value end* (identifier, keyword, number, duration, string,
-//! reference or `)`) the next characters are first tried as a binary operator; everywhere else `/`
-//! starts a regex and `*` is a star. Comments never are tokens: they gather in
-//! [`Lexer::take_comments`] until the parser attaches them to an element.
+//! One rule needs context: after the end of a value (an identifier, keyword, number, duration, string,
+//! reference or `)`), the lexer first looks for a binary operator. Everywhere else, `/` starts a regex
+//! and `*` is a star. Comments are not tokens: they accumulate in [`Lexer::comment`] until the parser
+//! attaches them to an element.
 
-use std::fmt;
-use std::sync::Arc;
+use crate::ast::{BinaryOp, Comment, OPERATORS, Pos};
 
-use crate::ast::BinaryOp;
-
-/// The kinds of token. `Display` gives the name used in parser messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// `Display` gives the name that parser errors use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum Token {
+    #[strum(serialize = "EOF")]
     Eof,
-    Var,
-    Dbrp,
     Identifier,
     Reference,
     Duration,
@@ -23,233 +20,118 @@ pub(crate) enum Token {
     Number,
     String,
     Regex,
-    Star,
-    Dot,
-    Pipe,
-    At,
-    Assign,
-    LeftParen,
-    RightParen,
-    LeftBracket,
-    RightBracket,
-    Comma,
-    Not,
-    True,
-    False,
+    /// A keyword or punctuation.
+    #[strum(transparent)]
+    Symbol(&'static str),
+    #[strum(transparent)]
     Operator(BinaryOp),
-    Error(LexError),
+    /// A malformed literal, with the reason.
+    #[strum(transparent)]
+    Invalid(&'static str),
+    #[strum(to_string = "unknown state, last char: {0:?}")]
+    Unknown(char),
 }
 
-impl fmt::Display for Token {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Eof => "EOF",
-            Self::Var => "var",
-            Self::Dbrp => "dbrp",
-            Self::Identifier => "identifier",
-            Self::Reference => "reference",
-            Self::Duration => "duration",
-            Self::Lambda => "lambda",
-            Self::Number => "number",
-            Self::String => "string",
-            Self::Regex => "regex",
-            Self::Star => "*",
-            Self::Dot => ".",
-            Self::Pipe => "|",
-            Self::At => "@",
-            Self::Assign => "=",
-            Self::LeftParen => "(",
-            Self::RightParen => ")",
-            Self::LeftBracket => "[",
-            Self::RightBracket => "]",
-            Self::Comma => ",",
-            Self::Not => "!",
-            Self::True => "TRUE",
-            Self::False => "FALSE",
-            Self::Operator(op) => op.symbol(),
-            Self::Error(error) => return error.fmt(f),
-        })
-    }
-}
+const KEYWORDS: [&str; 4] = ["var", "dbrp", "TRUE", "FALSE"];
 
-/// Text that is no token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LexError {
-    UnknownState(char),
-    UnterminatedReference,
-    UnterminatedString,
-    UnterminatedRegex,
-    MultipleDecimals,
-}
+const PUNCTUATION: [&str; 9] = ["!", "(", ")", "[", "]", "|", "@", ",", "*"];
 
-impl fmt::Display for LexError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::UnknownState(c) => {
-                f.write_str("unknown state, last char: '")?;
-                match c {
-                    '\'' => f.write_str("\\'")?,
-                    '\\' => f.write_str("\\\\")?,
-                    c if c.is_control() => write!(f, "\\x{:02x}", u32::from(*c))?,
-                    c => write!(f, "{c}")?,
-                }
-                f.write_str("'")
-            }
-            Self::UnterminatedReference => f.write_str("unterminated field reference"),
-            Self::UnterminatedString => f.write_str("unterminated string"),
-            Self::UnterminatedRegex => f.write_str("unterminated regex"),
-            Self::MultipleDecimals => f.write_str("multiple decimals in number"),
-        }
-    }
-}
-
-/// A token and the bytes it covers.
+/// A token with its text and position.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Lexeme {
+pub(crate) struct Lexeme<'a> {
     pub(crate) token: Token,
-    pub(crate) start: usize,
-    pub(crate) end: usize,
+    pub(crate) text: &'a str,
+    pub(crate) pos: Pos,
 }
 
-/// Reads tokens from a text, one at a time. After an error or the end it repeats that token for ever.
+/// Reads one token at a time. It does not advance past an error.
 pub(crate) struct Lexer<'a> {
-    text: &'a str,
-    at: usize,
+    rest: &'a str,
+    pos: Pos,
     after_value: bool,
-    failed: bool,
-    comments: Vec<Vec<Arc<str>>>,
+    /// The comments that were skipped and are not yet attached to an element.
+    pub(crate) comment: Option<Comment>,
 }
 
 impl<'a> Lexer<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
-        // Notepad and PowerShell begin a text with a byte order mark.
-        let at = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
-        Self { text, at, after_value: false, failed: false, comments: Vec::new() }
+        let mut lexer =
+            Self { rest: text, pos: Pos { line: 1, column: 1 }, after_value: false, comment: None };
+        // Notepad and PowerShell start a file with a byte order mark.
+        lexer.advance(text.len() - text.trim_start_matches('\u{feff}').len());
+        lexer
     }
 
-    /// The comment blocks passed since the last call.
-    pub(crate) fn take_comments(&mut self) -> Vec<Vec<Arc<str>>> {
-        std::mem::take(&mut self.comments)
+    pub(crate) fn next(&mut self) -> Lexeme<'a> {
+        self.skip_comments();
+        let (token, length) = self.scan();
+        self.after_value = match token {
+            Token::Symbol(symbol) => symbol == ")" || KEYWORDS.contains(&symbol),
+            Token::Operator(op) => op.is_logical(),
+            token => token != Token::Regex,
+        };
+        Lexeme { token, pos: self.pos, text: self.advance(length) }
     }
 
-    /// The next token; comments before it are gathered.
-    pub(crate) fn next(&mut self) -> Lexeme {
-        if !self.failed {
-            self.skip_trivia();
-        }
-        let start = self.at;
-        let (token, length) = self.scan(start);
-        if let Token::Error(_) = token {
-            self.failed = true;
-            return Lexeme { token, start, end: start + length };
-        }
-        self.at = start + length;
-        self.after_value = matches!(
-            token,
-            Token::Identifier
-                | Token::Var
-                | Token::Dbrp
-                | Token::Lambda
-                | Token::True
-                | Token::False
-                | Token::Operator(BinaryOp::And | BinaryOp::Or)
-                | Token::Number
-                | Token::Duration
-                | Token::String
-                | Token::Reference
-                | Token::RightParen
-        );
-        Lexeme { token, start, end: self.at }
+    /// Consumes and returns `length` bytes.
+    fn advance(&mut self, length: usize) -> &'a str {
+        let (text, rest) = self.rest.split_at(length);
+        self.rest = rest;
+        self.pos.line += text.matches('\n').count() as u32;
+        self.pos.column =
+            text.rfind('\n').map_or(self.pos.column as usize + length, |at| length - at) as u32;
+        text
     }
 
-    fn skip_trivia(&mut self) {
-        // Whether the next comment line continues the block of the one before.
-        let mut joined = false;
+    fn skip_comments(&mut self) {
+        let mut previous_line = None;
         loop {
-            let rest = &self.text[self.at..];
-            let trimmed = rest.trim_start();
-            let space = &rest[..rest.len() - trimmed.len()];
-            joined &= !space.contains('\n');
-            self.at += space.len();
-            if !trimmed.starts_with("//") {
+            self.advance(self.rest.len() - self.rest.trim_start().len());
+            if !self.rest.starts_with("//") {
                 return;
             }
-            let end = trimmed.find('\n').unwrap_or(trimmed.len());
-            let line = trimmed[2..end].trim_end();
-            let line: Arc<str> = line.strip_prefix(' ').unwrap_or(line).into();
-            match self.comments.last_mut() {
-                Some(block) if joined => block.push(line),
-                _ => self.comments.push(vec![line]),
+            let line =
+                self.advance(self.rest.find('\n').unwrap_or(self.rest.len()))[2..].trim_end();
+            let line = line.strip_prefix(' ').unwrap_or(line).into();
+            let blocks = &mut self.comment.get_or_insert_default().blocks;
+            match blocks.last_mut() {
+                Some(block) if previous_line == Some(self.pos.line - 1) => block.push(line),
+                _ => blocks.push(vec![line]),
             }
-            self.at += trimmed.len().min(end + 1);
-            joined = true;
+            previous_line = Some(self.pos.line);
         }
     }
 
-    /// The token at `start` and its length in bytes.
-    fn scan(&self, start: usize) -> (Token, usize) {
-        let rest = &self.text[start..];
-        let Some(first) = rest.chars().next() else {
-            return (Token::Eof, 0);
+    /// Returns the next token and its length in bytes. An error has length 0.
+    fn scan(&self) -> (Token, usize) {
+        let rest = self.rest;
+        let Some(first) = rest.chars().next() else { return (Token::Eof, 0) };
+        let operator = OPERATORS.into_iter().find(|(_, symbol, _)| rest.starts_with(symbol));
+        let quoted = |length: Option<usize>, token, error| {
+            length.map_or((Token::Invalid(error), 0), |length| (token, length))
         };
-        if self.after_value
-            && let Some(found) = scan_operator(rest)
-        {
-            return found;
-        }
         match first {
-            '-' => (Token::Operator(BinaryOp::Minus), 1),
-            '!' => (Token::Not, 1),
-            '(' => (Token::LeftParen, 1),
-            ')' => (Token::RightParen, 1),
-            '[' => (Token::LeftBracket, 1),
-            ']' => (Token::RightBracket, 1),
-            '|' => (Token::Pipe, 1),
-            '@' => (Token::At, 1),
-            ',' => (Token::Comma, 1),
-            '*' => (Token::Star, 1),
-            '.' | '0'..='9' => scan_number(rest),
-            '"' => scan_quoted(rest, b'"')
-                .map_or((Token::Error(LexError::UnterminatedReference), 1), |n| {
-                    (Token::Reference, n)
-                }),
-            '\'' => scan_string(rest),
-            '/' => scan_quoted(rest, b'/')
-                .map_or((Token::Error(LexError::UnterminatedRegex), 1), |n| (Token::Regex, n)),
             c if c.is_alphabetic() => scan_word(rest),
-            c => (Token::Error(LexError::UnknownState(c)), c.len_utf8()),
+            _ if let Some((op, symbol, _)) = operator
+                && (self.after_value || first == '-') =>
+            {
+                (Token::Operator(op), symbol.len())
+            }
+            '=' if self.after_value => (Token::Symbol("="), 1),
+            '.' if !rest[1..].starts_with(|c: char| c.is_ascii_digit()) => (Token::Symbol("."), 1),
+            '.' | '0'..='9' => scan_number(rest),
+            '"' => quoted(scan_quoted(rest), Token::Reference, "unterminated field reference"),
+            '/' => quoted(scan_quoted(rest), Token::Regex, "unterminated regex"),
+            '\'' => quoted(scan_string(rest), Token::String, "unterminated string"),
+            c => match PUNCTUATION.into_iter().find(|symbol| symbol.starts_with(c)) {
+                Some(symbol) => (Token::Symbol(symbol), 1),
+                None => (Token::Unknown(c), 0),
+            },
         }
     }
 }
 
-fn scan_operator(rest: &str) -> Option<(Token, usize)> {
-    const TWO: [(&str, BinaryOp); 6] = [
-        ("==", BinaryOp::Equal),
-        ("!=", BinaryOp::NotEqual),
-        ("=~", BinaryOp::Match),
-        ("!~", BinaryOp::NotMatch),
-        ("<=", BinaryOp::LessEqual),
-        (">=", BinaryOp::GreaterEqual),
-    ];
-    if let Some((_, op)) = TWO.iter().find(|(symbol, _)| rest.starts_with(symbol)) {
-        return Some((Token::Operator(*op), 2));
-    }
-    let token = match rest.as_bytes().first()? {
-        b'+' => Token::Operator(BinaryOp::Plus),
-        b'-' => Token::Operator(BinaryOp::Minus),
-        b'*' => Token::Operator(BinaryOp::Times),
-        b'/' => Token::Operator(BinaryOp::Divide),
-        b'%' => Token::Operator(BinaryOp::Modulo),
-        b'<' => Token::Operator(BinaryOp::Less),
-        b'>' => Token::Operator(BinaryOp::Greater),
-        b'=' => Token::Assign,
-        b'!' => Token::Not,
-        _ => return None,
-    };
-    Some((token, 1))
-}
-
-/// A number, a duration such as `1h30m`, or the chain dot.
+/// Scans a number, or a duration such as `1h30m`.
 fn scan_number(rest: &str) -> (Token, usize) {
     let (token, mut end) = scan_part(rest);
     while token == Token::Duration
@@ -261,61 +143,42 @@ fn scan_number(rest: &str) -> (Token, usize) {
     (token, end)
 }
 
-/// A number with at most one unit, or the chain dot.
+/// Scans a number with at most one unit.
 fn scan_part(rest: &str) -> (Token, usize) {
-    let mut decimal = false;
-    for (i, c) in rest.char_indices() {
-        match c {
-            '.' if i == 0 && !rest[1..].starts_with(|c: char| c.is_ascii_digit()) => {
-                return (Token::Dot, 1);
-            }
-            '.' if decimal => return (Token::Error(LexError::MultipleDecimals), i + 1),
-            '.' => decimal = true,
-            '0'..='9' => {}
-            'm' if !decimal && rest[i + 1..].starts_with('s') => return (Token::Duration, i + 2),
-            'u' | 'µ' | 'm' | 's' | 'h' | 'd' | 'w' if !decimal => {
-                return (Token::Duration, i + c.len_utf8());
-            }
-            _ => return (Token::Number, i),
-        }
+    let after = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let length = rest.len() - after.len();
+    let unit =
+        ["ms", "u", "µ", "m", "s", "h", "d", "w"].into_iter().find(|unit| after.starts_with(unit));
+    match (rest[..length].matches('.').count(), unit) {
+        (0, Some(unit)) => (Token::Duration, length + unit.len()),
+        (0 | 1, _) => (Token::Number, length),
+        _ => (Token::Invalid("multiple decimals in number"), 0),
     }
-    (Token::Number, rest.len())
 }
 
-/// The length of a reference or regex: from quote to quote, a backslash shielding only the quote.
-fn scan_quoted(rest: &str, quote: u8) -> Option<usize> {
+/// Returns the length of a quoted literal. A backslash escapes only the quote.
+fn scan_quoted(rest: &str) -> Option<usize> {
     let bytes = rest.as_bytes();
-    let mut i = 1;
-    while let Some(&byte) = bytes.get(i) {
-        if byte == b'\\' && bytes.get(i + 1) == Some(&quote) {
-            i += 1;
-        } else if byte == quote {
-            return Some(i + 1);
-        }
-        i += 1;
-    }
-    None
+    bytes.windows(2).position(|pair| pair[1] == bytes[0] && pair[0] != b'\\').map(|at| at + 2)
 }
 
-fn scan_string(rest: &str) -> (Token, usize) {
-    let length = match rest.strip_prefix("'''") {
-        Some(body) => body.find("'''").map(|n| n + 6),
-        None => scan_quoted(rest, b'\''),
-    };
-    length.map_or((Token::Error(LexError::UnterminatedString), 1), |n| (Token::String, n))
+fn scan_string(rest: &str) -> Option<usize> {
+    match rest.strip_prefix("'''") {
+        Some(body) => body.find("'''").map(|length| length + 6),
+        None => scan_quoted(rest),
+    }
 }
 
 fn scan_word(rest: &str) -> (Token, usize) {
     let end = rest.find(|c: char| !(c.is_alphanumeric() || c == '_')).unwrap_or(rest.len());
     let token = match &rest[..end] {
-        "var" => Token::Var,
-        "dbrp" => Token::Dbrp,
         "AND" => Token::Operator(BinaryOp::And),
         "OR" => Token::Operator(BinaryOp::Or),
-        "TRUE" => Token::True,
-        "FALSE" => Token::False,
         "lambda" if rest[end..].starts_with(':') => return (Token::Lambda, end + 1),
-        _ => Token::Identifier,
+        word => KEYWORDS
+            .into_iter()
+            .find(|known| *known == word)
+            .map_or(Token::Identifier, Token::Symbol),
     };
     (token, end)
 }
@@ -331,7 +194,7 @@ mod tests {
             let lexeme = lexer.next();
             match lexeme.token {
                 Token::Eof => return out.join(" "),
-                Token::Error(error) => {
+                error @ (Token::Invalid(_) | Token::Unknown(_)) => {
                     out.push(format!("<{error}>"));
                     return out.join(" ");
                 }
@@ -357,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_durations_and_dots_are_told_apart() {
+    fn numbers_durations_and_dots_are_distinguished() {
         for (text, expect) in [
             ("10y", "number identifier"),
             ("5min", "duration identifier"),
@@ -372,10 +235,18 @@ mod tests {
     }
 
     #[test]
+    fn each_operator_has_its_row_in_the_table() {
+        for (op, symbol, _) in OPERATORS {
+            assert_eq!(op.symbol(), symbol);
+            assert_eq!(tokens(&format!("a {symbol}")), format!("identifier {symbol}"));
+        }
+    }
+
+    #[test]
     fn comments_join_into_blocks_until_a_blank_line() {
         let mut lexer = Lexer::new("// a\n  // b\n\n//c\r\nx");
         assert_eq!(lexer.next().token, Token::Identifier);
-        let blocks: Vec<Vec<Arc<str>>> = vec![vec!["a".into(), "b".into()], vec!["c".into()]];
-        assert_eq!(lexer.take_comments(), blocks);
+        let blocks = vec![vec!["a".into(), "b".into()], vec!["c".into()]];
+        assert_eq!(lexer.comment, Some(Comment { blocks }));
     }
 }

@@ -1,15 +1,15 @@
 //! TICKscript: lex, parse, format, evaluate scripts into nodes, type-check and evaluate lambdas.
 //!
-//! Layer 1. Imports `model`. Knows nothing of what nodes do: the engine describes its nodes as data
-//! ([`Description`]) and builds them behind [`Builder`]. No input, however wrong, panics or
-//! overflows the stack: [`ast::MAX_DEPTH`] bounds every tree.
+//! Layer 1. Imports `model`. This crate does not know what nodes do: the engine describes them as data
+//! ([`Description`]) and creates them behind [`Builder`]. No input causes a panic or a stack overflow:
+//! [`ast::MAX_DEPTH`] bounds every tree.
 //!
-//! In the order of a script's life:
-//! - [`parse`] gives the tree ([`ast`]), or a [`Diagnostic`]; [`format()`] prints it in the one style;
-//! - [`ast::Program`] answers without evaluating: `dbrps`, `task_type`, `declared_vars`, `udfs`;
+//! The stages of a script:
+//! - [`parse`] returns the tree ([`ast`]) or a [`Diagnostic`]; [`format()`] prints it in Kapacitor's style;
+//! - [`ast::Program`] reports `dbrps`, `task_type`, `declared_vars` and `udfs` without evaluating;
 //! - [`evaluate`] runs it once against a [`Builder`], with the user's [`Var`]s;
-//! - [`lambda`] compiles what the nodes kept, and evaluates it per point.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! - [`lambda`] compiles the lambdas of the nodes, and evaluates them for each point.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 pub mod ast;
 mod builder;
@@ -27,12 +27,12 @@ mod value;
 #[cfg(test)]
 mod tests;
 
-pub use ast::{Lambda, Pos};
+pub use ast::Lambda;
 pub use builder::{ArgType, Builder, CallError, Description, Shape, Signature};
 pub use diagnostic::Diagnostic;
 pub use evaluate::{Inputs, evaluate};
 pub use format::format;
-pub use parser::{MAX_NEST, MAX_SCRIPT, parse, parse_lambda, parse_lambda_within};
+pub use parser::{parse, parse_lambda, parse_lambda_within};
 pub use pattern::Pattern;
-pub use program::{DeclaredVar, TaskType, unknown_var};
+pub use program::{TaskType, unknown_var};
 pub use value::{NodeRef, Value, Var, VarType};

@@ -1,4 +1,4 @@
-//! Regular expressions, run by Rust's engine. Its syntax is Go's but for rare things.
+//! Regular expressions, run by Rust's engine. Its syntax matches Go's with rare exceptions.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,25 +10,25 @@ use regex_automata::util::{iter::Searcher, syntax};
 
 use crate::limit::{MAX_REGEXES, Work};
 
-/// The longest expression, in bytes: three of them may stand for hundreds of ranges.
+/// Maximum length of a regex, in bytes. Three bytes can expand to hundreds of character ranges.
 const MAX_SOURCE: usize = 64 << 10;
 
-/// A compiled regular expression with the text it was written as.
+/// A compiled regular expression with its source.
 #[derive(Clone)]
 pub struct Pattern {
     source: Arc<str>,
     regex: regex::Regex,
-    /// The machine behind it. At worst, a search takes a step for each byte and state.
+    /// Used to estimate work: at worst, a search takes one step per byte and state.
     nfa: NFA,
 }
 
 impl Pattern {
-    /// Compiles `source`. The error reads like Go's: ``error parsing regexp: missing closing ): `a(b` ``.
+    /// Compiles `source`. Errors resemble Go's: ``error parsing regexp: missing closing ): `a(b` ``.
     pub fn parse(source: &str) -> Result<Self, String> {
         Self::parse_within(source, &mut { MAX_REGEXES })
     }
 
-    /// Like [`Self::parse`] for one of several; `left` is what they may still take, in bytes.
+    /// Like [`Self::parse`], for regexes that share a memory budget with `left` bytes remaining.
     pub fn parse_within(source: &str, left: &mut usize) -> Result<Self, String> {
         if source.len() > MAX_SOURCE {
             return Err("error parsing regexp: expression too large".to_owned());
@@ -48,24 +48,19 @@ impl Pattern {
         Ok(Self { source: source.into(), regex, nfa })
     }
 
-    /// The pattern that matches everything.
-    pub fn empty() -> Self {
-        Self::parse("").expect("the empty pattern is valid")
-    }
-
-    /// The text between the slashes, `\/` resolved.
+    /// The text between the slashes, with `\/` unescaped.
     pub fn source(&self) -> &Arc<str> {
         &self.source
     }
 
-    /// Whether something in `text` matches.
+    /// True if any part of `text` matches.
     pub(crate) fn is_match(&self, text: &str, work: &Work) -> Result<bool, String> {
         work.spend(text.len().saturating_mul(self.nfa.states().len()))?;
         Ok(self.regex.is_match(text))
     }
 
-    /// All matches in `text`. The search for each may look at all that is left of it: where that could be much, it is
-    /// counted first.
+    /// Returns all matches. Each search may read the whole rest of `text`; if that worst case is
+    /// expensive, the actual cost is measured first.
     pub(crate) fn matches<'t>(
         &self,
         text: &'t str,
@@ -82,8 +77,7 @@ impl Pattern {
         Ok(self.regex.captures_iter(text))
     }
 
-    /// Spends what it takes to find all matches: the bytes that are looked at, and those of the states that are made
-    /// on the way.
+    /// Charges the cost of finding all matches: the bytes read, plus the memory of the DFA states.
     fn count(&self, text: &str, work: &Work) -> Result<(), String> {
         let config = DFA::config().minimum_cache_clear_count(Some(3));
         let config = config.minimum_bytes_per_state(Some(10));
@@ -102,7 +96,7 @@ impl Pattern {
     }
 }
 
-/// The same expression for Rust's engine: `\d \s \w \b` are ASCII in Go, and `\<` is a character.
+/// Translates a Go regex for Rust's engine: `\d \s \w \b` are ASCII in Go, and `\<` is a character.
 fn in_rust(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
     let mut chars = source.chars();
@@ -165,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_say_what_is_wrong() {
+    fn errors_name_the_problem() {
         for (pattern, expect) in [
             ("a(b", "missing closing ): `a(b`"),
             ("a)b", "unopened group: `a)b`"),

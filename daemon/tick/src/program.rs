@@ -1,12 +1,10 @@
-//! What a script tells before it is evaluated.
+//! Facts about a script that are known without evaluating it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::ast::{ChainOp, Comment, Expr, ExprKind, LinkTarget, Program, StatementKind};
-use crate::value::VarType;
+use crate::ast::{ChainOp, Expr, ExprKind, Ident, Link, Program, StatementKind};
 
-/// The two kinds of task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TaskType {
     /// Points are written to the member.
@@ -16,7 +14,7 @@ pub enum TaskType {
 }
 
 impl TaskType {
-    /// The name of its root, and its word in the API.
+    /// The name of the root node, which is also the task type in the API.
     pub fn word(self) -> &'static str {
         match self {
             Self::Stream => "stream",
@@ -25,144 +23,68 @@ impl TaskType {
     }
 }
 
-/// A var as the script declares it.
-#[derive(Clone, Debug)]
-pub struct DeclaredVar {
-    /// Its name.
-    pub name: Arc<str>,
-    /// Its type, `None` when only evaluation can tell.
-    pub kind: Option<VarType>,
-    /// The expression of its default; `None` when the user must supply the value.
-    pub default: Option<Expr>,
-    /// The comment above it, lines joined by `\n`.
-    pub description: String,
-}
-
 impl Program {
-    /// The database and retention policy pairs of its `dbrp` statements, in order.
+    /// The database and retention policy of each `dbrp` statement, in order.
     pub fn dbrps(&self) -> Vec<(Arc<str>, Arc<str>)> {
-        let pair = |kind: &StatementKind| match kind {
+        let dbrps = self.statements.iter().filter_map(|statement| match &statement.kind {
             StatementKind::Dbrp { database, retention_policy } => {
                 Some((database.clone(), retention_policy.clone()))
             }
             _ => None,
-        };
-        self.statements.iter().filter_map(|statement| pair(&statement.kind)).collect()
+        });
+        dbrps.collect()
     }
 
-    /// The task type all its chains agree on; `None` (`invalid task type: invalid`) when no chain
-    /// starts at a root, or both roots are used.
+    /// The task type; `None` if the script uses neither root, or both.
     pub fn task_type(&self) -> Option<TaskType> {
-        let mut found = None;
-        for statement in &self.statements {
-            let expr = match &statement.kind {
-                StatementKind::Declaration { value, .. } => value,
-                // A root that stands alone makes no task.
-                StatementKind::Expression(expr) if matches!(expr.kind, ExprKind::Chain { .. }) => {
-                    expr
-                }
-                _ => continue,
-            };
-            let kind = match head(expr) {
-                Some("stream") => TaskType::Stream,
-                Some("batch") => TaskType::Batch,
-                _ => continue,
-            };
-            match found {
-                Some(other) if other != kind => return None,
-                _ => found = Some(kind),
-            }
+        let uses = |root: TaskType| {
+            self.expressions().any(|expr| {
+                let head = if let ExprKind::Chain { head, .. } = &expr.kind { head } else { expr };
+                matches!(&head.kind, ExprKind::Identifier(name) if **name == *root.word())
+            })
+        };
+        match (uses(TaskType::Stream), uses(TaskType::Batch)) {
+            (true, false) => Some(TaskType::Stream),
+            (false, true) => Some(TaskType::Batch),
+            _ => None,
         }
-        found
     }
 
-    /// All `var` statements in order, node vars included.
-    pub fn declared_vars(&self) -> Vec<DeclaredVar> {
-        let mut vars = Vec::new();
-        for statement in &self.statements {
-            let description = description(statement.comment.as_ref());
-            vars.push(match &statement.kind {
-                StatementKind::Declaration { name, value } => DeclaredVar {
-                    name: name.name.clone(),
-                    kind: literal_type(value),
-                    default: Some(value.clone()),
-                    description,
-                },
-                StatementKind::TypeDeclaration { name, kind } => DeclaredVar {
-                    name: name.name.clone(),
-                    kind: VarType::parse(&kind.name),
-                    default: None,
-                    description,
-                },
-                _ => continue,
-            });
-        }
-        vars
+    /// The name of each `var` statement, in order, including vars that hold nodes.
+    pub fn declared_vars(&self) -> Vec<Ident> {
+        let names = self.statements.iter().filter_map(|statement| match &statement.kind {
+            StatementKind::Declaration { name, .. }
+            | StatementKind::TypeDeclaration { name, .. } => Some(name.clone()),
+            _ => None,
+        });
+        names.collect()
     }
 
-    /// The names called after `@`, sorted.
+    /// The names of the user-defined functions that the script calls.
     pub fn udfs(&self) -> BTreeSet<Arc<str>> {
-        let mut names = BTreeSet::new();
-        for statement in &self.statements {
-            if let StatementKind::Declaration { value: expr, .. }
-            | StatementKind::Expression(expr) = &statement.kind
-            {
-                collect_udfs(expr, &mut names);
+        let links = self.expressions().flat_map(Expr::walk).flat_map(|expr| match &expr.kind {
+            ExprKind::Chain { links, .. } => &links[..],
+            _ => &[],
+        });
+        let calls = links.filter(|link| link.op == ChainOp::Dynamic).filter_map(Link::call);
+        calls.map(|call| call.name.clone()).collect()
+    }
+
+    /// The values of vars, and the chains. A root by itself does not make a task.
+    fn expressions(&self) -> impl Iterator<Item = &Expr> {
+        self.statements.iter().filter_map(|statement| match &statement.kind {
+            StatementKind::Declaration { value, .. }
+            | StatementKind::Expression(value @ Expr { kind: ExprKind::Chain { .. }, .. }) => {
+                Some(value)
             }
-        }
-        names
+            _ => None,
+        })
     }
 }
 
-/// What is wrong with a value for a var that the script does not declare: its default would count without a word.
+/// The error for a supplied var that the script does not declare. Ignoring a misspelled var would
+/// silently leave the default in effect.
 pub fn unknown_var<'a>(name: &str, declared: impl Iterator<Item = &'a str>) -> String {
     let hint = model::nearest(name, declared).map(|near| format!(": did you mean {near}?"));
     format!("the script has no var {name}{}", hint.unwrap_or_default())
-}
-
-/// The lines of a comment as the description of the var below it.
-pub(crate) fn description(comment: Option<&Comment>) -> String {
-    let blocks = comment.map_or(&[][..], |comment| &comment.blocks);
-    blocks.iter().map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n\n")
-}
-
-/// The identifier a chain starts with.
-fn head(expr: &Expr) -> Option<&str> {
-    match &expr.kind {
-        ExprKind::Chain { head: first, .. } => head(first),
-        ExprKind::Identifier(name) => Some(name),
-        _ => None,
-    }
-}
-
-fn literal_type(expr: &Expr) -> Option<VarType> {
-    Some(match &expr.kind {
-        ExprKind::Int { .. } => VarType::Int,
-        ExprKind::Float(_) => VarType::Float,
-        ExprKind::String { .. } => VarType::String,
-        ExprKind::Bool(_) => VarType::Bool,
-        ExprKind::Duration { .. } => VarType::Duration,
-        ExprKind::Regex(_) => VarType::Regex,
-        ExprKind::Star => VarType::Star,
-        ExprKind::List(_) => VarType::List,
-        ExprKind::Lambda(_) => VarType::Lambda,
-        ExprKind::Unary { operand, .. } => return literal_type(operand),
-        _ => return None,
-    })
-}
-
-fn collect_udfs(expr: &Expr, names: &mut BTreeSet<Arc<str>>) {
-    let ExprKind::Chain { links, .. } = &expr.kind else {
-        return;
-    };
-    for link in links {
-        if let LinkTarget::Call(call) = &link.target {
-            if link.op == ChainOp::Dynamic {
-                names.insert(call.name.clone());
-            }
-            for arg in &call.args {
-                collect_udfs(arg, names);
-            }
-        }
-    }
 }

@@ -1,5 +1,5 @@
-//! The language as recorded: format, parser errors, evaluation errors, each case a block of a file
-//! in `testdata` (`== title`, script, `--`, what is expected).
+//! Recorded cases for formatting, parser errors and evaluation errors. Each case is a block of a file
+//! in `testdata`: `== title`, the script, `--`, the expected result.
 
 pub(crate) mod mock;
 
@@ -34,7 +34,7 @@ fn scripts_format_as_recorded_and_then_settle() -> Result<(), TestCaseError> {
 }
 
 #[test]
-fn a_byte_order_mark_is_no_part_of_a_script() {
+fn a_byte_order_mark_is_not_part_of_a_script() {
     let plain = "stream|from()";
     assert_eq!(format(&format!("\u{feff}{plain}")), format(plain));
 }
@@ -59,7 +59,7 @@ fn evaluation_errors_read_as_recorded() {
 }
 
 #[test]
-fn every_prefix_of_a_script_is_answered() {
+fn no_prefix_of_a_script_panics() {
     let script = include_str!("../testdata/format.txt");
     for (end, _) in script.char_indices().take(4_000) {
         drop(parse(&script[..end]));
@@ -101,8 +101,8 @@ fn grouped(expr: &Expr) -> String {
         ExprKind::Binary { op, left, right, .. } => {
             format!("({} {} {})", grouped(left), op.symbol(), grouped(right))
         }
-        ExprKind::Unary { op, operand } => format!("({}{})", op.symbol(), grouped(operand)),
-        _ => expr.to_string(),
+        ExprKind::Unary { op, operand } => format!("({}{})", op.as_ref(), grouped(operand)),
+        _ => format::excerpt(expr),
     }
 }
 
@@ -124,7 +124,7 @@ fn operators_group_by_precedence_and_to_the_left() {
 }
 
 #[test]
-fn what_the_grammar_refuses() {
+fn invalid_syntax_is_rejected() {
     for (script, expect) in [
         ("'x'|log()", "unexpected | "),
         ("var x = lambda: /x/", "unexpected / "),
@@ -250,8 +250,8 @@ fn expression() -> impl Strategy<Value = String> {
     })
 }
 
-/// Formatting what was formatted changes at most line breaks (one that moves behind an operator
-/// draws later operators along, as in the original), and soon nothing at all.
+/// Reformatting changes only line breaks, and converges. As in the original, a line break that moves
+/// after an operator also affects later operators.
 fn formatting_settles(script: &str) -> Result<(), TestCaseError> {
     const MAX_PASSES: usize = 100;
     let Ok(mut text) = format(script) else { return Ok(()) };
@@ -270,12 +270,12 @@ fn formatting_settles(script: &str) -> Result<(), TestCaseError> {
 
 proptest! {
     #[test]
-    fn any_text_is_answered(text in "\\PC*") {
+    fn no_text_panics(text in "\\PC*") {
         formatting_settles(&text)?;
     }
 
     #[test]
-    fn any_tokens_are_answered(text in soup()) {
+    fn no_token_sequence_panics(text in soup()) {
         formatting_settles(&text)?;
         if let Ok(program) = parse(&text) {
             let inputs = Inputs {

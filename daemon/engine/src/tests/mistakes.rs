@@ -65,7 +65,7 @@ fn a_point_that_takes_any_memory_is_dropped_and_counted() {
         ),
         (
             format!("stream|from(){}|log()", "|eval(lambda: \"v\" + \"v\").as('v')".repeat(30)),
-            "the text gets longer than 1 MiB",
+            "the resulting string exceeds 1 MiB",
         ),
     ] {
         let found = run(&script, &[&*point]);

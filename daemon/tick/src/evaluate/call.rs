@@ -1,4 +1,4 @@
-//! The sentences about calls that do not fit: one place for all nodes.
+//! Looks up methods and checks their arguments, with the same error messages for all nodes.
 
 use crate::Diagnostic;
 use crate::ast::{ChainOp, Pos};
@@ -9,7 +9,7 @@ use crate::value::Value;
 pub(super) const TIME: Signature =
     Signature::variadic("time", &[ArgType::Duration], ArgType::Duration);
 
-/// Names match when they differ at most in the case of their first letter.
+/// Finds a method. The case of the first letter is ignored.
 pub(super) fn find(tables: &[&'static [Signature]], name: &str) -> Option<&'static Signature> {
     let wanted = capitalized(name);
     tables.iter().flat_map(|table| table.iter()).find(|s| capitalized(s.name) == wanted)
@@ -20,7 +20,7 @@ fn capitalized(name: &str) -> String {
     chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
 }
 
-/// Checks number and types of the arguments; `called` is what gets them: `period of WindowNode`.
+/// Checks the number and types of arguments. `called` names the method: `period of WindowNode`.
 pub(super) fn check(
     signature: &Signature,
     called: &str,
@@ -40,12 +40,12 @@ pub(super) fn check(
         return wrong("got too many arguments");
     }
     let wanted = fixed.iter().chain(rest.into_iter().cycle());
-    let misfit = args.iter().zip(wanted).find(|(value, kind)| !kind.takes(value));
-    misfit.map_or(Ok(()), |(value, kind)| Err(mismatch(called, *kind, value, pos)))
+    let invalid = args.iter().zip(wanted).find(|(value, kind)| !kind.accepts(value));
+    invalid.map_or(Ok(()), |(value, kind)| Err(mismatch(called, *kind, value, pos)))
 }
 
 fn mismatch(called: &str, wanted: ArgType, got: &Value, pos: Pos) -> Diagnostic {
-    let text = format!("{called} takes type {}, not {}", wanted.name(), got.type_name());
+    let text = format!("{called} expects type {}, not {}", wanted.as_ref(), got.type_name());
     let error = Diagnostic::at(pos, text);
     match (wanted, got) {
         (ArgType::String, Value::Reference(name)) => error.with_hint(format!("write '{name}'")),
@@ -54,13 +54,13 @@ fn mismatch(called: &str, wanted: ArgType, got: &Value, pos: Pos) -> Diagnostic 
             error.with_hint(format!("write {s} without quotes"))
         }
         (ArgType::Float, Value::Int(n)) => error.with_hint(format!("write {n}.0")),
-        (ArgType::Int, Value::Float(_)) => error.with_hint("write a whole number without a dot"),
+        (ArgType::Int, Value::Float(_)) => error.with_hint("write an integer"),
         (ArgType::Lambda, Value::String(s)) => error.with_hint(format!("write lambda: {s}")),
         _ => error,
     }
 }
 
-/// Nothing can be called under that name with that operator; `exists` says where it could be.
+/// The error for an unknown method. `exists` lists the operators for which the name is valid.
 pub(super) fn unknown(
     op: ChainOp,
     name: &str,
@@ -91,7 +91,7 @@ pub(super) fn unknown(
         ChainOp::Property => "property".to_owned(),
         other => format!("{} method", word(other)),
     };
-    let (word, symbol) = (word(op), other.symbol());
+    let (word, symbol) = (word(op), other.as_ref());
     Diagnostic::at(
         pos,
         format!(

@@ -1,4 +1,4 @@
-//! Lambdas made independent of the scope: identifiers become literals of their values.
+//! Makes lambdas independent of the scope by replacing identifiers with their values.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ impl Evaluator<'_> {
         Ok(Lambda { expr: Arc::new(resolved) })
     }
 
-    /// A copy of the tree without identifiers and comments.
+    /// Returns a copy of the tree without identifiers and comments.
     pub(super) fn resolve(&self, expr: &Expr) -> Result<Expr, Diagnostic> {
         let kind = match &expr.kind {
             ExprKind::Identifier(name) => literal(self.lookup(name, expr.pos)?, expr.pos)?,
@@ -32,23 +32,22 @@ impl Evaluator<'_> {
             },
             ExprKind::Call(call) => {
                 check_call(call).map_err(|text| Diagnostic::at(expr.pos, text))?;
-                ExprKind::Call(Call {
-                    name: call.name.clone(),
-                    args: call
-                        .args
-                        .iter()
-                        .map(|arg| self.resolve(arg))
-                        .collect::<Result<_, _>>()?,
-                    multi_line: call.multi_line,
-                })
+                let args =
+                    call.args.iter().map(|arg| self.resolve(arg)).collect::<Result<_, _>>()?;
+                ExprKind::Call(Call { name: call.name.clone(), args, multi_line: call.multi_line })
             }
             other => other.clone(),
         };
-        node(kind, expr.pos)
+        let resolved = Expr::new(expr.pos, kind);
+        if resolved.depth > MAX_DEPTH {
+            let text = format!("lambda is nested too deeply; the limit is {MAX_DEPTH}");
+            return Err(Diagnostic::at(expr.pos, text));
+        }
+        Ok(resolved)
     }
 }
 
-/// A value as part of a lambda.
+/// Converts a value to a literal.
 fn literal(value: &Value, pos: Pos) -> Result<ExprKind, Diagnostic> {
     Ok(match value {
         Value::Bool(value) => ExprKind::Bool(*value),
@@ -61,32 +60,10 @@ fn literal(value: &Value, pos: Pos) -> Result<ExprKind, Diagnostic> {
         Value::Regex(pattern) => ExprKind::Regex(pattern.clone()),
         Value::Star => ExprKind::Star,
         Value::Lambda(lambda) => ExprKind::Lambda(lambda.expr.clone()),
-        // No lambda can do anything with a list, and a copy at each use may take any memory.
-        Value::List(_)
-        | Value::Reference(_)
-        | Value::Time { .. }
-        | Value::Node(_)
-        | Value::Opaque => {
-            let kind = value.type_name();
-            let text = format!("a {kind} cannot be part of a lambda expression");
+        // This includes lists: lambdas cannot use them, and each use would copy the list.
+        _ => {
+            let text = format!("a {} cannot be part of a lambda expression", value.type_name());
             return Err(Diagnostic::new(pos, text));
         }
     })
-}
-
-fn node(kind: ExprKind, pos: Pos) -> Result<Expr, Diagnostic> {
-    let below = match &kind {
-        ExprKind::Unary { operand, .. } => operand.depth,
-        ExprKind::Binary { left, right, .. } => left.depth.max(right.depth),
-        ExprKind::Lambda(inner) => inner.depth,
-        ExprKind::Call(Call { args: items, .. }) | ExprKind::List(items) => {
-            items.iter().map(|item| item.depth).max().unwrap_or(0)
-        }
-        _ => 0,
-    };
-    if below >= MAX_DEPTH {
-        let text = format!("lambda is nested too deep, the limit is {MAX_DEPTH}");
-        return Err(Diagnostic::at(pos, text));
-    }
-    Ok(Expr { pos, kind, comment: None, depth: below + 1 })
 }

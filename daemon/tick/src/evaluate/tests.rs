@@ -1,4 +1,4 @@
-//! What a script makes of a builder, and of its vars.
+//! The builder calls and the vars that scripts produce.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -139,7 +139,7 @@ fn a_value_that_stands_alone_is_refused() {
         "time(1m)",
     ] {
         let error = run(script, &BTreeMap::new(), false).err().expect(script).to_string();
-        assert!(error.contains("a value that stands alone does nothing"), "{script}: {error}");
+        assert!(error.contains("unused value"), "{script}: {error}");
     }
     let error = run("var p = 5min", &BTreeMap::new(), false).err().expect("no minutes");
     assert!(error.to_string().starts_with("name \"in\" is undefined."), "{error}");
@@ -149,12 +149,12 @@ fn a_value_that_stands_alone_is_refused() {
 }
 
 #[test]
-fn mistakes_come_with_what_to_do() {
+fn errors_suggest_a_fix() {
     for (script, expected) in [
         (
             "stream|from()|window().period(10)",
             expect![[r#"
-                line 1 char 24: period of WindowNode takes type duration, not int (write 10s)
+                line 1 char 24: period of WindowNode expects type duration, not int (write 10s)
             "#]],
         ),
         (
@@ -184,7 +184,7 @@ fn mistakes_come_with_what_to_do() {
         (
             "stream|from()\nevery(1m).log()",
             expect![[r"
-                line 2 char 11: cannot get properties of non pointer value (methods and properties exist on nodes; are parentheses missing?)
+                line 2 char 11: cannot get properties of non pointer value (only nodes have methods and properties; are parentheses missing?)
             "]],
         ),
         (
@@ -196,7 +196,7 @@ fn mistakes_come_with_what_to_do() {
         (
             "stream|from().groupBy(time(1))",
             expect![[r#"
-                line 1 char 23: time takes type duration, not int (write 1s)
+                line 1 char 23: time expects type duration, not int (write 1s)
             "#]],
         ),
         (
@@ -208,7 +208,7 @@ fn mistakes_come_with_what_to_do() {
         (
             "stream|from().where(\"a\" > 1)",
             expect![[r#"
-                name "a" is undefined. Names in scope: (fields are known only inside of a lambda: write lambda: …)
+                name "a" is undefined. Names in scope: (fields can only be used in a lambda: write lambda: …)
             "#]],
         ),
         (
@@ -250,7 +250,7 @@ fn mistakes_come_with_what_to_do() {
         (
             "var s = 'x'\ns|log()",
             expect![[r"
-                line 2 char 3: cannot get properties of non pointer value (methods and properties exist on nodes; are parentheses missing?)
+                line 2 char 3: cannot get properties of non pointer value (only nodes have methods and properties; are parentheses missing?)
             "]],
         ),
     ] {
@@ -271,7 +271,7 @@ fn vars_of_the_user_replace_defaults_of_the_same_type() {
         ("far".to_owned(), var(VarType::Float, Value::Float(2.5))),
         ("cond".to_owned(), var(VarType::Lambda, Value::Lambda(lambda))),
         ("host".to_owned(), var(VarType::Regex, Value::Regex(Pattern::parse("b").expect("valid")))),
-        ("nobody".to_owned(), var(VarType::Int, Value::Int(1))),
+        ("undeclared".to_owned(), var(VarType::Int, Value::Int(1))),
     ]);
     let (mock, defaults) = run(script, &vars, false).expect("valid");
     let lambda = mock.calls.last().map(|(_, args)| show(&args[0])).expect("a call");
@@ -295,8 +295,8 @@ fn vars_of_the_user_replace_defaults_of_the_same_type() {
 
 #[test]
 fn a_template_may_lack_values() {
-    for kind in VarType::ALL {
-        let script = format!("var x {}\nstream|from()", kind.word());
+    for kind in "bool int float string regex duration lambda list star".split(' ') {
+        let script = format!("var x {kind}\nstream|from()");
         let none = BTreeMap::new();
         assert!(run(&script, &none, true).is_ok(), "{kind:?}");
         let error = run(&script, &none, false).err().map(|e| (e.line, e.column, e.to_string()));
@@ -305,7 +305,7 @@ fn a_template_may_lack_values() {
 }
 
 #[test]
-fn a_script_tells_what_it_is_before_it_runs() {
+fn a_script_can_be_inspected_without_evaluating_it() {
     let program = parse(
         "dbrp \"d\".\"r\" // about a\nvar a = 5 var b string var n = batch|query('q')\n\
          n@u()|join(n@v())",
@@ -314,19 +314,8 @@ fn a_script_tells_what_it_is_before_it_runs() {
     assert_eq!(program.dbrps(), [("d".into(), "r".into())]);
     assert_eq!(program.task_type(), Some(TaskType::Batch));
     assert_eq!(program.udfs().into_iter().collect::<Vec<_>>(), ["u".into(), "v".into()]);
-    let vars: Vec<_> = program
-        .declared_vars()
-        .into_iter()
-        .map(|v| format!("{} {:?} {} {:?}", v.name, v.kind, v.default.is_some(), v.description))
-        .collect();
-    expect![[r#"
-        [
-            "a Some(Int) true \"about a\"",
-            "b Some(String) false \"\"",
-            "n None true \"\"",
-        ]
-    "#]]
-    .assert_debug_eq(&vars);
+    let vars: Vec<_> = program.declared_vars().into_iter().map(|var| var.name).collect();
+    assert_eq!(vars, ["a".into(), "b".into(), "n".into()]);
     for script in ["steam|from()", "var a = 1", "stream|from() batch|query('q')", ""] {
         assert_eq!(parse(script).expect("valid").task_type(), None, "{script}");
     }
@@ -364,12 +353,12 @@ fn values_that_grow_without_end_are_refused() {
     let shared = many(&format!("'{text}'"), |i| format!("var a{i} = [a0, a0, a0, a0]"), 1_000);
     let lambdas = format!("var a0 = '{text}'\nvar l = lambda: a0 + a0 + a0 == \"x\"");
     for (script, expect) in [
-        (doubled_text, "the text gets longer than 1 MiB"),
+        (doubled_text, "the resulting string exceeds 1 MiB"),
         (doubled_list, "nested too deep"),
         (nested, "nested too deep"),
         (long, "the list has more than 10000 entries"),
-        (copies, "the values of the script take more than 16 MiB"),
-        (shared, "the values of the script take more than 16 MiB"),
+        (copies, "the values in the script exceed 16 MiB"),
+        (shared, "the values in the script exceed 16 MiB"),
         (lambdas, "lambda is larger than"),
     ] {
         let error = run(&script, &BTreeMap::new(), false).err().expect(expect);

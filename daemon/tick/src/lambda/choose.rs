@@ -1,8 +1,7 @@
-//! Presence and choice: `isPresent`, `if`.
+//! `isPresent` and `if`.
 
-use super::function::{Function, Run, Signature, unfit};
-use super::{LKind, LValue};
-use LKind as K;
+use super::function::{Body, Function, Signature, function};
+use super::{LKind as K, LValue};
 
 const PRESENT: &[Signature] = &[
     (&[K::Bool], K::Bool),
@@ -22,17 +21,18 @@ const CHOICE: &[Signature] = &[
     (&[K::Bool, K::Regex, K::Regex], K::Regex),
 ];
 
-pub(super) const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "isPresent",
-        signatures: PRESENT,
-        run: Run::Pure(|args| Ok(LValue::Bool(!matches!(args, [LValue::Missing])))),
-    },
-    Function { name: "if", signatures: CHOICE, run: Run::Choice(choose) },
+pub(super) const ALL: &[Function] = &[
+    function(
+        "isPresent",
+        PRESENT,
+        Body::Pure(|args| Ok((!matches!(args, [LValue::Missing])).into())),
+    ),
+    // As in Kapacitor, `if` evaluates both values, so stateful functions see every point.
+    function("if", CHOICE, Body::Choice),
 ];
 
-/// Which argument of `if` is not chosen, once its condition is known. Whatever is wrong with it does no harm.
-pub(super) fn left_out(args: &[LValue]) -> Option<usize> {
+/// The index of the argument that `if` does not select. Errors in that argument are ignored.
+pub(super) fn unselected(args: &[LValue]) -> Option<usize> {
     match args.first()? {
         LValue::Bool(true) => Some(2),
         LValue::Bool(false) => Some(1),
@@ -40,21 +40,12 @@ pub(super) fn left_out(args: &[LValue]) -> Option<usize> {
     }
 }
 
-/// A side that is left out and missing takes the value of the other one.
-pub(super) fn complete(args: &mut [LValue]) {
-    if let Some(out) = left_out(args)
-        && matches!(args, [_, _, _])
-        && matches!(args[out], LValue::Missing)
+/// Replaces a missing unselected argument with the selected one, so that a signature matches.
+pub(super) fn fill_unselected(args: &mut [LValue]) {
+    if let [LValue::Bool(true), selected, other @ LValue::Missing]
+    | [LValue::Bool(false), other @ LValue::Missing, selected] = args
     {
-        args[out] = args[3 - out].clone();
-    }
-}
-
-/// Both sides are evaluated already, as in Kapacitor: functions with a state count each point.
-fn choose(args: &[LValue]) -> Result<LValue, String> {
-    match args {
-        [LValue::Bool(true), value, _] | [LValue::Bool(false), _, value] => Ok(value.clone()),
-        _ => Err(unfit()),
+        *other = selected.clone();
     }
 }
 
@@ -64,7 +55,7 @@ mod tests {
     use crate::lambda::tests::{run, shown};
 
     #[test]
-    fn what_if_does_not_choose_may_be_missing_or_fail() {
+    fn the_unselected_argument_of_if_may_be_missing_or_fail() {
         let gone = "! Cannot call function \"if\" arguments \"gone\", \"gone\" are missing, values";
         for (text, expect) in [
             ("if(isPresent(\"gone\"), \"gone\", 0.0)", "f0"),

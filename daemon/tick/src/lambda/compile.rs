@@ -1,54 +1,38 @@
-//! From the tree of a script to the tree that is evaluated; what is known already is checked.
+//! Compiles a syntax tree into the tree that is evaluated, and checks the types that are static.
 
-use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use model::Str;
 
-use super::function::{self, Function};
-use super::{CompileError, Extra, FunctionState, LKind, LValue, operator};
+use super::function::{self, Body, Function};
+use super::{Extra, FunctionState, LKind, LValue, operator};
 use crate::ast::{BinaryOp, Call, Expr, ExprKind, UnaryOp};
+use crate::format::excerpt;
 
-/// A compiled expression.
+/// A compiled expression. `stateful` is true if either side has state; the types of both sides are
+/// then checked before either is evaluated.
 #[derive(Debug)]
 pub(super) enum Node {
+    /// A literal, or a constant of [`Extra`].
     Literal(LValue),
+    /// Any reference except `"time"`.
     Reference(Str),
     /// `"time"`
     Time,
+    /// `!operand`
     Not(Box<Node>),
+    /// `-operand`
     Minus(Box<Node>),
-    /// `AND` or `OR`; `checked` when the right side is a boolean whatever the point.
-    Logic {
-        and: bool,
-        checked: bool,
-        /// A side keeps state: both sides are typed before one of them is evaluated.
-        stateful: bool,
-        left: Box<Node>,
-        right: Box<Node>,
-    },
-    Binary {
-        op: BinaryOp,
-        /// As for logic.
-        stateful: bool,
-        left: Box<Node>,
-        right: Box<Node>,
-    },
-    Call {
-        function: &'static Function,
-        args: Box<[Node]>,
-        source: Box<[String]>,
-    },
+    /// `AND` or `OR`; `checked` if the right side is a boolean for every point.
+    Logic { op: BinaryOp, checked: bool, stateful: bool, left: Box<Node>, right: Box<Node> },
+    /// Any other binary operator.
+    Binary { op: BinaryOp, stateful: bool, left: Box<Node>, right: Box<Node> },
+    /// `source` has the text of each argument, for errors.
+    Call { function: &'static Function, args: Box<[Node]>, source: Box<[String]> },
     /// A function of [`Extra`].
-    Extra {
-        name: &'static str,
-        kind: LKind,
-    },
-    /// An inlined lambda var with stateful calls: one state for all groups.
-    Nested {
-        root: Box<Node>,
-        state: Mutex<FunctionState>,
-    },
+    Extra { name: &'static str, kind: LKind },
+    /// An inlined lambda var with stateful calls. All groups share its state.
+    Nested { root: Box<Node>, state: Mutex<FunctionState> },
 }
 
 impl Node {
@@ -57,14 +41,14 @@ impl Node {
             Self::Not(operand) | Self::Minus(operand) => operand.is_stateful(),
             Self::Logic { stateful, .. } | Self::Binary { stateful, .. } => *stateful,
             Self::Call { function, args, .. } => {
-                function.is_stateful() || args.iter().any(Self::is_stateful)
+                matches!(function.body, Body::Stateful(_)) || args.iter().any(Self::is_stateful)
             }
             Self::Nested { .. } => true,
             Self::Literal(_) | Self::Reference(_) | Self::Time | Self::Extra { .. } => false,
         }
     }
 
-    /// The name when the node is nothing but a reference.
+    /// The name, if the node is a reference.
     pub(super) fn reference(&self) -> Option<&str> {
         match self {
             Self::Reference(name) => Some(name),
@@ -73,155 +57,101 @@ impl Node {
         }
     }
 
-    /// The kind it has for every point, when that is known.
+    /// The type of the result, if it is the same for every point.
     pub(super) fn kind(&self) -> Option<LKind> {
         match self {
             Self::Literal(value) => Some(value.kind()),
             Self::Not(_) | Self::Logic { .. } => Some(LKind::Bool),
-            Self::Minus(operand) => operand.kind(),
+            Self::Minus(inner) | Self::Nested { root: inner, .. } => inner.kind(),
             Self::Binary { op, .. } if op.is_comparison() => Some(LKind::Bool),
             Self::Binary { op, left, right, .. } => {
                 operator::result(*op, left.kind()?, right.kind()?)
             }
             Self::Extra { kind, .. } => Some(*kind),
-            Self::Nested { root, .. } => root.kind(),
-            // "time" is a reference: like every other one it is typed with each point.
+            // Like any other reference, "time" is checked for each point.
             Self::Time | Self::Reference(_) | Self::Call { .. } => None,
         }
     }
 }
 
-/// Compiles `expr`; also the names it refers to, sorted.
-pub(super) fn compile(expr: &Expr, extra: Extra) -> Result<(Node, Vec<Arc<str>>), CompileError> {
-    check_names(expr, extra)?;
-    let mut compiler = Compiler { extra, references: Vec::new() };
-    let root = compiler.node(expr)?;
-    compiler.references.sort_unstable();
-    compiler.references.dedup();
-    Ok((root, compiler.references))
-}
-
-/// Refuses an identifier and a call that stand for nothing, wherever they are.
-fn check_names(expr: &Expr, extra: Extra) -> Result<(), CompileError> {
-    match &expr.kind {
-        ExprKind::Identifier(name) => constant(name, extra).map(drop),
-        ExprKind::Unary { operand, .. } => check_names(operand, extra),
-        ExprKind::Binary { left, right, .. } => {
-            check_names(left, extra)?;
-            check_names(right, extra)
-        }
-        ExprKind::Call(call) => {
-            call.args.iter().try_for_each(|arg| check_names(arg, extra))?;
-            if extra_function(call, extra).is_none() {
-                function_of(call, extra)?;
+pub(super) fn compile(expr: &Expr, extra: Extra) -> Result<Node, String> {
+    // Report unknown names first, so that their errors get no `Failed to handle` prefixes.
+    for expr in expr.walk() {
+        match &expr.kind {
+            ExprKind::Identifier(name) => _ = constant(name, extra)?,
+            ExprKind::Call(call) if extra_function(call, extra).is_none() => {
+                function::resolve(call, extra.functions)?;
             }
-            Ok(())
+            _ => {}
         }
-        ExprKind::Lambda(inner) => check_names(inner, extra),
-        _ => Ok(()),
     }
+    node(expr, extra)
 }
 
-fn constant(name: &str, extra: Extra) -> Result<Node, CompileError> {
+fn constant(name: &str, extra: Extra) -> Result<Node, String> {
     let known = extra.constants.iter().find(|(known, _)| *known == name);
-    let (_, value) = known.ok_or_else(|| CompileError(format!("unknown identifier \"{name}\"")))?;
+    let (_, value) = known.ok_or_else(|| format!("unknown identifier \"{name}\""))?;
     Ok(Node::Literal(LValue::Int(*value)))
 }
 
-/// The function of the place that is called, with the kind of its result.
-fn extra_function(call: &Call, extra: Extra) -> Option<(&'static str, LKind)> {
-    let known = extra.functions.iter().find(|(name, _)| *name == &*call.name);
-    known.copied().filter(|_| call.args.is_empty())
+fn extra_function(call: &Call, extra: Extra) -> Option<Node> {
+    let &(name, kind) = extra.functions.iter().find(|(name, _)| **name == *call.name)?;
+    call.args.is_empty().then_some(Node::Extra { name, kind })
 }
 
-fn function_of(call: &Call, extra: Extra) -> Result<&'static Function, CompileError> {
-    function::resolve(&call.name, call.args.len(), extra.functions).map_err(CompileError)
-}
-
-struct Compiler {
-    extra: Extra,
-    references: Vec<Arc<str>>,
-}
-
-impl Compiler {
-    fn node(&mut self, expr: &Expr) -> Result<Node, CompileError> {
-        Ok(match &expr.kind {
-            ExprKind::Int { value, .. } => Node::Literal(LValue::Int(*value)),
-            ExprKind::Float(value) => Node::Literal(LValue::Float(*value)),
-            ExprKind::String { value, .. } => Node::Literal(LValue::Str(value.clone())),
-            ExprKind::Bool(value) => Node::Literal(LValue::Bool(*value)),
-            ExprKind::Duration { value, .. } => Node::Literal(LValue::Duration(*value)),
-            ExprKind::Regex(pattern) => Node::Literal(LValue::Regex(pattern.clone())),
-            ExprKind::Reference(name) => self.reference(name),
-            ExprKind::Identifier(name) => constant(name, self.extra)?,
-            ExprKind::Unary { op, operand } => self.unary(*op, operand)?,
-            ExprKind::Binary { op, left, right, .. } => self.binary(*op, left, right)?,
-            ExprKind::Call(call) => self.call(call)?,
-            ExprKind::Lambda(inner) => {
-                let root = self.node(inner).map_err(|e| within("node", e))?;
-                if root.is_stateful() {
-                    Node::Nested { root: Box::new(root), state: Mutex::default() }
-                } else {
-                    root
-                }
-            }
-            ExprKind::Star => return Err(unsupported("star")),
-            ExprKind::List(_) => return Err(unsupported("list")),
-            ExprKind::Chain { .. } => return Err(unsupported("chain")),
-        })
-    }
-
-    fn reference(&mut self, name: &Arc<str>) -> Node {
-        self.references.push(name.clone());
-        if &**name == "time" { Node::Time } else { Node::Reference(name.clone()) }
-    }
-
-    fn unary(&mut self, op: UnaryOp, operand: &Expr) -> Result<Node, CompileError> {
-        let operand = Box::new(self.node(operand).map_err(|e| within("node", e))?);
-        Ok(match op {
-            UnaryOp::Minus => Node::Minus(operand),
-            UnaryOp::Not => Node::Not(operand),
-        })
-    }
-
-    fn binary(&mut self, op: BinaryOp, left: &Expr, right: &Expr) -> Result<Node, CompileError> {
-        let left = Box::new(self.node(left).map_err(|e| within("left node", e))?);
-        let right = Box::new(self.node(right).map_err(|e| within("right node", e))?);
-        if let (Some(l), Some(r)) = (left.kind(), right.kind())
-            && operator::result(op, l, r).is_none()
-        {
-            return Err(CompileError(operator::mismatch(op, l, r)));
+fn node(expr: &Expr, extra: Extra) -> Result<Node, String> {
+    Ok(match &expr.kind {
+        ExprKind::Int { value, .. } => Node::Literal(LValue::Int(*value)),
+        ExprKind::Float(value) => Node::Literal(LValue::Float(*value)),
+        ExprKind::String { value, .. } => Node::Literal(LValue::Str(value.clone())),
+        ExprKind::Bool(value) => Node::Literal(LValue::Bool(*value)),
+        ExprKind::Duration { value, .. } => Node::Literal(LValue::Duration(*value)),
+        ExprKind::Regex(pattern) => Node::Literal(LValue::Regex(pattern.clone())),
+        ExprKind::Reference(name) if &**name == "time" => Node::Time,
+        ExprKind::Reference(name) => Node::Reference(name.clone()),
+        ExprKind::Identifier(name) => constant(name, extra)?,
+        ExprKind::Unary { op: UnaryOp::Not, operand } => Node::Not(child(operand, extra, "node")?),
+        ExprKind::Unary { operand, .. } => Node::Minus(child(operand, extra, "node")?),
+        ExprKind::Binary { op, left, right, .. } => {
+            binary(*op, child(left, extra, "left node")?, child(right, extra, "right node")?)?
         }
-        let checked = right.kind() == Some(LKind::Bool);
-        let stateful = left.is_stateful() || right.is_stateful();
-        Ok(match op {
-            BinaryOp::And | BinaryOp::Or => {
-                Node::Logic { and: op == BinaryOp::And, checked, stateful, left, right }
-            }
-            _ => Node::Binary { op, stateful, left, right },
-        })
-    }
-
-    fn call(&mut self, call: &Call) -> Result<Node, CompileError> {
-        if let Some((name, kind)) = extra_function(call, self.extra) {
-            return Ok(Node::Extra { name, kind });
+        ExprKind::Call(found) => {
+            extra_function(found, extra).map_or_else(|| call(found, extra), Ok)?
         }
-        let function = function_of(call, self.extra)?;
-        let mut args = Vec::with_capacity(call.args.len());
-        for (i, arg) in call.args.iter().enumerate() {
-            let number = i + 1;
-            args.push(self.node(arg).map_err(|e| within(format_args!("{number} argument"), e))?);
+        ExprKind::Lambda(inner) => match child(inner, extra, "node")? {
+            root if root.is_stateful() => Node::Nested { root, state: Mutex::default() },
+            root => *root,
+        },
+        // The grammar allows neither lists nor chains here.
+        ExprKind::Star | ExprKind::List(_) | ExprKind::Chain { .. } => {
+            return Err("a star cannot be part of a lambda expression".to_owned());
         }
-        let source = call.args.iter().map(super::render::source).collect();
-        Ok(Node::Call { function, args: args.into(), source })
-    }
+    })
 }
 
-/// The error of a part, with where it stands in the whole.
-fn within(place: impl fmt::Display, CompileError(error): CompileError) -> CompileError {
-    CompileError(format!("Failed to handle {place}: {error}"))
+/// Compiles a subexpression; `role` names it in errors.
+fn child(expr: &Expr, extra: Extra, role: &str) -> Result<Box<Node>, String> {
+    node(expr, extra).map(Box::new).map_err(|error| format!("Failed to handle {role}: {error}"))
 }
 
-fn unsupported(what: &str) -> CompileError {
-    CompileError(format!("a {what} cannot be part of a lambda expression"))
+fn binary(op: BinaryOp, left: Box<Node>, right: Box<Node>) -> Result<Node, String> {
+    if let (Some(l), Some(r)) = (left.kind(), right.kind())
+        && operator::result(op, l, r).is_none()
+    {
+        return Err(operator::mismatch(op, l, r));
+    }
+    let stateful = left.is_stateful() || right.is_stateful();
+    if !op.is_logical() {
+        return Ok(Node::Binary { op, stateful, left, right });
+    }
+    Ok(Node::Logic { op, checked: right.kind() == Some(LKind::Bool), stateful, left, right })
+}
+
+fn call(call: &Call, extra: Extra) -> Result<Node, String> {
+    let function = function::resolve(call, extra.functions)?;
+    let mut args = Vec::with_capacity(call.args.len());
+    for (number, arg) in (1..).zip(&call.args) {
+        args.push(*child(arg, extra, &format!("{number} argument"))?);
+    }
+    Ok(Node::Call { function, args: args.into(), source: call.args.iter().map(excerpt).collect() })
 }

@@ -1,19 +1,20 @@
-//! The short way for conditions: comparisons of fields, tags and literals without a copy.
+//! The fast path for conditions: compares fields, tags and literals without copying them.
 //!
-//! Whatever is not plain goes through [`evaluate`], which also finds the words for errors.
+//! Everything else, including all errors, goes through [`Evaluation::eval`].
 
 use std::cmp::Ordering;
 
 use model::Value;
 
 use super::compile::Node;
-use super::{Env, EvalError, Found, FunctionState, LKind, LValue, Scope, evaluate};
+use super::evaluate::Evaluation;
+use super::{EvalError, Found, LKind, LValue, Scope, check};
 use crate::ast::BinaryOp;
 
-/// Texts from this length on are compared in the long way, which counts their bytes.
+/// Strings of at least this many bytes take the slow path, which counts the work.
 const LONG: usize = 1 << 10;
 
-/// A value looked at, not taken.
+/// A borrowed value.
 #[derive(Clone, Copy)]
 enum Operand<'a> {
     Float(f64),
@@ -21,38 +22,32 @@ enum Operand<'a> {
     Str(&'a str),
 }
 
-/// The truth of a node whose kind is boolean for every point.
-pub(super) fn truth<S: Scope>(
-    node: &Node,
-    state: &mut FunctionState,
-    scope: &S,
-    env: &Env<'_>,
-) -> Result<bool, EvalError> {
-    match node {
-        Node::Binary { op, left, right, .. } => {
-            if let Some(b) = operand(right, scope)
-                && let Some(a) = operand(left, scope)
-                && let Some(holds) = compare(*op, a, b)
+impl<S: Scope> Evaluation<'_, S> {
+    /// Evaluates a node that is a boolean for every point.
+    pub(super) fn truth(&mut self, node: &Node) -> Result<bool, EvalError> {
+        match node {
+            Node::Binary { op, left, right, .. }
+                if let Some(b) = operand(right, self.scope)
+                    && let Some(a) = operand(left, self.scope)
+                    && let Some(holds) = compare(*op, a, b) =>
             {
-                return Ok(holds);
+                Ok(holds)
             }
-        }
-        Node::Logic { and, checked: true, left, right, .. } if left.kind() == Some(LKind::Bool) => {
-            let first = truth(left, state, scope, env)?;
-            if first == *and {
-                return truth(right, state, scope, env);
+            Node::Logic { op, checked: true, left, right, .. }
+                if left.kind() == Some(LKind::Bool) =>
+            {
+                let first = self.truth(left)?;
+                if first == (*op == BinaryOp::And) {
+                    return self.truth(right);
+                }
+                check::skipped(*op, [left, right], true, self.scope).map(|()| first)
             }
-            let op = if *and { BinaryOp::And } else { BinaryOp::Or };
-            return evaluate::skip(op, (left, right), true, scope).map(|()| first);
+            Node::Not(operand) if operand.kind() == Some(LKind::Bool) => Ok(!self.truth(operand)?),
+            _ => match self.eval(node)? {
+                LValue::Bool(value) => Ok(value),
+                other => Err(super::type_guard(other.kind(), LKind::Bool)),
+            },
         }
-        Node::Not(operand) if operand.kind() == Some(LKind::Bool) => {
-            return truth(operand, state, scope, env).map(|value| !value);
-        }
-        _ => {}
-    }
-    match evaluate::eval(node, state, scope, env)? {
-        LValue::Bool(value) => Ok(value),
-        other => Err(super::type_guard(other.kind(), LKind::Bool)),
     }
 }
 
@@ -88,7 +83,7 @@ fn compare(op: BinaryOp, a: Operand<'_>, b: Operand<'_>) -> Option<bool> {
     }
 }
 
-/// Whether operands in this order satisfy the comparison; `None` order is that of a NaN.
+/// Applies a comparison operator to an ordering, which is `None` for NaN. Returns `None` for other operators.
 #[inline]
 pub(super) fn holds(op: BinaryOp, order: Option<Ordering>) -> Option<bool> {
     Some(match op {

@@ -1,81 +1,79 @@
-//! The list of functions and how one is described.
+//! The list of functions, their signatures, and how they are called.
 
-use std::fmt::Write as _;
+use jiff::civil::DateTime;
 
-use super::{Env, FunctionState, LKind, LValue, choose, clock, convert, math, stateful, text};
+use super::stateful::{FunctionState, Memory};
+use super::{Env, LKind, LValue, choose, clock, convert, math, stateful, text};
+use crate::ast::Call;
 
-/// A function: its name, what it takes, what it does.
+#[derive(Debug)]
 pub(super) struct Function {
     pub(super) name: &'static str,
     pub(super) signatures: &'static [Signature],
-    pub(super) run: Run,
+    pub(super) body: Body,
 }
 
-/// Kinds of the arguments and of the result.
+/// The types of the arguments and of the result.
 pub(super) type Signature = (&'static [LKind], LKind);
 
-/// What a function does with arguments that fit one of its signatures.
-#[derive(Clone, Copy)]
-pub(super) enum Run {
-    Pure(fn(&[LValue]) -> Result<LValue, String>),
-    /// Takes one of two arguments: the other one may fail or be missing.
-    Choice(fn(&[LValue]) -> Result<LValue, String>),
-    Env(fn(&[LValue], &Env<'_>) -> Result<LValue, String>),
-    Stateful(fn(&[LValue], &mut FunctionState, &Env<'_>) -> Result<LValue, String>),
+pub(super) type Outcome = Result<LValue, String>;
+
+/// The implementation of a function. It only gets arguments that match one of its signatures.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Body {
+    Pure(fn(&[LValue]) -> Outcome),
+    Env(fn(&[LValue], &Env<'_>) -> Outcome),
+    Stateful(fn(&[LValue], &mut Memory, &Env<'_>) -> Outcome),
+    /// `if`: the argument that it does not select may fail or be missing.
+    Choice,
+    Float(fn(f64) -> f64),
+    Floats(fn(f64, f64) -> f64),
+    Bessel(fn(i32, f64) -> f64),
+    Text(fn(&str) -> LValue),
+    /// Reads each string once.
+    Texts(fn(&str, &str) -> LValue),
+    /// Reads the second string, a set of characters, for each character of the first.
+    CharSet(fn(&str, &str) -> LValue),
+    /// A part of a time in the member's zone.
+    TimePart(fn(DateTime) -> i64),
 }
 
-const FAMILIES: [&[Function]; 6] = [
-    convert::FUNCTIONS,
-    math::FUNCTIONS,
-    text::FUNCTIONS,
-    clock::FUNCTIONS,
-    stateful::FUNCTIONS,
-    choose::FUNCTIONS,
-];
+/// Bessel functions loop once per order, so larger orders are clamped to this.
+const MAX_BESSEL_ORDER: i64 = 1_000_000;
 
-/// The function called `name`.
-pub(super) fn find(name: &str) -> Option<&'static Function> {
-    FAMILIES.into_iter().flatten().find(|function| function.name == name)
+pub(super) const fn function(
+    name: &'static str,
+    signatures: &'static [Signature],
+    body: Body,
+) -> Function {
+    Function { name, signatures, body }
 }
 
-/// The function that a call with so many arguments means. `more` are names that the place of the call
-/// knows, too. The error is for whoever wrote the call: it would fail for each point.
-pub(super) fn resolve(
-    name: &str,
-    args: usize,
-    more: &[(&'static str, LKind)],
-) -> Result<&'static Function, String> {
-    let extra = more.iter().map(|(name, _)| *name);
-    if extra.clone().any(|known| known == name) {
+pub(super) fn all() -> impl Iterator<Item = &'static Function> {
+    let families = [convert::ALL, math::ALL, text::ALL, clock::ALL, stateful::ALL, choose::ALL];
+    families.into_iter().flatten()
+}
+
+/// Finds the function for a call. Rejects an unknown name or a wrong number of arguments, because the
+/// call would fail for every point. `extra` lists the functions of [`super::Extra`].
+pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static Function, String> {
+    let (name, count) = (&*call.name, call.args.len());
+    let extra: Vec<&str> = extra.iter().map(|(name, _)| *name).collect();
+    if extra.contains(&name) {
         return Err(format!("function {name:?} takes no arguments"));
     }
-    let Some(function) = find(name) else {
-        let known = FAMILIES.into_iter().flatten().map(|function| function.name).chain(extra);
-        let near = model::nearest(name, known);
-        let near = near.map_or_else(String::new, |near| format!(", did you mean {near:?}?"));
-        return Err(format!("undefined function: {name:?}{near}"));
+    let Some(function) = all().find(|function| function.name == name) else {
+        let near = model::nearest(name, extra.into_iter().chain(all().map(|known| known.name)));
+        let hint = near.map(|near| format!(", did you mean {near:?}?")).unwrap_or_default();
+        return Err(format!("undefined function: {name:?}{hint}"));
     };
-    if function.signatures.iter().all(|(kinds, _)| kinds.len() != args) {
-        let signatures = function.signatures_text();
-        return Err(format!(
-            "Cannot call function {name:?} with {args} arguments, available signatures are [{signatures}]."
-        ));
+    if function.signatures.iter().all(|(kinds, _)| kinds.len() != count) {
+        return Err(function.cannot_call_with(&format!("{count} arguments")));
     }
     Ok(function)
 }
 
-/// Names of all functions, sorted.
-pub fn function_names() -> Vec<&'static str> {
-    let mut names: Vec<_> = FAMILIES.into_iter().flatten().map(|function| function.name).collect();
-    names.sort_unstable();
-    names
-}
-
 impl Function {
-    pub(super) fn is_stateful(&self) -> bool {
-        matches!(self.run, Run::Stateful(_))
-    }
-
     pub(super) fn accepts(&self, args: &[LValue]) -> bool {
         self.signatures.iter().any(|(kinds, _)| {
             kinds.len() == args.len()
@@ -83,35 +81,57 @@ impl Function {
         })
     }
 
-    /// The kind of the result for arguments of these kinds.
+    /// The result type for arguments of these types.
     pub(super) fn result(&self, args: &[LKind]) -> Option<LKind> {
         self.signatures.iter().find(|(kinds, _)| *kinds == args).map(|(_, result)| *result)
     }
 
-    /// `(float,duration), (int)`, sorted.
-    pub(super) fn signatures_text(&self) -> String {
-        let one = |(kinds, _): &Signature| {
-            let mut text = String::from("(");
-            for (i, kind) in kinds.iter().enumerate() {
-                let _ = write!(text, "{}{kind}", if i > 0 { "," } else { "" });
+    /// Calls the function with arguments that it [accepts](Self::accepts).
+    pub(super) fn call(
+        &self,
+        args: &[LValue],
+        state: &mut FunctionState,
+        env: &Env<'_>,
+    ) -> Outcome {
+        use LValue as V;
+        Ok(match (self.body, args) {
+            (Body::Pure(body), _) => return body(args),
+            (Body::Env(body), _) => return body(args, env),
+            (Body::Stateful(body), _) => return body(args, state.memory(), env),
+            (Body::Choice, [V::Bool(true), value, _] | [V::Bool(false), _, value]) => value.clone(),
+            (Body::Float(body), [V::Float(x)]) => V::Float(body(*x)),
+            (Body::Floats(body), [V::Float(x), V::Float(y)]) => V::Float(body(*x, *y)),
+            (Body::Bessel(body), [V::Int(order), V::Float(x)]) => {
+                V::Float(body(*order.clamp(&-MAX_BESSEL_ORDER, &MAX_BESSEL_ORDER) as i32, *x))
             }
-            text.push(')');
-            text
+            (Body::Text(body), [V::Str(s)]) => body(s),
+            (Body::Texts(body), [V::Str(s), V::Str(t)]) => {
+                env.work.spend(s.len() + t.len()).map(|()| body(s, t))?
+            }
+            (Body::CharSet(body), [V::Str(s), V::Str(set)]) => {
+                env.work.spend(s.len() * set.len()).map(|()| body(s, set))?
+            }
+            (Body::TimePart(body), [V::Time(time)]) => {
+                V::Int(body(env.zone.to_datetime(time.to_timestamp())))
+            }
+            _ => return Err(invalid_arguments()),
+        })
+    }
+
+    /// Kapacitor's error for a call that matches no signature.
+    pub(super) fn cannot_call_with(&self, arguments: &str) -> String {
+        let signature = |(kinds, _): &Signature| {
+            format!("({})", kinds.iter().map(LKind::to_string).collect::<Vec<_>>().join(","))
         };
-        let mut all: Vec<String> = self.signatures.iter().map(one).collect();
+        let mut all: Vec<String> = self.signatures.iter().map(signature).collect();
         all.sort_unstable();
-        all.join(", ")
+        let (name, all) = (self.name, all.join(", "));
+        format!("Cannot call function {name:?} with {arguments}, available signatures are [{all}].")
     }
 }
 
-impl std::fmt::Debug for Function {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name)
-    }
-}
-
-/// Arguments that fit no signature: [`Function::accepts`] was not asked.
+/// The error for arguments that a signature allows but the body does not handle, which is a bug.
 #[cold]
-pub(super) fn unfit() -> String {
-    "arguments do not fit".to_owned()
+pub(super) fn invalid_arguments() -> String {
+    "invalid arguments".to_owned()
 }

@@ -1,25 +1,23 @@
-//! Unary and binary operators: which kinds they join, and how.
+//! Binary operators: their result types and their arithmetic.
 
 use std::cmp::Ordering;
 
 use model::Duration;
 
-use super::{LKind, LValue, condition};
-use crate::ast::{BinaryOp, UnaryOp};
+use super::{LKind as K, LValue as V, condition};
+use crate::ast::BinaryOp as B;
 use crate::limit::{Work, check_length};
 
-/// The kind of `left op right`; `None` when there is no such operation.
-pub(super) fn result(op: BinaryOp, left: LKind, right: LKind) -> Option<LKind> {
-    use BinaryOp as B;
-    use LKind as K;
+/// The type of `left op right`; `None` if the operator does not support these types.
+pub(super) fn result(op: B, left: K, right: K) -> Option<K> {
     match (op, left, right) {
         (B::And | B::Or | B::Equal | B::NotEqual, K::Bool, K::Bool)
         | (B::Match | B::NotMatch, K::Str, K::Regex) => Some(K::Bool),
-        (
-            B::Equal | B::NotEqual | B::Less | B::LessEqual | B::Greater | B::GreaterEqual,
-            left,
-            right,
-        ) => comparable(left, right).then_some(K::Bool),
+        (B::Equal | B::NotEqual | B::Less | B::LessEqual | B::Greater | B::GreaterEqual, ..) => {
+            let is_number = |kind| matches!(kind, K::Int | K::Float);
+            let is_ordered = left == right && matches!(left, K::Str | K::Duration);
+            (is_ordered || is_number(left) && is_number(right)).then_some(K::Bool)
+        }
         (B::Plus | B::Minus | B::Times | B::Divide | B::Modulo, K::Int, K::Int) => Some(K::Int),
         (B::Plus | B::Minus | B::Times | B::Divide, K::Float, K::Float) => Some(K::Float),
         (B::Plus, K::Str, K::Str) => Some(K::Str),
@@ -31,155 +29,100 @@ pub(super) fn result(op: BinaryOp, left: LKind, right: LKind) -> Option<LKind> {
     }
 }
 
-fn comparable(left: LKind, right: LKind) -> bool {
-    use LKind as K;
-    matches!(
-        (left, right),
-        (K::Int | K::Float, K::Int | K::Float) | (K::Str, K::Str) | (K::Duration, K::Duration)
-    )
-}
-
-const KINDS: [LKind; 8] = [
-    LKind::Bool,
-    LKind::Int,
-    LKind::Float,
-    LKind::Str,
-    LKind::Duration,
-    LKind::Time,
-    LKind::Regex,
-    LKind::Missing,
-];
-
-/// What is wrong with `left op right`.
+/// Kapacitor's error for an operator that does not support these types.
 #[cold]
-pub(super) fn mismatch(op: BinaryOp, left: LKind, right: LKind) -> String {
-    if KINDS.iter().any(|&other| result(op, left, other).is_some()) {
+pub(super) fn mismatch(op: B, left: K, right: K) -> String {
+    let operands = [K::Bool, K::Int, K::Float, K::Str, K::Duration, K::Regex];
+    if operands.into_iter().any(|other| result(op, left, other).is_some()) {
         return format!(
-            "mismatched type to binary operator. got {left} {} {right}. see bool(), int(), \
-             float(), string(), duration()",
-            op.symbol()
+            "mismatched type to binary operator. got {left} {op} {right}. see bool(), int(), \
+             float(), string(), duration()"
         );
     }
-    let family = if op.is_math() {
-        "math"
-    } else if op.is_comparison() {
-        "comparison"
-    } else {
-        "logical"
+    let family = match op {
+        _ if op.is_logical() => "logical",
+        _ if op.is_comparison() => "comparison",
+        _ => "math",
     };
-    format!("invalid {family} operator {} for type {left}", op.symbol())
+    format!("invalid {family} operator {op} for type {left}")
 }
 
-/// Refuses operands that a unary operator does not take.
-pub(super) fn check_unary(op: UnaryOp, kind: LKind) -> Result<(), String> {
-    match (op, kind) {
-        (UnaryOp::Minus, LKind::Int | LKind::Float | LKind::Duration)
-        | (UnaryOp::Not, LKind::Bool) => Ok(()),
-        (UnaryOp::Minus, kind) => Err(format!("invalid math operator - for type {kind}")),
-        (UnaryOp::Not, kind) => Err(format!("invalid logical operator ! for type {kind}")),
-    }
-}
-
-/// `left op right`, but for `AND` and `OR`.
-pub(super) fn apply(
-    op: BinaryOp,
-    left: &LValue,
-    right: &LValue,
-    work: &Work,
-) -> Result<LValue, String> {
-    use LValue as V;
-    let value = match (left, right) {
-        (V::Float(a), V::Float(b)) => return float(op, *a, *b),
-        (V::Int(a), V::Int(b)) => return int(op, *a, *b),
-        (V::Int(a), V::Float(b)) => ordered(op, (*a as f64).partial_cmp(b)),
-        (V::Float(a), V::Int(b)) => ordered(op, a.partial_cmp(&(*b as f64))),
-        (V::Str(a), V::Str(b)) => {
-            work.spend(a.len() + b.len())?;
-            if op == BinaryOp::Plus {
-                check_length(a.len() + b.len())?;
-                Some(V::Str([&**a, &**b].concat().into()))
-            } else {
-                ordered(op, Some(a.cmp(b)))
-            }
+/// Computes `left op right` for any operator except `AND` and `OR`.
+pub(super) fn apply(op: B, left: &V, right: &V, work: &Work) -> Result<V, String> {
+    let value = match (left, op, right) {
+        (V::Float(a), _, V::Float(b)) => float(op, *a, *b),
+        (V::Int(_), B::Divide | B::Modulo, V::Int(0))
+        | (V::Duration(_), B::Divide, V::Int(0) | V::Duration(Duration(0))) => {
+            return Err("runtime error: integer divide by zero".to_owned());
         }
-        (V::Bool(a), V::Bool(b)) => match op {
-            BinaryOp::Equal => Some(V::Bool(a == b)),
-            BinaryOp::NotEqual => Some(V::Bool(a != b)),
-            _ => None,
-        },
-        (V::Str(a), V::Regex(pattern)) => match op {
-            BinaryOp::Match => Some(V::Bool(pattern.is_match(a, work)?)),
-            BinaryOp::NotMatch => Some(V::Bool(!pattern.is_match(a, work)?)),
-            _ => None,
-        },
-        (V::Duration(_), _) | (_, V::Duration(_)) => return duration(op, left, right),
-        _ => None,
+        (V::Int(a), _, V::Int(b)) => int(op, *a, *b),
+        (V::Int(a), _, V::Float(b)) => compare(op, (*a as f64).partial_cmp(b)),
+        (V::Float(a), _, V::Int(b)) => compare(op, a.partial_cmp(&(*b as f64))),
+        (V::Str(a), B::Plus, V::Str(b)) => {
+            work.spend(a.len() + b.len())?;
+            check_length(a.len() + b.len())?;
+            Some(V::Str([&**a, &**b].concat().into()))
+        }
+        (V::Str(a), _, V::Str(b)) => {
+            work.spend(a.len() + b.len())?;
+            compare(op, Some(a.cmp(b)))
+        }
+        (V::Bool(a), B::Equal | B::NotEqual, V::Bool(b)) => compare(op, Some(a.cmp(b))),
+        (V::Str(text), B::Match | B::NotMatch, V::Regex(pattern)) => {
+            Some(V::Bool(pattern.is_match(text, work)? == (op == B::Match)))
+        }
+        _ => duration(op, left, right),
     };
     value.ok_or_else(|| mismatch(op, left.kind(), right.kind()))
 }
 
-fn ordered(op: BinaryOp, order: Option<Ordering>) -> Option<LValue> {
-    condition::holds(op, order).map(LValue::Bool)
+#[inline]
+fn compare(op: B, order: Option<Ordering>) -> Option<V> {
+    condition::holds(op, order).map(V::Bool)
 }
 
-fn float(op: BinaryOp, a: f64, b: f64) -> Result<LValue, String> {
-    Ok(match op {
-        BinaryOp::Plus => LValue::Float(a + b),
-        BinaryOp::Minus => LValue::Float(a - b),
-        BinaryOp::Times => LValue::Float(a * b),
-        BinaryOp::Divide => LValue::Float(a / b),
-        _ => {
-            return ordered(op, a.partial_cmp(&b))
-                .ok_or_else(|| mismatch(op, LKind::Float, LKind::Float));
-        }
-    })
-}
-
-fn int(op: BinaryOp, a: i64, b: i64) -> Result<LValue, String> {
-    Ok(LValue::Int(match op {
-        BinaryOp::Plus => a.wrapping_add(b),
-        BinaryOp::Minus => a.wrapping_sub(b),
-        BinaryOp::Times => a.wrapping_mul(b),
-        BinaryOp::Divide | BinaryOp::Modulo if b == 0 => return Err(divide_by_zero()),
-        BinaryOp::Divide => a.wrapping_div(b),
-        BinaryOp::Modulo => a.wrapping_rem(b),
-        _ => {
-            return ordered(op, Some(a.cmp(&b)))
-                .ok_or_else(|| mismatch(op, LKind::Int, LKind::Int));
-        }
+#[inline]
+pub(super) fn float(op: B, a: f64, b: f64) -> Option<V> {
+    Some(V::Float(match op {
+        B::Plus => a + b,
+        B::Minus => a - b,
+        B::Times => a * b,
+        B::Divide => a / b,
+        _ => return compare(op, a.partial_cmp(&b)),
     }))
 }
 
-fn duration(op: BinaryOp, left: &LValue, right: &LValue) -> Result<LValue, String> {
-    use BinaryOp as B;
-    use LValue as V;
-    let length = |ns: i64| Ok(V::Duration(Duration(ns)));
-    match (left, op, right) {
-        (V::Duration(a), B::Plus, V::Duration(b)) => length(a.0.wrapping_add(b.0)),
-        (V::Duration(a), B::Minus, V::Duration(b)) => length(a.0.wrapping_sub(b.0)),
-        (V::Duration(a), B::Times, V::Int(n)) | (V::Int(n), B::Times, V::Duration(a)) => {
-            length(a.0.wrapping_mul(*n))
-        }
-        (V::Duration(a), B::Times, V::Float(f)) | (V::Float(f), B::Times, V::Duration(a)) => {
-            length(truncate(a.0 as f64 * f))
-        }
-        (V::Duration(_), B::Divide, V::Int(0) | V::Duration(Duration(0))) => Err(divide_by_zero()),
-        (V::Duration(a), B::Divide, V::Int(n)) => length(a.0.wrapping_div(*n)),
-        (V::Duration(a), B::Divide, V::Float(f)) => length(truncate(a.0 as f64 / f)),
-        (V::Duration(a), B::Divide, V::Duration(b)) => Ok(V::Int(a.0.wrapping_div(b.0))),
-        (V::Duration(a), _, V::Duration(b)) => ordered(op, Some(a.cmp(b)))
-            .ok_or_else(|| mismatch(op, LKind::Duration, LKind::Duration)),
-        _ => Err(mismatch(op, left.kind(), right.kind())),
-    }
+fn int(op: B, a: i64, b: i64) -> Option<V> {
+    Some(V::Int(match op {
+        B::Plus => a.wrapping_add(b),
+        B::Minus => a.wrapping_sub(b),
+        B::Times => a.wrapping_mul(b),
+        B::Divide => a.wrapping_div(b),
+        B::Modulo => a.wrapping_rem(b),
+        _ => return compare(op, Some(a.cmp(&b))),
+    }))
 }
 
-/// Toward zero; NaN and what does not fit become the least int, as on amd64 in Go.
+fn duration(op: B, left: &V, right: &V) -> Option<V> {
+    Some(V::Duration(Duration(match (left, op, right) {
+        (V::Duration(a), B::Plus, V::Duration(b)) => a.0.wrapping_add(b.0),
+        (V::Duration(a), B::Minus, V::Duration(b)) => a.0.wrapping_sub(b.0),
+        (V::Duration(a), B::Times, V::Int(n)) | (V::Int(n), B::Times, V::Duration(a)) => {
+            a.0.wrapping_mul(*n)
+        }
+        (V::Duration(a), B::Times, V::Float(f)) | (V::Float(f), B::Times, V::Duration(a)) => {
+            truncate(a.0 as f64 * f)
+        }
+        (V::Duration(a), B::Divide, V::Int(n)) => a.0.wrapping_div(*n),
+        (V::Duration(a), B::Divide, V::Float(f)) => truncate(a.0 as f64 / f),
+        (V::Duration(a), B::Divide, V::Duration(b)) => return int(op, a.0, b.0),
+        (V::Duration(a), _, V::Duration(b)) => return compare(op, Some(a.cmp(b))),
+        _ => return None,
+    })))
+}
+
+/// Rounds toward zero. NaN and values out of range become `i64::MIN`, as in Go on amd64.
 pub(super) fn truncate(value: f64) -> i64 {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     if (-LIMIT..LIMIT).contains(&value) { value as i64 } else { i64::MIN }
-}
-
-#[cold]
-fn divide_by_zero() -> String {
-    "runtime error: integer divide by zero".to_owned()
 }

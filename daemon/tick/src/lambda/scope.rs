@@ -1,27 +1,25 @@
-//! Where references of an expression find their values.
+//! Scopes, which provide the values of references.
 
 use model::{Fields, Str, Tags, Time, Value};
 
 use super::LValue;
 
-/// What stands under a name.
+/// The result of looking up a name.
 #[derive(Clone, Copy, Debug)]
 pub enum Found<'a> {
-    /// Nothing.
     Missing,
     /// A field.
     Value(&'a Value),
-    /// A tag.
     Tag(&'a Str),
-    /// A result computed before.
+    /// The result of an earlier expression.
     Computed(&'a LValue),
-    /// A field and a tag: `cannot have field and tags with same name`.
+    /// Both a field and a tag, which is an error.
     TagAndField,
 }
 
 /// The names an expression may refer to.
 pub trait Scope {
-    /// What stands under `name`, which is never `time`.
+    /// Looks up a name. Never called for `time`.
     fn lookup(&self, name: &str) -> Found<'_>;
 
     /// The value of `"time"`.
@@ -30,9 +28,8 @@ pub trait Scope {
     /// All names, for messages.
     fn names(&self) -> Vec<String>;
 
-    /// Answers a function of [`super::Extra`].
-    fn call(&self, function: &str) -> Option<LValue> {
-        let _ = function;
+    /// Calls a function of [`super::Extra`].
+    fn call(&self, _function: &str) -> Option<LValue> {
         None
     }
 }
@@ -40,11 +37,8 @@ pub trait Scope {
 /// A point's fields, tags and time.
 #[derive(Clone, Copy, Debug)]
 pub struct PointScope<'a> {
-    /// Fields.
     pub fields: &'a Fields,
-    /// Tags; values are strings.
     pub tags: &'a Tags,
-    /// Event time.
     pub time: Time,
 }
 
@@ -68,23 +62,5 @@ impl Scope for PointScope<'_> {
             fields.chain(self.tags.iter().map(|(key, _)| key.to_string())).collect();
         names.sort_unstable();
         names
-    }
-}
-
-/// No names at all: where a script computes its vars.
-#[derive(Clone, Copy, Debug)]
-pub struct Empty;
-
-impl Scope for Empty {
-    fn lookup(&self, _: &str) -> Found<'_> {
-        Found::Missing
-    }
-
-    fn time(&self) -> Option<Time> {
-        None
-    }
-
-    fn names(&self) -> Vec<String> {
-        Vec::new()
     }
 }

@@ -1,34 +1,33 @@
-//! Functions that remember: `count`, `sigma`, `spread`, `rand`.
+//! Stateful functions: `count`, `sigma`, `spread`, `rand`.
 
-use super::function::{Function, Run, Signature, unfit};
-use super::{Env, LKind, LValue};
-use LKind as K;
+use super::function::{Body, Function, Outcome, Signature, function, invalid_arguments};
+use super::{Env, LKind as K, LValue};
 
-/// What an expression remembers for one group. Two calls of one function inside an expression
-/// share it, as in Kapacitor.
+/// The state of an expression for one group. As in Kapacitor, two calls of the same function in an
+/// expression share their state.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FunctionState(Option<Box<Memory>>);
 
 impl FunctionState {
-    /// Whether it remembers nothing, as with most expressions.
+    /// True if no stateful function has been called, as with most expressions.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
-    fn memory(&mut self) -> &mut Memory {
+    pub(super) fn memory(&mut self) -> &mut Memory {
         self.0.get_or_insert_default()
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Memory {
+pub(super) struct Memory {
     count: i64,
     sigma: Running,
     range: Option<(f64, f64)>,
     random: Option<u64>,
 }
 
-/// Mean and sum of squared distances after Welford.
+/// The running mean and sum of squared deviations (Welford's algorithm).
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Running {
     n: f64,
@@ -37,63 +36,47 @@ struct Running {
 }
 
 const FLOAT: &[Signature] = &[(&[K::Float], K::Float)];
+const RAND: &[Signature] = &[(&[], K::Int), (&[K::Int], K::Int)];
 
-pub(super) const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "count",
-        signatures: &[(&[], K::Int)],
-        run: Run::Stateful(|_, state, _| {
-            let count = &mut state.memory().count;
-            *count = count.wrapping_add(1);
-            Ok(LValue::Int(*count))
-        }),
-    },
-    Function { name: "sigma", signatures: FLOAT, run: Run::Stateful(sigma) },
-    Function { name: "spread", signatures: FLOAT, run: Run::Stateful(spread) },
-    Function {
-        name: "rand",
-        signatures: &[(&[], K::Int), (&[K::Int], K::Int)],
-        run: Run::Stateful(|args, state, env| Ok(random(args, state, env))),
-    },
+pub(super) const ALL: &[Function] = &[
+    function("count", &[(&[], K::Int)], Body::Stateful(|_, memory, _| Ok(count(memory)))),
+    function("sigma", FLOAT, Body::Stateful(sigma)),
+    function("spread", FLOAT, Body::Stateful(spread)),
+    function("rand", RAND, Body::Stateful(|args, memory, env| Ok(random(args, memory, env)))),
 ];
 
-fn sigma(args: &[LValue], state: &mut FunctionState, _: &Env<'_>) -> Result<LValue, String> {
-    let [LValue::Float(x)] = args else { return Err(unfit()) };
-    let run = &mut state.memory().sigma;
+fn count(memory: &mut Memory) -> LValue {
+    memory.count = memory.count.wrapping_add(1);
+    LValue::Int(memory.count)
+}
+
+fn sigma(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
+    let [LValue::Float(x)] = args else { return Err(invalid_arguments()) };
+    let run = &mut memory.sigma;
     run.n += 1.0;
     let delta = x - run.mean;
     run.mean += delta / run.n;
     run.squares += delta * (x - run.mean);
     let variance = if run.n > 1.0 { run.squares / (run.n - 1.0) } else { 0.0 };
-    let sigmas = if variance == 0.0 { 0.0 } else { (x - run.mean).abs() / variance.sqrt() };
-    Ok(LValue::Float(sigmas))
+    Ok(LValue::Float(if variance == 0.0 { 0.0 } else { (x - run.mean).abs() / variance.sqrt() }))
 }
 
-fn spread(args: &[LValue], state: &mut FunctionState, _: &Env<'_>) -> Result<LValue, String> {
-    let [LValue::Float(x)] = args else { return Err(unfit()) };
-    let range = &mut state.memory().range;
-    let (mut least, mut most) = range.unwrap_or((f64::INFINITY, f64::NEG_INFINITY));
-    if *x < least {
-        least = *x;
-    }
-    if *x > most {
-        most = *x;
-    }
-    *range = Some((least, most));
-    Ok(LValue::Float(most - least))
+fn spread(args: &[LValue], memory: &mut Memory, _: &Env<'_>) -> Outcome {
+    let [LValue::Float(x)] = args else { return Err(invalid_arguments()) };
+    let (min, max) = memory.range.get_or_insert((f64::INFINITY, f64::NEG_INFINITY));
+    (*min, *max) = (min.min(*x), max.max(*x));
+    Ok(LValue::Float(*max - *min))
 }
 
-fn random(args: &[LValue], state: &mut FunctionState, env: &Env<'_>) -> LValue {
-    // SplitMix64.
-    let random = &mut state.memory().random;
-    let at = random.unwrap_or(env.seed).wrapping_add(0x9e37_79b9_7f4a_7c15);
-    *random = Some(at);
-    let mut bits = at;
+/// SplitMix64.
+fn random(args: &[LValue], memory: &mut Memory, env: &Env<'_>) -> LValue {
+    let mut bits = memory.random.unwrap_or(env.seed).wrapping_add(0x9e37_79b9_7f4a_7c15);
+    memory.random = Some(bits);
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     bits ^= bits >> 31;
     if let [LValue::Int(below)] = args {
-        // As in the original there is no mistake: rand(0) is 0, and rand(-1) any number.
+        // As in the original, these are not errors: rand(0) is 0, and rand(-1) is any number.
         bits = bits.checked_rem(*below as u64).unwrap_or(0);
     }
     LValue::Int((bits & i64::MAX as u64) as i64)

@@ -39,7 +39,7 @@ pub(super) fn run(text: &str, expected: Expected) -> Result<LValue, String> {
     let scope = PointScope { fields: &fields, tags: &tags, time: NOW };
     let value =
         compiled.eval(&mut FunctionState::default(), &scope, &env).map_err(|e| e.to_string());
-    // The short way for conditions must say the same.
+    // The fast path for conditions must agree.
     let env = Env { work: &Work::default(), ..env };
     let truth =
         compiled.test(&mut FunctionState::default(), &scope, &env).map_err(|e| e.to_string());
@@ -52,10 +52,10 @@ pub(super) fn run(text: &str, expected: Expected) -> Result<LValue, String> {
     value
 }
 
-/// How a result reads: `f1.5`, `i3`, `d90s`, `t…`, text and booleans bare.
+/// Formats a result: `f1.5`, `i3`, `d90s`, `t…`; strings and booleans have no prefix.
 pub(super) fn shown(value: &LValue) -> String {
     match value {
-        LValue::Float(f) => format!("f{}", convert::plain(*f)),
+        LValue::Float(f) => format!("f{}", model::format_float(*f)),
         LValue::Int(i) => format!("i{i}"),
         LValue::Duration(d) => format!("d{d}"),
         LValue::Bool(b) => b.to_string(),
@@ -74,7 +74,7 @@ fn check(cases: &[(&str, &str)]) {
 }
 
 #[test]
-fn operators_join_what_fits() {
+fn operators_accept_matching_types() {
     check(&[
         ("1 + 2 * 3", "i7"),
         ("-7 / 2", "i-3"),
@@ -104,7 +104,7 @@ fn operators_join_what_fits() {
 }
 
 #[test]
-fn a_side_that_is_not_evaluated_is_typed_all_the_same() {
+fn a_side_that_is_not_evaluated_is_still_type_checked() {
     let gone =
         "! Cannot call function \"strHasPrefix\" argument \"gone\" is missing, values in scope are";
     for (text, expect) in [
@@ -123,7 +123,7 @@ fn a_side_that_is_not_evaluated_is_typed_all_the_same() {
 }
 
 #[test]
-fn an_error_of_types_leaves_the_state_alone() {
+fn a_type_error_leaves_the_state_unchanged() {
     let lambda = parse_lambda("spread(\"f\") + abs(\"g\") > 1.0").expect("parses");
     let compiled = Compiled::new(&lambda, Expected::Bool).expect("compiles");
     let (mut state, tags) = (FunctionState::default(), Tags::default());
@@ -157,7 +157,7 @@ fn a_name_of_a_field_and_a_tag_fails_where_it_is_not_evaluated_too() {
 }
 
 #[test]
-fn what_does_not_fit_is_said_in_the_known_words() {
+fn type_errors_match_kapacitor() {
     check(&[
         (
             "'x' > 1",
@@ -202,6 +202,10 @@ fn what_does_not_fit_is_said_in_the_known_words() {
         (
             "sqrt(\"gone\")",
             "! Cannot call function \"sqrt\" argument \"gone\" is missing, values in scope are [\"b\", \"both\", \"both\", \"f\", \"host\", \"i\", \"nil\", \"s\", \"zero\"]",
+        ),
+        (
+            "sqrt(1 +\n  \"i\")",
+            "! Cannot call function \"sqrt\" with args (1 + \"i\": int), available signatures are [(float)].",
         ),
         ("bool(2)", "! error calling \"bool\": cannot convert 2 to boolean"),
         (
@@ -291,6 +295,11 @@ fn mathematics_agrees_with_go() {
         ("logb(0.0)", "f-Inf"),
         ("max(1.0, 2.0)", "f2"),
         ("min(1.0, 2.0)", "f1"),
+        ("1.0 / min(0.0, -0.0)", "f-Inf"),
+        ("1.0 / max(-0.0, 0.0)", "f+Inf"),
+        ("min(log(-1.0), 1.0)", "fNaN"),
+        ("min(log(-1.0), log(0.0))", "f-Inf"),
+        ("pow10(-9223372036854775807)", "f0"),
         ("mod(-7.0, 3.0)", "f-1"),
         ("mod(1.0, 0.0)", "fNaN"),
         ("pow(2.0, 3.0)", "f8"),
@@ -352,13 +361,14 @@ fn strings_are_counted_in_bytes() {
         ("regexReplace(/a*/, 'b', '-')", "-b-"),
         ("regexReplace(/(.)/, 'ab', '$10')", ""),
         ("regexReplace(/(?P<x>b+)/, 'abb', '<${x}>')", "a<bb>"),
+        ("humanBytes(0)", "0 B"),
         ("humanBytes(9)", "9 B"),
         ("humanBytes(8200000)", "8.2 MB"),
         ("humanBytes(82000000.0)", "82 MB"),
     ]);
 }
 
-/// What a hostile script tried: all of it must end before it has taken the memory.
+/// Hostile expressions must fail before they exhaust the memory.
 #[test]
 fn texts_that_grow_without_end_are_errors() {
     let (ones, names) = ("$1".repeat(6_000), "a$0${0}".repeat(3_000));
@@ -371,7 +381,7 @@ fn texts_that_grow_without_end_are_errors() {
         [&*once; 20].join(" + "),
     ] {
         let error = run(&text, Expected::Any).expect_err("too long");
-        assert!(error.ends_with("the text gets longer than 1 MiB"), "{error}");
+        assert!(error.ends_with("the resulting string exceeds 1 MiB"), "{error}");
     }
     check(&[
         ("strLength(regexReplace(/(.)(.)/, 'abcd', '$$1$2$$$x'))", "i8"),
@@ -382,7 +392,7 @@ fn texts_that_grow_without_end_are_errors() {
 }
 
 #[test]
-fn times_are_told_in_the_servers_zone() {
+fn time_parts_use_the_members_zone() {
     // 2017-07-14 is a Friday; the zone of the tests is two hours east.
     check(&[
         ("unixNano(\"time\")", "i1500000000000000000"),
@@ -397,7 +407,7 @@ fn times_are_told_in_the_servers_zone() {
 }
 
 #[test]
-fn presence_is_asked_and_branches_are_chosen() {
+fn is_present_and_if_work() {
     check(&[
         ("isPresent(\"gone\")", "false"),
         ("isPresent(\"i\")", "true"),
@@ -427,7 +437,7 @@ fn series(text: &str, values: &[f64]) -> Vec<String> {
 }
 
 #[test]
-fn stateful_functions_remember() {
+fn stateful_functions_keep_state() {
     assert_eq!(series("count()", &[5.0, 5.0]), ["i1", "i2"]);
     assert_eq!(series("spread(\"v\")", &[1.0, 2.0, 10.0, 3.0]), ["f0", "f1", "f9", "f9"]);
     assert_eq!(series("sigma(\"v\")", &[1.0, 1.0, 1.0]), ["f0", "f0", "f0"]);
@@ -446,11 +456,11 @@ fn an_inlined_lambda_keeps_one_state_for_all_groups() {
     use crate::ast::{Expr, ExprKind};
     let inner = parse_lambda("count()").expect("valid").expr;
     let kind = ExprKind::Lambda(inner);
-    let expr = Expr { pos: crate::Pos::default(), kind, comment: None, depth: 2 };
+    let expr = Expr { pos: crate::ast::Pos::default(), kind, comment: None, depth: 2 };
     let compiled = Compiled::new(&Lambda { expr: Arc::new(expr) }, Expected::Any).expect("valid");
     let env = Env { now: NOW, zone: &TimeZone::UTC, seed: 7, work: &Work::default() };
     for n in 1..4 {
-        let value = compiled.eval(&mut FunctionState::default(), &Empty, &env).expect("valid");
+        let value = compiled.eval(&mut FunctionState::default(), &Event, &env).expect("valid");
         assert_eq!(value, LValue::Int(n));
     }
 }
@@ -477,7 +487,7 @@ impl Scope for Event {
 }
 
 #[test]
-fn a_place_may_know_more_names() {
+fn a_context_can_add_names() {
     let extra = Extra {
         functions: &[("changed", LKind::Bool), ("level", LKind::Int)],
         constants: &[("WARNING", 2)],
@@ -509,12 +519,19 @@ const KNOWN: &str = "abs acos acosh asin asinh atan atan2 atanh bool*4 cbrt ceil
     strSubstring strToLower strToUpper strTrim strTrimLeft strTrimPrefix strTrimRight strTrimSpace \
     strTrimSuffix string*5 tan tanh trunc unixNano weekday y0 y1 year yn";
 
+fn function_names() -> Vec<&'static str> {
+    let mut names: Vec<_> = function::all().map(|function| function.name).collect();
+    names.sort_unstable();
+    names
+}
+
 #[test]
 fn every_function_of_kapacitor_is_known() {
     let mut names = BTreeSet::new();
     for word in KNOWN.split_whitespace() {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
-        let found = function::find(name).unwrap_or_else(|| panic!("{name} is unknown"));
+        let found = function::all().find(|known| known.name == name);
+        let found = found.unwrap_or_else(|| panic!("{name} is unknown"));
         assert_eq!(found.signatures.len().to_string(), count, "{name}");
         names.insert(name);
     }
@@ -568,7 +585,7 @@ proptest! {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a small stack is that of a thread of its own")]
+#[expect(clippy::disallowed_methods, reason = "only a new thread can have a small stack")]
 fn deep_expressions_need_little_stack() {
     let nested =
         |(open, close): (&str, &str)| format!("{}\"f\"{}", open.repeat(90), close.repeat(90));

@@ -1,96 +1,40 @@
-//! Strings: lengths and places are in bytes, sets of characters in code points.
+//! String functions. Lengths and indexes count bytes; character sets consist of code points.
 
-use model::Str;
-
-use super::function::{Function, Run, Signature, unfit};
+use super::function::{Body, Function, Outcome, Signature, function, invalid_arguments};
 use super::operator::truncate;
-use super::{Env, LKind, LValue};
-use crate::limit::Text;
-use LKind as K;
+use super::{Env, LKind as K, LValue};
+use crate::limit::check_length;
+use Body::{CharSet, Text, Texts};
 
 const TEST: &[Signature] = &[(&[K::Str, K::Str], K::Bool)];
-const PLACE: &[Signature] = &[(&[K::Str, K::Str], K::Int)];
-const CHANGE: &[Signature] = &[(&[K::Str], K::Str)];
-const CUT: &[Signature] = &[(&[K::Str, K::Str], K::Str)];
+const INDEX: &[Signature] = &[(&[K::Str, K::Str], K::Int)];
+const MAP: &[Signature] = &[(&[K::Str], K::Str)];
+const TRIM: &[Signature] = &[(&[K::Str, K::Str], K::Str)];
+const BYTES: &[Signature] = &[(&[K::Float], K::Str), (&[K::Int], K::Str)];
 
-/// A function of two texts. What it looks at is their lengths together (`+`), or one for each character of the other
-/// (`*`).
-macro_rules! pair {
-    ($name:literal, $signatures:expr, $work:tt, |$s:ident, $t:ident| $value:expr) => {
-        Function {
-            name: $name,
-            signatures: $signatures,
-            run: Run::Env(|args, env| match args {
-                [LValue::Str($s), LValue::Str($t)] => {
-                    env.work.spend($s.len() $work $t.len())?;
-                    Ok(LValue::from($value))
-                }
-                _ => Err(unfit()),
-            }),
-        }
-    };
-}
-
-macro_rules! single {
-    ($name:literal, $signatures:expr, |$s:ident| $value:expr) => {
-        Function {
-            name: $name,
-            signatures: $signatures,
-            run: Run::Pure(|args| match args {
-                [LValue::Str($s)] => Ok(LValue::from($value)),
-                _ => Err(unfit()),
-            }),
-        }
-    };
-}
-
-pub(super) const FUNCTIONS: &[Function] = &[
-    pair!("strContains", TEST, +, |s, t| s.contains(&**t)),
-    pair!("strContainsAny", TEST, *, |s, t| s.contains(|c| t.contains(c))),
-    pair!("strCount", PLACE, +, |s, t| if t.is_empty() {
-        s.chars().count() + 1
-    } else {
-        s.matches(&**t).count()
-    }),
-    pair!("strHasPrefix", TEST, +, |s, t| s.starts_with(&**t)),
-    pair!("strHasSuffix", TEST, +, |s, t| s.ends_with(&**t)),
-    pair!("strIndex", PLACE, +, |s, t| s.find(&**t)),
-    pair!("strIndexAny", PLACE, *, |s, t| s.find(|c| t.contains(c))),
-    pair!("strLastIndex", PLACE, +, |s, t| s.rfind(&**t)),
-    pair!("strLastIndexAny", PLACE, *, |s, t| s.rfind(|c| t.contains(c))),
-    single!("strLength", &[(&[K::Str], K::Int)], |s| s.len()),
-    Function {
-        name: "strReplace",
-        signatures: &[(&[K::Str, K::Str, K::Str, K::Int], K::Str)],
-        run: Run::Pure(replace),
-    },
-    Function {
-        name: "strSubstring",
-        signatures: &[(&[K::Str, K::Int, K::Int], K::Str)],
-        run: Run::Pure(substring),
-    },
-    single!("strToLower", CHANGE, |s| lower(s)),
-    single!("strToUpper", CHANGE, |s| upper(s)),
-    pair!("strTrim", CUT, *, |s, t| s.trim_matches(|c| t.contains(c)).to_owned()),
-    pair!("strTrimLeft", CUT, *, |s, t| s.trim_start_matches(|c| t.contains(c)).to_owned()),
-    pair!("strTrimPrefix", CUT, +, |s, t| s.strip_prefix(&**t).unwrap_or(s).to_owned()),
-    pair!("strTrimRight", CUT, *, |s, t| s.trim_end_matches(|c| t.contains(c)).to_owned()),
-    single!("strTrimSpace", CHANGE, |s| s.trim().to_owned()),
-    pair!("strTrimSuffix", CUT, +, |s, t| s.strip_suffix(&**t).unwrap_or(s).to_owned()),
-    Function {
-        name: "regexReplace",
-        signatures: &[(&[K::Regex, K::Str, K::Str], K::Str)],
-        run: Run::Env(regex_replace),
-    },
-    Function {
-        name: "humanBytes",
-        signatures: &[(&[K::Float], K::Str), (&[K::Int], K::Str)],
-        run: Run::Pure(|args| match args {
-            [LValue::Int(n)] => Ok(human_bytes(*n as u64).into()),
-            [LValue::Float(f)] => Ok(human_bytes(truncate(*f) as u64).into()),
-            _ => Err(unfit()),
-        }),
-    },
+pub(super) const ALL: &[Function] = &[
+    function("strContains", TEST, Texts(|s, t| s.contains(t).into())),
+    function("strContainsAny", TEST, CharSet(|s, t| s.contains(|c| t.contains(c)).into())),
+    function("strCount", INDEX, Texts(|s, t| s.matches(t).count().into())),
+    function("strHasPrefix", TEST, Texts(|s, t| s.starts_with(t).into())),
+    function("strHasSuffix", TEST, Texts(|s, t| s.ends_with(t).into())),
+    function("strIndex", INDEX, Texts(|s, t| s.find(t).into())),
+    function("strIndexAny", INDEX, CharSet(|s, t| s.find(|c| t.contains(c)).into())),
+    function("strLastIndex", INDEX, Texts(|s, t| s.rfind(t).into())),
+    function("strLastIndexAny", INDEX, CharSet(|s, t| s.rfind(|c| t.contains(c)).into())),
+    function("strLength", &[(&[K::Str], K::Int)], Text(|s| s.len().into())),
+    function("strReplace", &[(&[K::Str, K::Str, K::Str, K::Int], K::Str)], Body::Pure(replace)),
+    function("strSubstring", &[(&[K::Str, K::Int, K::Int], K::Str)], Body::Pure(substring)),
+    function("strToLower", MAP, Text(|s| LValue::Str(lower(s).into()))),
+    function("strToUpper", MAP, Text(|s| LValue::Str(upper(s).into()))),
+    function("strTrim", TRIM, CharSet(|s, t| s.trim_matches(|c| t.contains(c)).into())),
+    function("strTrimLeft", TRIM, CharSet(|s, t| s.trim_start_matches(|c| t.contains(c)).into())),
+    function("strTrimPrefix", TRIM, Texts(|s, t| s.strip_prefix(t).unwrap_or(s).into())),
+    function("strTrimRight", TRIM, CharSet(|s, t| s.trim_end_matches(|c| t.contains(c)).into())),
+    function("strTrimSpace", MAP, Text(|s| s.trim().into())),
+    function("strTrimSuffix", TRIM, Texts(|s, t| s.strip_suffix(t).unwrap_or(s).into())),
+    function("regexReplace", &[(&[K::Regex, K::Str, K::Str], K::Str)], Body::Env(regex_replace)),
+    function("humanBytes", BYTES, Body::Pure(human_bytes)),
 ];
 
 impl From<bool> for LValue {
@@ -105,56 +49,56 @@ impl From<usize> for LValue {
     }
 }
 
-/// A place, or -1.
+/// An index, or -1.
 impl From<Option<usize>> for LValue {
     fn from(value: Option<usize>) -> Self {
         Self::Int(value.map_or(-1, |at| at as i64))
     }
 }
 
-impl From<String> for LValue {
-    fn from(value: String) -> Self {
+impl From<&str> for LValue {
+    fn from(value: &str) -> Self {
         Self::Str(value.into())
     }
 }
 
-/// First `n` occurrences, all when negative. An empty `old` stands before every code point and at
-/// the end.
-fn replace(args: &[LValue]) -> Result<LValue, String> {
+/// Replaces the first `n` occurrences, or all if `n` is negative. An empty `old` matches before every
+/// code point and at the end.
+fn replace(args: &[LValue]) -> Outcome {
     let [LValue::Str(s), LValue::Str(old), LValue::Str(new), LValue::Int(n)] = args else {
-        return Err(unfit());
+        return Err(invalid_arguments());
     };
-    let (mut text, mut end) = (Text::default(), 0);
+    let (mut text, mut end) = (String::new(), 0);
     for (at, found) in s.match_indices(&**old).take(usize::try_from(*n).unwrap_or(usize::MAX)) {
-        text.push(&s[end..at])?;
-        text.push(new)?;
+        text.extend([&s[end..at], new]);
+        check_length(text.len())?;
         end = at + found.len();
     }
-    text.push(&s[end..])?;
-    Ok(LValue::Str(text.into()))
+    Ok(LValue::Str((text + &s[end..]).into()))
 }
 
-/// Every match gives way to `by`, in which `$1`, `$name` and `${name}` stand for what was matched.
-fn regex_replace(args: &[LValue], env: &Env<'_>) -> Result<LValue, String> {
+/// Replaces every match with `by`, in which `$1`, `$name` and `${name}` refer to capture groups.
+fn regex_replace(args: &[LValue], env: &Env<'_>) -> Outcome {
     let [LValue::Regex(pattern), LValue::Str(s), LValue::Str(by)] = args else {
-        return Err(unfit());
+        return Err(invalid_arguments());
     };
-    let (mut text, mut end) = (Text::default(), None);
+    let (mut text, mut end) = (String::new(), None);
     for found in pattern.matches(s, env.work)? {
         let Some(whole) = found.get(0) else { continue };
         env.work.spend(by.len())?;
-        text.push(&s[end.unwrap_or(0)..whole.start()])?;
+        text.push_str(&s[end.unwrap_or(0)..whole.start()]);
         for piece in pieces(by) {
-            text.append(|text| found.expand(piece, text))?;
+            found.expand(piece, &mut text);
+            check_length(text.len())?;
         }
         end = Some(whole.end());
     }
     let Some(end) = end else { return Ok(args[1].clone()) };
-    text.push(&s[end..])?;
-    Ok(LValue::Str(text.into()))
+    Ok(LValue::Str((text + &s[end..]).into()))
 }
 
-/// A replacement in pieces that name one group at most: all at once they may take any memory.
+/// Splits a replacement into pieces with at most one group each, so that the length of the result can
+/// be checked after each group.
 fn pieces(mut by: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let begin = if by.starts_with("$$") { 2 } else { by.chars().next()?.len_utf8() };
@@ -165,11 +109,11 @@ fn pieces(mut by: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Bytes from start up to stop. A cut inside a code point leaves replacement characters, since
-/// text is UTF-8 everywhere else.
-fn substring(args: &[LValue]) -> Result<LValue, String> {
+/// Returns the bytes from `start` up to `stop`. A code point that is cut in half becomes a replacement
+/// character, because all strings must be UTF-8.
+fn substring(args: &[LValue]) -> Outcome {
     let [LValue::Str(s), LValue::Int(start), LValue::Int(stop)] = args else {
-        return Err(unfit());
+        return Err(invalid_arguments());
     };
     for index in [start, stop] {
         if *index < 0 {
@@ -183,11 +127,10 @@ fn substring(args: &[LValue]) -> Result<LValue, String> {
     if from > to {
         return Err(format!("start index too large for strSubstring: {start} > {stop}"));
     }
-    let text: Str = String::from_utf8_lossy(&s.as_bytes()[from..to]).into();
-    Ok(LValue::Str(text))
+    Ok(LValue::Str(String::from_utf8_lossy(&s.as_bytes()[from..to]).into()))
 }
 
-/// Code point by code point, as Go does: what would become several stays.
+/// Maps each code point, like Go. A code point that would map to several stays unchanged.
 fn lower(text: &str) -> String {
     text.chars().map(|c| if c == 'İ' { 'i' } else { only(c, c.to_lowercase()) }).collect()
 }
@@ -203,15 +146,18 @@ fn only(c: char, mut mapped: impl Iterator<Item = char>) -> char {
     }
 }
 
-fn human_bytes(bytes: u64) -> String {
+fn human_bytes(args: &[LValue]) -> Outcome {
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-    if bytes < 10 {
-        return format!("{bytes} B");
-    }
-    let exponent = (libm::log(bytes as f64) / libm::log(1000.0)).floor();
+    let bytes = match args {
+        [LValue::Int(n)] => *n as u64,
+        [LValue::Float(f)] => truncate(*f) as u64,
+        _ => return Err(invalid_arguments()),
+    };
+    let exponent = (libm::log(bytes.max(1) as f64) / libm::log(1000.0)).floor();
     let value = (bytes as f64 / libm::pow(1000.0, exponent) * 10.0 + 0.5).floor() / 10.0;
     let unit = UNITS[(exponent as usize).min(UNITS.len() - 1)];
-    if value < 10.0 { format!("{value:.1} {unit}") } else { format!("{value:.0} {unit}") }
+    let places = usize::from(bytes >= 10 && value < 10.0);
+    Ok(LValue::Str(format!("{value:.places$} {unit}").into()))
 }
 
 #[cfg(test)]
@@ -219,7 +165,7 @@ mod tests {
     use crate::lambda::tests::run;
     use crate::lambda::{Expected, LValue};
 
-    /// A megabyte against a megabyte, or a regular expression that looks at all the rest again and again.
+    /// A megabyte against a megabyte, or a regex that rereads the rest of the string for each match.
     #[test]
     fn work_on_texts_ends_soon() {
         let long = |text: &str, n: usize| text.repeat(n);
@@ -238,7 +184,7 @@ mod tests {
             format!("{x} == {x}{}", long(&format!(" AND {x} < {y}"), 10)),
         ] {
             let error = run(&text, Expected::Bool).expect_err("it takes too long");
-            assert!(error.ends_with("works on its texts for too long"), "{error:.300}");
+            assert!(error.ends_with("processes too much text"), "{error:.300}");
         }
         let words = long("some words ", 3_000);
         let text = format!("strLength(regexReplace(/\\s+/, '{words}', '_'))");

@@ -1,55 +1,41 @@
-//! What expressions compute with.
-
-use std::fmt;
+//! The values of lambda expressions.
 
 use model::{Duration, Str, Time, Value};
 
 use crate::Pattern;
 
-/// A value inside an expression.
+/// A value inside a lambda.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LValue {
-    /// `TRUE`
     Bool(bool),
-    /// `5`
     Int(i64),
-    /// `5.0`
     Float(f64),
-    /// `'x'`
     Str(Str),
-    /// `5m`
     Duration(Duration),
     /// `"time"` or `now()`
     Time(Time),
-    /// `/x/`
     Regex(Pattern),
-    /// A reference to nothing.
+    /// A reference to a name that does not exist.
     Missing,
 }
 
-/// The kind of an [`LValue`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// The type of an [`LValue`]. `Display` gives the name in Kapacitor's messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum LKind {
-    /// `boolean`
+    #[strum(serialize = "boolean")]
     Bool,
-    /// `int`
     Int,
-    /// `float`
     Float,
-    /// `string`
+    #[strum(serialize = "string")]
     Str,
-    /// `duration`
     Duration,
-    /// `time`
     Time,
-    /// `regex`
     Regex,
-    /// `missing`
     Missing,
 }
 
 impl LValue {
-    /// The kind of this value.
     pub fn kind(&self) -> LKind {
         match self {
             Self::Bool(_) => LKind::Bool,
@@ -63,7 +49,7 @@ impl LValue {
         }
     }
 
-    /// As a field; times, regexes and missing have none.
+    /// Converts to a field value; `None` for times, regexes and missing values.
     pub fn into_field(self) -> Option<Value> {
         match self {
             Self::Bool(v) => Some(Value::Bool(v)),
@@ -76,7 +62,7 @@ impl LValue {
     }
 }
 
-/// A field's value; one filled with null counts as missing.
+/// A field that was filled with null counts as missing.
 impl From<&Value> for LValue {
     fn from(value: &Value) -> Self {
         match value {
@@ -87,21 +73,5 @@ impl From<&Value> for LValue {
             Value::Duration(v) => Self::Duration(*v),
             Value::Nil => Self::Missing,
         }
-    }
-}
-
-/// The words of Kapacitor's messages.
-impl fmt::Display for LKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Bool => "boolean",
-            Self::Int => "int",
-            Self::Float => "float",
-            Self::Str => "string",
-            Self::Duration => "duration",
-            Self::Time => "time",
-            Self::Regex => "regex",
-            Self::Missing => "missing",
-        })
     }
 }

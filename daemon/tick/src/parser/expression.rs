@@ -1,266 +1,215 @@
 //! Expressions: chains, lambdas, lists, and binary expressions by precedence climbing.
 
-use std::sync::Arc;
-
-use super::{Parsed, Parser, VALUE, append, check_depth, literal};
+use super::{Parser, append, literal};
 use crate::Diagnostic;
 use crate::ast::{
-    BinaryOp, Call, ChainOp, Comment, Expr, ExprKind, Link, LinkTarget, MAX_DEPTH, Pos, UnaryOp,
+    BinaryOp, Call, ChainOp, Comment, Expr, ExprKind, Ident, Link, LinkTarget, MAX_DEPTH, Pos,
+    UnaryOp,
 };
-use crate::lexer::{Lexeme, Token};
+use crate::lexer::Token;
 
-impl Parser<'_> {
-    /// A chain, a lambda, a list or a binary expression.
-    pub(super) fn expression(&mut self) -> Result<Parsed, Diagnostic> {
-        self.enter()?;
-        let parsed = match self.peek().token {
+/// Maximum nesting of parentheses, calls and unary operators. Each level uses the parser's stack.
+const MAX_NESTING: u32 = 200;
+
+const EXPECTED_VALUE: &str =
+    r#""number","string","duration","identifier","TRUE","FALSE","==","(","-","!""#;
+
+type Parsed = Result<Expr, Diagnostic>;
+
+/// A method that parses one kind of expression.
+type Rule<'a> = fn(&mut Parser<'a>) -> Parsed;
+
+impl<'a> Parser<'a> {
+    /// Parses a chain, a lambda, a list or a binary expression.
+    pub(super) fn expression(&mut self) -> Parsed {
+        self.nested(|parser| match parser.peek().token {
             Token::Identifier => {
-                let head = self.name_or_call(true)?;
-                if chain_op(self.peek().token).is_some() {
-                    self.chain(head)
+                let head = parser.name_or_call(Self::expression)?;
+                if parser.chain_op().is_some() {
+                    parser.chain(head)
                 } else {
-                    self.binary(head, 0)
+                    parser.binary(head, 0)
                 }
             }
-            Token::Lambda => self.lambda(),
-            Token::LeftBracket => self.list(),
-            _ => self.binary_expression(),
-        }?;
-        self.nest -= 1;
-        Ok(parsed)
+            Token::Lambda => {
+                let (comment, pos) = (parser.take_comment(), parser.next().pos);
+                node(pos, ExprKind::Lambda(parser.binary_expression()?.into()), comment)
+            }
+            Token::Symbol("[") => {
+                let (comment, pos) = (parser.take_comment(), parser.next().pos);
+                node(pos, ExprKind::List(parser.items(Self::list_item, "]")?), comment)
+            }
+            _ => parser.binary_expression(),
+        })
     }
 
-    fn chain(&mut self, head: Parsed) -> Result<Parsed, Diagnostic> {
+    fn nested(&mut self, rule: Rule<'a>) -> Parsed {
+        self.nesting += 1;
+        check_depth(self.nesting, MAX_NESTING, self.peek().pos)?;
+        let parsed = rule(self);
+        self.nesting -= 1;
+        parsed
+    }
+
+    fn chain_op(&mut self) -> Option<ChainOp> {
+        self.peek().text.parse().ok()
+    }
+
+    fn chain(&mut self, head: Expr) -> Parsed {
         let mut links = Vec::new();
-        let mut depth = head.expr.depth;
-        let mut place = head.place;
-        while let Some(op) = chain_op(self.peek().token) {
-            let mut comment = self.take_comment();
-            let op_pos = self.next().start;
-            let op_pos = self.pos(op_pos);
-            place = op_pos;
-            let name = self.expect(Token::Identifier)?;
-            append(&mut comment, self.passed_comment());
-            let pos = self.pos(name.start);
-            let target = if op == ChainOp::Chain || self.peek().token == Token::LeftParen {
-                let call = self.call(name, true)?;
-                depth = depth.max(depth_of(&call.args));
-                LinkTarget::Call(call)
+        while let Some(op) = self.chain_op() {
+            let (mut comment, op_pos) = (self.take_comment(), self.next().pos);
+            let name = self.identifier(&mut comment)?;
+            let target = if op == ChainOp::Chain || self.sees("(") {
+                LinkTarget::Call(self.call(&name, Self::expression)?)
             } else {
-                LinkTarget::Name(self.slice(name).into())
+                LinkTarget::Name(name.name)
             };
-            links.push(Link { op, op_pos, pos, comment, target });
+            links.push(Link { op, op_pos, pos: name.pos, comment, target });
         }
-        let pos = head.expr.pos;
-        let kind = ExprKind::Chain { head: Box::new(head.expr), links };
-        node(pos, place, kind, None, depth + 1)
+        node(head.pos, ExprKind::Chain { head: head.into(), links }, None)
     }
 
-    /// A name, or a call of it. `full`: its arguments may be chains, lambdas and lists.
-    fn name_or_call(&mut self, full: bool) -> Result<Parsed, Diagnostic> {
-        let comment = self.take_comment();
-        let name = self.expect(Token::Identifier)?;
-        let pos = self.pos(name.start);
-        if self.peek().token == Token::LeftParen {
-            let call = self.call(name, full)?;
-            let depth = depth_of(&call.args) + 1;
-            return node(pos, pos, ExprKind::Call(call), comment, depth);
+    fn name_or_call(&mut self, argument: Rule<'a>) -> Parsed {
+        let mut comment = None;
+        let name = self.identifier(&mut comment)?;
+        if self.sees("(") {
+            return node(name.pos, ExprKind::Call(self.call(&name, argument)?), comment);
         }
-        let kind = ExprKind::Identifier(self.slice(name).into());
-        node(pos, pos, kind, comment, 1)
+        node(name.pos, ExprKind::Identifier(name.name), comment)
     }
 
-    fn call(&mut self, name: Lexeme, full: bool) -> Result<Call, Diagnostic> {
-        self.expect(Token::LeftParen)?;
-        let line = self.pos(name.start).line;
-        let mut args = Vec::new();
-        let mut multi_line = false;
-        while self.peek().token != Token::RightParen {
-            let arg = if full { self.expression()? } else { self.binary_expression()? };
-            multi_line = arg.place.line != line || starts_with_comment(&arg.expr);
-            args.push(arg.expr);
-            if self.peek().token != Token::Comma {
-                break;
-            }
-            self.next();
-        }
-        self.expect(Token::RightParen)?;
-        Ok(Call { name: self.slice(name).into(), args, multi_line })
+    fn call(&mut self, name: &Ident, argument: Rule<'a>) -> Result<Call, Diagnostic> {
+        self.expect(Token::Symbol("("))?;
+        let args = self.items(argument, ")")?;
+        let multi_line = args.last().is_some_and(|last| starts_new_line(name.pos.line, last));
+        Ok(Call { name: name.name.clone(), args, multi_line })
     }
 
-    fn list(&mut self) -> Result<Parsed, Diagnostic> {
-        let comment = self.take_comment();
-        let start = self.expect(Token::LeftBracket)?.start;
-        let start = self.pos(start);
+    /// Parses comma-separated items up to and including `close`.
+    fn items(&mut self, item: Rule<'a>, close: &'static str) -> Result<Vec<Expr>, Diagnostic> {
         let mut items = Vec::new();
-        while self.peek().token != Token::RightBracket {
-            let lexeme = self.peek();
-            items.push(match lexeme.token {
-                Token::Identifier | Token::String | Token::Star => self.literal()?.expr,
-                _ => return Err(self.unexpected(lexeme, r#""identifier","string","*""#)),
-            });
-            if self.peek().token != Token::Comma {
+        while !self.sees(close) {
+            items.push(item(self)?);
+            if !self.sees(",") {
                 break;
             }
             self.next();
         }
-        self.expect(Token::RightBracket)?;
-        node(start, start, ExprKind::List(items), comment, 2)
+        self.expect(Token::Symbol(close)).map(|_| items)
     }
 
-    fn lambda(&mut self) -> Result<Parsed, Diagnostic> {
-        let comment = self.take_comment();
-        let start = self.expect(Token::Lambda)?.start;
-        let start = self.pos(start);
-        let inner = self.binary_expression()?.expr;
-        let depth = inner.depth + 1;
-        node(start, start, ExprKind::Lambda(Arc::new(inner)), comment, depth)
+    fn list_item(&mut self) -> Parsed {
+        let lexeme = self.peek();
+        match lexeme.token {
+            Token::Identifier | Token::String | Token::Symbol("*") => self.literal(),
+            _ => Err(self.unexpected(lexeme, r#""identifier","string","*""#)),
+        }
     }
 
-    pub(super) fn binary_expression(&mut self) -> Result<Parsed, Diagnostic> {
+    pub(super) fn binary_expression(&mut self) -> Parsed {
         let first = self.primary()?;
         self.binary(first, 0)
     }
 
-    /// Precedence climbing; every operator is left-associative.
-    fn binary(&mut self, mut left: Parsed, min: u8) -> Result<Parsed, Diagnostic> {
-        while let Token::Operator(op) = self.peek().token {
-            if op.precedence() < min {
-                break;
-            }
-            let comment = self.take_comment();
-            let op_start = self.next().start;
-            let mut right = self.primary()?;
-            while let Token::Operator(next) = self.peek().token {
-                if next.precedence() <= op.precedence() {
-                    break;
-                }
-                right = self.binary(right, next.precedence())?;
-            }
-            append(&mut leading(&mut left.expr).comment, comment);
-            let apart = left.place.line != right.place.line;
-            let kind = ExprKind::Binary {
-                op,
-                multi_line: apart || starts_with_comment(&right.expr),
-                parens: false,
-                left: Box::new(left.expr),
-                right: Box::new(right.expr),
-            };
-            left = self.binary_node(op_start, kind)?;
+    /// Extends `left` with operators of at least precedence `min`. All are left-associative.
+    fn binary(&mut self, mut left: Expr, min: u8) -> Parsed {
+        while let Token::Operator(op) = self.peek().token
+            && op.precedence() >= min
+        {
+            append(leading_comment(&mut left), self.take_comment());
+            let pos = self.next().pos;
+            let first = self.primary()?;
+            let right = Box::new(self.binary(first, op.precedence() + 1)?);
+            let multi_line = starts_new_line(line_of(&left), &right);
+            let kind = ExprKind::Binary { op, left: left.into(), right, parens: false, multi_line };
+            left = node(pos, kind, None)?;
         }
         Ok(left)
     }
 
-    fn binary_node(&self, at: usize, kind: ExprKind) -> Result<Parsed, Diagnostic> {
-        let depth = match &kind {
-            ExprKind::Binary { left, right, .. } => left.depth.max(right.depth) + 1,
-            _ => 1,
-        };
-        let pos = self.pos(at);
-        node(pos, pos, kind, None, depth)
+    fn primary(&mut self) -> Parsed {
+        self.nested(|parser| match parser.peek().token {
+            Token::Symbol("(") => parser.parenthesized(),
+            Token::Identifier => parser.name_or_call(Self::binary_expression),
+            Token::Operator(BinaryOp::Minus) => parser.unary(UnaryOp::Minus),
+            Token::Symbol("!") => parser.unary(UnaryOp::Not),
+            _ => parser.literal(),
+        })
     }
 
-    fn primary(&mut self) -> Result<Parsed, Diagnostic> {
-        self.enter()?;
-        let parsed = match self.peek().token {
-            Token::LeftParen => self.parenthesized(),
-            Token::Identifier => self.name_or_call(false),
-            Token::Operator(BinaryOp::Minus) => self.unary(UnaryOp::Minus),
-            Token::Not => self.unary(UnaryOp::Not),
-            _ => self.literal(),
-        }?;
-        self.nest -= 1;
-        Ok(parsed)
-    }
-
-    /// Parentheses around anything but a binary expression, and doubled ones, leave no trace.
-    fn parenthesized(&mut self) -> Result<Parsed, Diagnostic> {
+    /// The tree keeps only one pair of parentheses, and only around a binary expression.
+    fn parenthesized(&mut self) -> Parsed {
         let mut comment = self.take_comment();
-        self.expect(Token::LeftParen)?;
-        let Parsed { mut expr, place } = self.binary_expression()?;
-        self.expect(Token::RightParen)?;
+        self.next();
+        let mut expr = self.binary_expression()?;
+        self.expect(Token::Symbol(")"))?;
         append(&mut comment, expr.comment.take());
-        expr.comment = comment;
         if let ExprKind::Binary { parens, .. } = &mut expr.kind {
             *parens = true;
         }
-        Ok(Parsed { expr, place })
+        Ok(Expr { comment, ..expr })
     }
 
-    fn unary(&mut self, op: UnaryOp) -> Result<Parsed, Diagnostic> {
-        let mut comment = self.take_comment();
-        let start = self.next().start;
-        let start = self.pos(start);
-        let mut operand = self.primary()?.expr;
+    fn unary(&mut self, op: UnaryOp) -> Parsed {
+        let (mut comment, pos) = (self.take_comment(), self.next().pos);
+        let mut operand = Box::new(self.primary()?);
         append(&mut comment, operand.comment.take());
-        let depth = operand.depth + 1;
-        let kind = ExprKind::Unary { op, operand: Box::new(operand) };
-        node(start, start, kind, comment, depth)
+        node(pos, ExprKind::Unary { op, operand }, comment)
     }
 
-    fn literal(&mut self) -> Result<Parsed, Diagnostic> {
-        let comment = self.take_comment();
-        let lexeme = self.peek();
-        let pos = self.pos(lexeme.start);
-        let text = self.slice(lexeme);
+    fn literal(&mut self) -> Parsed {
+        let (comment, lexeme) = (self.take_comment(), self.next());
+        let (text, pos) = (lexeme.text, lexeme.pos);
         let kind = match lexeme.token {
             Token::Number => literal::number(text),
             Token::Duration => literal::duration(text),
             Token::Regex => literal::regex(text, &mut self.regexes),
             Token::String => Ok(literal::string(text)),
-            Token::True => Ok(ExprKind::Bool(true)),
-            Token::False => Ok(ExprKind::Bool(false)),
-            Token::Star => Ok(ExprKind::Star),
-            Token::Reference => Ok(ExprKind::Reference(literal::unquote(text, '"'))),
+            Token::Symbol("TRUE" | "FALSE") => Ok(ExprKind::Bool(text == "TRUE")),
+            Token::Symbol("*") => Ok(ExprKind::Star),
+            Token::Reference => Ok(ExprKind::Reference(literal::unquote(text))),
             Token::Identifier => Ok(ExprKind::Identifier(text.into())),
-            _ => return Err(self.unexpected(lexeme, VALUE)),
+            _ => return Err(self.unexpected(lexeme, EXPECTED_VALUE)),
         };
-        self.next();
-        let kind = kind.map_err(|e| Diagnostic::new(pos, format!("parser: {e}")))?;
-        node(pos, pos, kind, comment, 1)
+        node(pos, kind.map_err(|e| Diagnostic::new(pos, format!("parser: {e}")))?, comment)
     }
 }
 
-/// An expression of `depth` levels, whose errors name `pos`; lines break by `place`.
-fn node(
-    pos: Pos,
-    place: Pos,
-    kind: ExprKind,
-    comment: Option<Comment>,
-    depth: u32,
-) -> Result<Parsed, Diagnostic> {
-    check_depth(depth, MAX_DEPTH, pos)?;
-    Ok(Parsed { expr: Expr { pos, kind, comment, depth }, place })
+fn node(pos: Pos, kind: ExprKind, comment: Option<Comment>) -> Parsed {
+    let expr = Expr { comment, ..Expr::new(pos, kind) };
+    check_depth(expr.depth, MAX_DEPTH, pos).map(|()| expr)
 }
 
-fn chain_op(token: Token) -> Option<ChainOp> {
-    match token {
-        Token::Pipe => Some(ChainOp::Chain),
-        Token::Dot => Some(ChainOp::Property),
-        Token::At => Some(ChainOp::Dynamic),
-        _ => None,
+fn check_depth(depth: u32, limit: u32, pos: Pos) -> Result<(), Diagnostic> {
+    if depth <= limit {
+        return Ok(());
+    }
+    let text = format!("parser: expression is nested too deeply at {pos}; the limit is {limit}");
+    Err(Diagnostic::new(pos, text))
+}
+
+/// The comment of the element that is printed first.
+fn leading_comment(expr: &mut Expr) -> &mut Option<Comment> {
+    match &mut expr.kind {
+        ExprKind::Binary { parens: false, left, .. } => leading_comment(left),
+        _ => &mut expr.comment,
     }
 }
 
-fn depth_of(args: &[Expr]) -> u32 {
-    args.iter().map(|arg| arg.depth).max().unwrap_or(0)
-}
-
-/// The element that is printed first: where a comment of the whole expression belongs.
-fn leading(expr: &mut Expr) -> &mut Expr {
-    if matches!(expr.kind, ExprKind::Binary { parens: false, .. }) {
-        let ExprKind::Binary { left, .. } = &mut expr.kind else {
-            unreachable!("matched above");
-        };
-        return leading(left);
-    }
-    expr
-}
-
-/// A comment is printed before the element, so the element starts a line of its own.
-fn starts_with_comment(expr: &Expr) -> bool {
+/// The line that Kapacitor's formatter assigns to an expression: that of its last operator, if any.
+fn line_of(expr: &Expr) -> u32 {
     match &expr.kind {
-        ExprKind::Binary { parens: false, left, .. } => starts_with_comment(left),
-        _ => expr.comment.is_some(),
+        ExprKind::Chain { links, .. } if let Some(last) = links.last() => last.op_pos.line,
+        _ => expr.pos.line,
     }
+}
+
+/// True if the formatter must break the line before `expr`, which follows something on `line`.
+fn starts_new_line(line: u32, expr: &Expr) -> bool {
+    let mut first = expr;
+    while let ExprKind::Binary { parens: false, left, .. } = &first.kind {
+        first = left;
+    }
+    line_of(expr) != line || first.comment.is_some()
 }

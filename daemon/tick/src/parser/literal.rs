@@ -1,4 +1,4 @@
-//! The text of a literal to its value.
+//! Converts the text of a literal to its value.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use model::Duration;
 use crate::Pattern;
 use crate::ast::ExprKind;
 
-/// Digits, at most one dot. A leading zero and more digits are octal.
+/// Parses digits with at most one dot. An integer with a leading zero is octal.
 pub(super) fn number(text: &str) -> Result<ExprKind, String> {
     let illegal = || format!("illegal number syntax: {text:?}");
     if text.contains('.') {
@@ -19,7 +19,6 @@ pub(super) fn number(text: &str) -> Result<ExprKind, String> {
     Ok(ExprKind::Int { value, octal })
 }
 
-/// Digits and a unit, once or several times.
 pub(super) fn duration(text: &str) -> Result<ExprKind, String> {
     let value = Duration::parse_influx(text);
     let value = value
@@ -27,20 +26,19 @@ pub(super) fn duration(text: &str) -> Result<ExprKind, String> {
     Ok(ExprKind::Duration { value, literal: text.into() })
 }
 
-pub(super) fn regex(text: &str, left: &mut usize) -> Result<ExprKind, String> {
-    Pattern::parse_within(&unquote(text, '/'), left).map(ExprKind::Regex)
+pub(super) fn regex(text: &str, budget: &mut usize) -> Result<ExprKind, String> {
+    Pattern::parse_within(&unquote(text), budget).map(ExprKind::Regex)
 }
 
 pub(super) fn string(text: &str) -> ExprKind {
     match text.strip_prefix("'''").and_then(|rest| rest.strip_suffix("'''")) {
         Some(body) => ExprKind::String { value: body.into(), raw: true },
-        None => ExprKind::String { value: unquote(text, '\''), raw: false },
+        None => ExprKind::String { value: unquote(text), raw: false },
     }
 }
 
-/// What stands between the quotes; a backslash before a quote goes, any other stays.
-pub(super) fn unquote(text: &str, quote: char) -> Arc<str> {
-    let body = text.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)).unwrap_or(text);
-    let escaped = ['\\', quote].iter().collect::<String>();
-    body.replace(&escaped, quote.encode_utf8(&mut [0; 4])).into()
+/// Removes the quotes, and each backslash before an inner quote. Other backslashes stay.
+pub(super) fn unquote(text: &str) -> Arc<str> {
+    let quote = &text[..1];
+    text[1..text.len() - 1].replace(&format!("\\{quote}"), quote).into()
 }
