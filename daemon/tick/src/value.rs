@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use model::Duration;
+use strum::{EnumString, IntoStaticStr, VariantArray};
 
 use crate::ast::{Expr, ExprKind, Pos};
 use crate::{Lambda, Pattern};
@@ -12,7 +13,7 @@ use crate::{Lambda, Pattern};
 pub struct NodeRef(pub u32);
 
 /// The value of an expression in a script. Also an argument of a node's method.
-#[derive(Clone, Debug, strum::IntoStaticStr)]
+#[derive(Clone, Debug, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub enum Value {
     Bool(bool),
@@ -51,7 +52,7 @@ impl Value {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, strum::EnumString)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, EnumString, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum VarType {
     Bool,
@@ -66,6 +67,8 @@ pub enum VarType {
 }
 
 impl VarType {
+    pub const ALL: &[Self] = Self::VARIANTS;
+
     /// The keyword in scripts and in the API: `bool`.
     pub fn word(self) -> &'static str {
         self.into()

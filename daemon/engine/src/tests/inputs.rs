@@ -420,7 +420,7 @@ fn loopback_writes_back_and_refuses_to_feed_itself() {
         script,
         &["m,h=a v=1 5"],
         expect![[r#"
-            loopback x y n Tags([("h", "a"), ("t", "u")]) Fields([("v", Float(1.0))]) 5
+            loopback x y n SortedMap([("h", "a"), ("t", "u")]) SortedMap([("v", Float(1.0))]) 5
         "#]],
     );
     let own = "stream|from()|kapacitorLoopback().database('d').retentionPolicy('r')";

@@ -295,7 +295,7 @@ fn vars_of_the_user_replace_defaults_of_the_same_type() {
 
 #[test]
 fn a_template_may_lack_values() {
-    for kind in "bool int float string regex duration lambda list star".split(' ') {
+    for kind in VarType::ALL.iter().map(|kind| kind.word()) {
         let script = format!("var x {kind}\nstream|from()");
         let none = BTreeMap::new();
         assert!(run(&script, &none, true).is_ok(), "{kind:?}");
