@@ -16,8 +16,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 /// Returns to the start of the line and erases it.
 const CLEAR_LINE: &str = "\r\x1b[K";
 
-/// The text of the progress line. `None` if progress is not shown.
-static PROGRESS: Mutex<Option<String>> = Mutex::new(None);
+/// The start time of the command and the text of its progress line. `None` if progress is not shown.
+static PROGRESS: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 pub(crate) fn print(text: &str) -> io::Result<()> {
     let mut out = io::stdout();
@@ -44,13 +44,12 @@ pub(crate) fn start_progress() {
     if !io::stderr().is_terminal() {
         return;
     }
-    *progress_text() = Some("working".to_owned());
-    let start = Instant::now();
-    thread::spawn(move || {
+    *progress_state() = Some((Instant::now(), "working".to_owned()));
+    thread::spawn(|| {
         thread::sleep(PROGRESS_DELAY);
         loop {
             // The lock is held while writing, so nothing is written after `stop_progress`.
-            if let Some(text) = &*progress_text() {
+            if let Some((start, text)) = &*progress_state() {
                 let _ =
                     write!(io::stderr(), "{CLEAR_LINE}{text} ({} s)", start.elapsed().as_secs());
             }
@@ -61,19 +60,19 @@ pub(crate) fn start_progress() {
 
 /// Sets the text of the progress line.
 pub(crate) fn progress(text: &str) {
-    if let Some(current) = &mut *progress_text() {
+    if let Some((_, current)) = &mut *progress_state() {
         *current = escape(text);
     }
 }
 
 /// Removes the progress line for good. Commands that print as they run call this first.
 pub(crate) fn stop_progress() {
-    if progress_text().take().is_some() {
+    if progress_state().take().is_some_and(|(start, _)| start.elapsed() >= PROGRESS_DELAY) {
         let _ = write!(io::stderr(), "{CLEAR_LINE}");
     }
 }
 
-fn progress_text() -> MutexGuard<'static, Option<String>> {
+fn progress_state() -> MutexGuard<'static, Option<(Instant, String)>> {
     PROGRESS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -510,7 +510,7 @@ fn follow(folder: &Path, block: &str) -> String {
                 assert!(outcome.err.is_empty(), "{line}: {}", outcome.err);
                 said += &outcome.out;
             }
-            _ => panic!("what is {line:?}?"),
+            _ => panic!("unknown command {line:?}"),
         }
     }
     said
