@@ -49,17 +49,15 @@ impl Deliverer {
         self.runtime.spawn(async move {
             let (kind, options) = (handler.action().kind, &handler.action().options);
             let tried = match services.sections().element(kind, options) {
-                _ if disabled => Err(format!("handler kind {:?} is disabled here", kind.name)),
+                _ if disabled => {
+                    Err(format!("handler kind {:?} is disabled on this member", kind.name))
+                }
                 Err(text) => Err(text),
                 Ok(_) => {
-                    let made = pin!(services.attempt(
-                        kind,
-                        options,
-                        &attempt.event,
-                        handler.spec().privileged
-                    ));
-                    let made = services.crashes.watch(name_of(&attempt), made).await;
-                    made.ok_or_else(|| report_deadly(&attempt, &services.crashes))
+                    let privileged = handler.spec().privileged;
+                    let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
+                    let outcome = services.crashes.watch(name_of(&attempt), send).await;
+                    outcome.ok_or_else(|| report_set_aside(&attempt, &services.crashes))
                 }
             };
             let outcome = match tried {
@@ -69,7 +67,7 @@ impl Deliverer {
                     let event = Arc::clone(&attempt.event);
                     let is_last = move |member: &Member| member.is_last_in_line(&event);
                     let is_last = member.look(is_last).await.unwrap_or(true);
-                    if is_last { lasting(text) } else { passing(text) }
+                    if is_last { permanent(text) } else { retryable(text) }
                 }
             };
             let failed = match &outcome {
@@ -90,7 +88,7 @@ impl Deliverer {
                     attempt = attempt.number,
                     again,
                     %error,
-                    "failed to hand the event over"
+                    "failed to deliver the event"
                 );
             }
             fault::point("attempted");
@@ -107,8 +105,8 @@ fn name_of(attempt: &Attempt) -> u128 {
 }
 
 /// Tells people of a delivery that this member does not try any more, and gives the reason.
-fn report_deadly(attempt: &Attempt, crashes: &CrashGuard) -> String {
-    let why = "this member crashed twice while it delivered the event, and does not try it again";
+fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
+    let why = "this member crashed twice while delivering the event and will not try again";
     let (handler, body) = (&attempt.handler, &attempt.event.body);
     tracing::error!(
         service = "alert",
@@ -132,12 +130,12 @@ fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
 }
 
 /// Failed, but a later attempt may succeed.
-fn passing(text: impl Into<String>) -> Outcome {
+fn retryable(text: impl Into<String>) -> Outcome {
     Outcome::Failed { retryable: true, text: text.into() }
 }
 
 /// Failed, and trying again cannot help.
-fn lasting(text: impl Into<String>) -> Outcome {
+fn permanent(text: impl Into<String>) -> Outcome {
     Outcome::Failed { retryable: false, text: text.into() }
 }
 
@@ -146,6 +144,6 @@ async fn within(limit: Duration, attempt: impl Future<Output = Result<(), Outcom
     match tokio::time::timeout(limit, attempt).await {
         Ok(Ok(())) => Outcome::Delivered,
         Ok(Err(failed)) => failed,
-        Err(_) => passing(format!("no answer within {limit:?}")),
+        Err(_) => retryable(format!("no response within {limit:?}")),
     }
 }

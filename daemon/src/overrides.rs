@@ -1,7 +1,7 @@
-//! Changes of the configuration over the HTTP API: checked, kept, in effect at once, and at each start.
+//! Changes of the configuration over the HTTP API: checked, stored, in effect at once, and at each start.
 //!
-//! What is changed of receivers holds for all members of a cluster: it is kept in the map that they share. All other
-//! changes are about this host, and are kept in its store.
+//! What is changed of receivers holds for all members of a cluster: it is stored in the map that they share. All other
+//! changes are about this host, and are stored in its store.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -22,7 +22,7 @@ use crate::tls::UNUSABLE;
 const OVERRIDES: Table<Override> = Table::new("overrides");
 
 /// How long a change waits for the subscriptions it is about.
-const LINKED: Duration = Duration::from_secs(3);
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a change is refused; nothing has changed.
 #[derive(Debug)]
@@ -38,88 +38,88 @@ pub(crate) struct Overrides {
     base: Arc<Config>,
     store: Arc<Store>,
     /// One change at a time.
-    turn: tokio::sync::Mutex<()>,
-    now: RwLock<Arc<Now>>,
+    change_lock: tokio::sync::Mutex<()>,
+    applied: RwLock<Arc<Applied>>,
     /// The shared map has something else.
-    came: Notify,
+    shared_changed: Notify,
 }
 
-struct Now {
-    kept: rules::Overrides,
+struct Applied {
+    stored: rules::Overrides,
     /// With all of them that fit.
     config: Arc<Config>,
     /// The others, and why.
-    unfit: BTreeMap<String, String>,
+    invalid: BTreeMap<String, String>,
 }
 
-impl Now {
-    fn of(base: &Config, kept: rules::Overrides) -> Arc<Self> {
-        let (config, unfit) = base.overridden(&kept);
-        Arc::new(Self { kept, config: Arc::new(config), unfit })
+impl Applied {
+    fn of(base: &Config, stored: rules::Overrides) -> Arc<Self> {
+        let (config, invalid) = base.overridden(&stored);
+        Arc::new(Self { stored, config: Arc::new(config), invalid })
     }
 
     /// Logs what does not fit, but did before.
     fn warn(&self, before: &BTreeMap<String, String>) {
-        for (element, why) in self.unfit.iter().filter(|(it, _)| !before.contains_key(*it)) {
+        for (element, why) in self.invalid.iter().filter(|(it, _)| !before.contains_key(*it)) {
             tracing::warn!(
                 service = "config",
                 element,
                 why,
-                "what the API changed does not fit the configuration and has no effect"
+                "ignoring an API override that conflicts with the configuration"
             );
         }
     }
 }
 
 impl Overrides {
-    /// Reads what was changed; what does not fit the configuration any more is kept and told.
+    /// Reads what was changed; what does not fit the configuration any more is stored and told.
     pub(crate) fn open(
         base: Arc<Config>,
         store: Arc<Store>,
         member: &Member,
     ) -> Result<Self, StoreError> {
         let own = store.list(OVERRIDES)?.into_iter();
-        let now = Now::of(&base, own.chain(shared(member)).collect());
-        now.warn(&BTreeMap::new());
-        let (turn, came) = (tokio::sync::Mutex::default(), Notify::new());
-        Ok(Self { base, store, turn, now: RwLock::new(now), came })
+        let applied = Applied::of(&base, own.chain(shared(member)).collect());
+        applied.warn(&BTreeMap::new());
+        let (change_lock, shared_changed) = (tokio::sync::Mutex::default(), Notify::new());
+        Ok(Self { base, store, change_lock, applied: RwLock::new(applied), shared_changed })
     }
 
     /// The map that members share has another change.
     pub(crate) fn hear_of_change(&self) {
-        self.came.notify_one();
+        self.shared_changed.notify_one();
     }
 
     /// Follows what other members change.
     pub(crate) async fn follow(self: Arc<Self>, member: MemberHandle) {
         loop {
-            self.came.notified().await;
-            let _turn = self.turn.lock().await;
-            self.take_shared(&member).await;
+            self.shared_changed.notified().await;
+            let _change_lock = self.change_lock.lock().await;
+            self.load_shared(&member).await;
         }
     }
 
     /// Has the shared changes as the map has them.
-    async fn take_shared(&self, member: &MemberHandle) {
+    async fn load_shared(&self, member: &MemberHandle) {
         let Ok(shared) = member.look(shared).await else { return };
-        let mut kept = self.now().kept.clone();
-        kept.retain(|path, _| !rules::is_shared(path));
-        kept.extend(shared);
-        let new = Now::of(&self.base, kept);
+        let mut stored = self.applied().stored.clone();
+        stored.retain(|path, _| !rules::is_shared(path));
+        stored.extend(shared);
+        let new = Applied::of(&self.base, stored);
         let old = mem::replace(
-            &mut *self.now.write().unwrap_or_else(PoisonError::into_inner),
+            &mut *self.applied.write().unwrap_or_else(PoisonError::into_inner),
             new.clone(),
         );
-        new.warn(&old.unfit);
+        new.warn(&old.invalid);
     }
 
-    fn now(&self) -> Arc<Now> {
-        self.now.read().unwrap_or_else(PoisonError::into_inner).clone()
+    fn applied(&self) -> Arc<Applied> {
+        self.applied.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// With everything that was changed.
     pub(crate) fn shown(&self) -> Arc<Config> {
-        self.now().config.clone()
+        self.applied().config.clone()
     }
 
     /// What the services work with.
@@ -140,27 +140,28 @@ impl Overrides {
         path: &str,
         update: Update,
     ) -> Result<(), Refused> {
-        let _turn = self.turn.lock().await;
-        let old = self.now();
-        let (kept, given) = rules::update(&old.kept, &self.base.settings, path, update)
+        let _change_lock = self.change_lock.lock().await;
+        let old = self.applied();
+        let (stored, given) = rules::update(&old.stored, &self.base.settings, path, update)
             .map_err(|why| Refused::Request(format!("failed to apply update: {why}")))?;
-        let new = Now::of(&self.base, kept);
-        let is_new =
-            |element: &String| given.as_ref() == Some(element) || !old.unfit.contains_key(element);
-        if let Some((element, why)) = new.unfit.iter().find(|(element, _)| is_new(element)) {
+        let new = Applied::of(&self.base, stored);
+        let is_new = |element: &String| {
+            given.as_ref() == Some(element) || !old.invalid.contains_key(element)
+        };
+        if let Some((element, why)) = new.invalid.iter().find(|(element, _)| is_new(element)) {
             let text = format!("failed to override configuration {element}: {why}");
             return Err(Refused::Request(text));
         }
         let failed =
             |why: String| Refused::Failed(format!("failed to update configuration {path}: {why}"));
-        let changes = difference(&old.kept, &new.kept);
+        let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
             let text = |it| serde_json::to_string(it).expect("an override has text keys").into();
             let changes = changes
                 .map(|(path, it)| (SpecKey::Override { path: path.as_str().into() }, it.map(text)));
             let shared = member.command(Command::Share(changes.collect())).await;
             shared.map_err(|why| failed(why.to_string()))?;
-            self.take_shared(member).await;
+            self.load_shared(member).await;
             tracing::info!(service = "config", path, "configuration changed over the API");
             return Ok(());
         }
@@ -173,9 +174,9 @@ impl Overrides {
         });
         let write = || self.store.write(&changes.collect::<Result<Vec<_>, _>>()?);
         tokio::task::block_in_place(write).map_err(|e| failed(e.to_string()))?;
-        *self.now.write().unwrap_or_else(PoisonError::into_inner) = new;
+        *self.applied.write().unwrap_or_else(PoisonError::into_inner) = new;
         tracing::info!(service = "config", path, "configuration changed over the API");
-        subscription_syncs.follow(change).await.done(LINKED).await;
+        subscription_syncs.follow(change).await.done(SUBSCRIPTION_TIMEOUT).await;
         Ok(())
     }
 }

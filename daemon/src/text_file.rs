@@ -21,6 +21,14 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     String::from_utf8(read(path)?).map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))
 }
 
+/// Like [`read_text`], but fails if the file is larger than `limit` bytes.
+pub(crate) fn read_text_within(path: &Path, limit: u64) -> io::Result<String> {
+    if path.metadata()?.len() > limit {
+        return Err(io::Error::other(format!("the file is larger than {limit} bytes")));
+    }
+    read_text(path)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

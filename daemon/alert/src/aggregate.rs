@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
-use model::{Duration, Fields, Str, Tags, Time};
+use model::{Duration, Str, Time};
 use template::{Mode, Object, Template, Value};
 
-use crate::handler::aggregate::{Aggregate as Options, DEFAULT_MESSAGE};
-use crate::{Body, Data, Details, Event, Level, Positions, Row, Series, Source};
+use crate::{Body, Details, Event, Handler, Level, Positions, SeriesRow, Source};
+
+const DEFAULT_MESSAGE: &str = "Received {{ .Count }} events in the last {{.Interval}}.";
 
 /// Most rows a summary carries; events beyond are counted and their messages and rows left out.
-pub const MAX_SUMMARY_ROWS: usize = 10_000;
+const MAX_SUMMARY_ROWS: usize = 10_000;
 
 /// Most bytes of messages a summary's details carry.
-pub const MAX_SUMMARY_DETAILS: usize = 1 << 20;
+const MAX_SUMMARY_DETAILS: usize = 1 << 20;
 
 /// One aggregate handler. Windows are aligned to multiples of the interval (wall clock), so that
 /// every member that got the same events makes the same summary. What is in an open window is lost
@@ -21,9 +22,13 @@ pub const MAX_SUMMARY_DETAILS: usize = 1 << 20;
 /// Inputs: [`Aggregate::collect`], [`Aggregate::handle_timeout`]; ask [`Aggregate::poll_timeout`]
 /// after each.
 pub struct Aggregate {
-    options: Options,
-    /// The message; `None` is the default, or a text that is no template.
-    message: Option<Template>,
+    /// Event id of the summaries.
+    id: Str,
+    /// Topic of the summaries.
+    topic: Str,
+    interval: Duration,
+    /// A template over `.Count` and `.Interval`, or the parse error.
+    message: Result<Template, String>,
     source: Source,
     window: Option<Window>,
     positions: Positions,
@@ -38,33 +43,35 @@ struct Window {
     time: Time,
     duration: Duration,
     details: String,
-    rows: Vec<Row>,
+    rows: Vec<SeriesRow>,
     hops: u8,
 }
 
 impl Aggregate {
-    /// A handler of `topic` with id `handler`.
-    pub fn new(topic: &str, handler: &str, options: Options) -> Self {
-        let default = options.message == DEFAULT_MESSAGE;
-        let message =
-            (!default).then(|| Template::parse("message", &options.message, Mode::Text).ok());
-        Self {
-            message: message.flatten(),
-            options,
-            source: Source::of_handler(topic, handler),
+    /// Returns `None` if the handler is of another kind.
+    pub fn of(handler: &Handler) -> Option<Self> {
+        let (spec, action) = (handler.spec(), handler.action());
+        let options = (action.kind.name == "aggregate").then_some(&action.options)?;
+        let message = Some(options.text("message")).filter(|message| !message.is_empty());
+        Some(Self {
+            id: options.text("id").into(),
+            topic: options.text("topic").into(),
+            interval: options.duration("interval"),
+            message: Template::parse("message", message.unwrap_or(DEFAULT_MESSAGE), Mode::Text),
+            source: Source::of_handler(&spec.topic, &spec.id),
             window: None,
             positions: Positions::default(),
             omitted: 0,
-        }
+        })
     }
 
     /// Takes an event into the window of `now` (wall clock). Returns the summary of an older window
     /// that this closes.
     pub fn collect(&mut self, now: Time, event: &Event) -> Option<Event> {
         let closed = self.handle_timeout(now);
-        let interval = self.options.interval;
+        let start = now.0 - now.0.rem_euclid(self.interval.0);
         let window = self.window.get_or_insert_with(|| Window {
-            end: window_end(now, interval),
+            end: Time(start.saturating_add(self.interval.0)),
             count: 0,
             level: Level::Ok,
             time: Time(i64::MIN),
@@ -98,48 +105,22 @@ impl Aggregate {
     /// when the events went round more often than the hop limit allows.
     pub fn handle_timeout(&mut self, now: Time) -> Option<Event> {
         let window = self.window.take_if(|window| window.end <= now)?;
-        let id: Str = self.options.id.as_str().into();
-        let hops = window.hops + 1;
-        if hops > crate::MAX_HOPS {
+        if window.hops >= crate::MAX_HOPS {
             return None;
         }
-        let message = self.message(window.count);
-        let body = Body {
-            position: self.positions.next(&id, window.end),
-            id,
-            message: message.into(),
+        let summary = Summary { count: window.count, interval: self.interval };
+        let message = self.message.as_ref().map_err(Clone::clone).and_then(|t| t.render(&summary));
+        let mut body = Body {
+            position: self.positions.next(&self.id, window.end),
+            message: message.unwrap_or_else(|error| error).into(),
             details: Details::of_text(window.details.into()),
-            time: window.time,
             duration: window.duration,
             level: window.level,
-            data: Data {
-                name: "".into(),
-                task: "".into(),
-                category: "".into(),
-                group: "".into(),
-                tags: Tags::empty(),
-                fields: Fields::empty(),
-                recoverable: false,
-                series: Series::Rows(window.rows.into()),
-            },
-            quiet: false,
             source: self.source.clone(),
+            ..Body::of_rows(&self.id, "", window.time, window.rows)
         };
-        let mut event = Event::new(self.options.topic.as_str().into(), Arc::new(body));
-        event.hops = hops;
-        Some(event)
-    }
-
-    /// The message; where its template fails, the reason.
-    fn message(&self, count: u64) -> String {
-        let interval = self.options.interval;
-        match &self.message {
-            None if self.options.message == DEFAULT_MESSAGE => {
-                format!("Received {count} events in the last {}.", interval.to_go_string())
-            }
-            None => self.options.message.clone(),
-            Some(template) => template.render(&Summary { count, interval }).unwrap_or_else(|e| e),
-        }
+        body.data.recoverable = false;
+        Some(Event { hops: window.hops + 1, ..Event::new(self.topic.clone(), Arc::new(body)) })
     }
 
     /// Wall-clock time at which to call [`Aggregate::handle_timeout`].
@@ -153,10 +134,10 @@ impl Aggregate {
     }
 }
 
-/// The first multiple of `interval` after `now`.
-fn window_end(now: Time, interval: Duration) -> Time {
-    let start = now.0 - now.0.rem_euclid(interval.0);
-    Time(start.saturating_add(interval.0))
+/// Validates the message template of an `aggregate` handler.
+pub(crate) fn check_message(text: &str) -> Result<(), String> {
+    Template::parse("message", text, Mode::Text)?
+        .check(&Summary { count: 1, interval: Duration(1) })
 }
 
 /// What the message's template is rendered over.
@@ -184,14 +165,18 @@ mod tests {
     use super::*;
     use crate::data::tests::event;
 
+    fn with_message(message: &str) -> Aggregate {
+        let options = serde_json::json!({
+            "id": "sum", "interval": 10_000_000_000_i64, "topic": "all", "message": message,
+        });
+        let spec =
+            serde_json::json!({"id": "agg", "topic": "t", "kind": "aggregate", "options": options});
+        let spec = serde_json::from_value(spec).expect("a spec");
+        Aggregate::of(&Handler::compile(Arc::new(spec)).expect("valid")).expect("an aggregate")
+    }
+
     fn aggregate() -> Aggregate {
-        let options = Options {
-            id: "sum".into(),
-            interval: Duration::from_secs(10),
-            topic: "all".into(),
-            message: DEFAULT_MESSAGE.into(),
-        };
-        Aggregate::new("t", "agg", options)
+        with_message("")
     }
 
     const fn at(secs: i64) -> Time {
@@ -233,9 +218,7 @@ mod tests {
 
     #[test]
     fn the_message_is_a_template_over_count_and_interval() {
-        let mut options = aggregate().options;
-        options.message = "{{ .Count }}x{{ .Interval }}".into();
-        let mut aggregate = Aggregate::new("t", "agg", options);
+        let mut aggregate = with_message("{{ .Count }}x{{ .Interval }}");
         aggregate.collect(at(1), &event("t", "a", Level::Info, 1));
         let summary = aggregate.handle_timeout(at(10)).expect("the window is over");
         assert_eq!(&*summary.body.message, "1x10s");

@@ -1,46 +1,34 @@
 //! Alert data: the JSON that `post`, `tcp`, `log` and `exec` send, and what URL templates see.
 
-use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::iter::once;
 use std::sync::Arc;
 
+use model::{Duration, Tags};
 use template::{Mode, Object, Template, Value};
 
-use crate::{Event, Level, json};
+use crate::{Body, Event, Level, RowValues, json};
 
 impl Event {
-    /// Appends the alert data as one line of JSON: fixed field order, HTML-safe, newline at the end.
-    pub fn write_alert_data(&self, out: &mut String) {
-        let body = &*self.body;
-        out.push_str("{\"id\":");
-        json::write_string(out, &body.id);
-        out.push_str(",\"message\":");
-        json::write_string(out, &body.message);
-        out.push_str(",\"details\":");
-        json::write_string(out, &body.details());
-        out.push_str(",\"time\":");
-        json::write_time(out, body.time);
-        out.push_str(",\"duration\":");
-        json::write_int(out, body.duration.0);
-        out.push_str(",\"level\":\"");
-        out.push_str(body.level.name());
-        out.push_str("\",\"data\":");
-        self.write_result(out);
-        out.push_str(",\"previousLevel\":\"");
-        out.push_str(self.previous.name());
-        out.push_str("\",\"recoverable\":");
-        out.push_str(if body.data.recoverable { "true" } else { "false" });
-        out.push_str("}\n");
-    }
-
-    /// The alert data line.
+    /// The alert data as one line of JSON, with a trailing newline, as the original writes it.
     pub fn alert_data(&self) -> String {
-        let mut out = String::with_capacity(1024);
-        self.write_alert_data(&mut out);
+        let (body, mut out) = (&*self.body, String::with_capacity(1024));
+        out.push_str("{\"id\":");
+        json::write_string(&mut out, &body.id);
+        out.push_str(",\"message\":");
+        json::write_string(&mut out, &body.message);
+        out.push_str(",\"details\":");
+        json::write_string(&mut out, &body.details());
+        let Body { time, duration: Duration(nanos), level, .. } = body;
+        let _ = write!(out, r#","time":"{time}","duration":{nanos},"level":"{level}","data":"#);
+        self.write_result(&mut out);
+        let (previous, recoverable) = (self.previous, body.data.recoverable);
+        let _ = writeln!(out, r#","previousLevel":"{previous}","recoverable":{recoverable}}}"#);
         out
     }
 
     /// Appends the rows alone: `{"series":[…]}`.
-    pub fn write_result(&self, out: &mut String) {
+    pub(crate) fn write_result(&self, out: &mut String) {
         out.push_str("{\"series\":[");
         for (i, row) in self.body.rows().iter().enumerate() {
             if i > 0 {
@@ -145,7 +133,7 @@ impl Object for ResultData {
 
 /// One of `.Data.Series`.
 struct RowData {
-    rows: Arc<[crate::Row]>,
+    rows: Arc<[crate::SeriesRow]>,
     at: usize,
 }
 
@@ -156,32 +144,20 @@ impl Object for RowData {
 
     fn field(&self, name: &str) -> Option<Value> {
         let row = &self.rows[self.at];
+        let columns = once("time".into()).chain(row.columns.iter().cloned());
+        let line = |line: &RowValues| {
+            let cells = line.cells.iter().map(template_value);
+            Value::List(once(Value::Time(line.time.0)).chain(cells).collect())
+        };
         Some(match name {
             "Name" => Value::Str(row.name.clone()),
-            "Tags" => {
-                let tags = row.tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
-                Value::Tags(tags.collect::<BTreeMap<_, _>>().into())
-            }
-            "Columns" => Value::List(
-                std::iter::once(Value::Str("time".into()))
-                    .chain(row.columns.iter().map(|c| Value::Str(c.clone())))
-                    .collect(),
-            ),
-            "Values" => Value::List(
-                row.values
-                    .iter()
-                    .map(|line| {
-                        Value::List(
-                            std::iter::once(Value::Time(line.time.0))
-                                .chain(line.cells.iter().map(template_value))
-                                .collect(),
-                        )
-                    })
-                    .collect(),
-            ),
+            "Tags" => template_tags(&row.tags),
+            "Columns" => Value::List(columns.map(Value::Str).collect()),
+            "Values" => Value::List(row.values.iter().map(line).collect()),
             _ => return None,
         })
     }
+
     fn type_name(&self) -> &'static str {
         "models.Row"
     }
@@ -194,6 +170,11 @@ impl Object for RowData {
             _ => "values",
         }
     }
+}
+
+pub(crate) fn template_tags(tags: &Tags) -> Value {
+    let tags = tags.iter().map(|(key, value)| (key.to_string(), Value::Str(value.clone())));
+    Value::Tags(Arc::new(tags.collect()))
 }
 
 /// A field value as templates see it.
@@ -210,10 +191,10 @@ pub fn template_value(value: &model::Value) -> Value {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use model::{Duration, Time};
+    use model::Time;
 
     use super::*;
-    use crate::{Body, Data, Details, Position, Series, Source};
+    use crate::{Data, Details, Position, Series, Source};
 
     /// A CRITICAL event of the task `al` over a point `kiln,bay=a t=35`.
     pub(crate) fn body() -> Body {

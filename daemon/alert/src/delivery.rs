@@ -1,17 +1,16 @@
-//! Delivery: what is pending for each handler, in which order it is attempted, and when it is given up.
+//! Delivery: the pending events of each handler, the order of attempts, retries and timeouts.
 //!
-//! A machine without IO. Inputs: [`Delivery::offer`], [`Delivery::cancel`],
-//! [`Delivery::handle_outcome`], [`Delivery::handle_timeout`] and the changes of handlers. After any
-//! of them poll, in this order: [`Delivery::poll_finished`] until `None`, [`Delivery::poll_attempt`]
-//! until `None` (start each attempt and report its outcome, exactly once), then
-//! [`Delivery::poll_timeout`] for when to call [`Delivery::handle_timeout`]. `now` is monotonic.
+//! A state machine without I/O. Inputs: [`Delivery::offer`], [`Delivery::cancel`],
+//! [`Delivery::handle_outcome`], [`Delivery::handle_timeout`] and changes of handlers. After any
+//! input, poll in this order: [`Delivery::poll_finished`] until `None`, [`Delivery::poll_attempt`]
+//! until `None` (start each attempt and report its outcome exactly once), then
+//! [`Delivery::poll_timeout`]. `now` is monotonic.
 //!
-//! Rules: the first attempts of one handler start in the order of offers, several at a time
-//! over different event ids, one at a time per id, each after an end or a short stagger. What failed is retried after a growing, jittered
-//! pause, in slots of its own; only later events of the same id wait for it. After a timeout an event is given up,
-//! but not before it was tried. Every end is counted.
+//! The first attempts of a handler start in the order of the offers. Events with different ids are
+//! sent concurrently, events with the same id one at a time. Failed attempts are retried with
+//! exponential backoff in separate slots, so they delay only later events with the same id. An
+//! event is given up after the timeout. The caller limits how many events it offers.
 
-mod backoff;
 mod queue;
 #[cfg(test)]
 mod tests;
@@ -23,17 +22,16 @@ use std::time::Duration;
 
 use model::Str;
 use rustc_hash::FxHashMap;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Event;
-use backoff::Backoff;
 use queue::Queue;
 
-/// Names a handler: inline handlers belong to the anonymous topic of their node.
+/// Identifies a handler. Inline handlers belong to the anonymous topic of their node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HandlerName {
-    /// Topic it listens to.
     pub topic: Str,
-    /// Its id within the topic.
+    /// The handler's id within the topic.
     pub handler: Str,
 }
 
@@ -43,217 +41,149 @@ impl fmt::Display for HandlerName {
     }
 }
 
-/// Limits and pauses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryLimits {
     /// `[alert] delivery-timeout`: an event is given up when it has waited this long.
     pub timeout: Duration,
-    /// `[alert] topic-buffer-length`: most events pending for one handler.
-    pub entries: usize,
-    /// Most bytes of events pending for one handler.
-    pub bytes: usize,
-    /// Pause before the second attempt; doubles with each further one.
-    pub pause_min: Duration,
-    /// Longest pause between attempts.
-    pub pause_max: Duration,
-    /// While a first attempt runs, the next one starts when one has ended, or this long after the
-    /// last start: one that hangs delays the others by no more than this; for a receiver that takes
-    /// longer, ever more run at a time while events wait.
+    /// While a first attempt runs, the next one starts when an attempt ends, or this long after the
+    /// last start. So a hanging attempt barely delays the others, and concurrency grows for a slow
+    /// receiver.
     pub stagger: Duration,
-    /// The same while no more than [`DeliveryLimits::CALM`] events wait to be started: a receiver
-    /// that answers within this time gets them in the order of the topic, over all event ids.
+    /// Replaces `stagger` while at most [`DeliveryLimits::SHORT_QUEUE`] events wait. A receiver that
+    /// responds within this time gets all events in the order of the topic.
     pub ordered_stagger: Duration,
 }
 
 impl DeliveryLimits {
-    /// First attempts of one handler at a time, and, apart from them, as many retries.
+    /// Concurrent first attempts per handler. The same number of retries may run in addition.
     pub const PARALLEL: usize = 32;
 
-    /// Most waiting events for which `ordered_stagger` holds; with more, speed matters more than order.
-    pub const CALM: usize = 8;
+    /// When more events than this are waiting, throughput matters more than order.
+    pub const SHORT_QUEUE: usize = 8;
 }
 
 impl Default for DeliveryLimits {
     fn default() -> Self {
         Self {
             timeout: Duration::from_hours(1),
-            entries: 5_000,
-            bytes: 64 << 20,
-            pause_min: Duration::from_millis(500),
-            pause_max: Duration::from_mins(1),
             stagger: Duration::from_millis(2),
             ordered_stagger: Duration::from_millis(50),
         }
     }
 }
 
-/// Names an attempt until its outcome is reported.
+/// Pause before the second attempt. It doubles with each further attempt.
+const MIN_PAUSE: Duration = Duration::from_millis(500);
+const MAX_PAUSE: Duration = Duration::from_mins(1);
+
+/// Identifies an attempt until its outcome is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
-/// Something to try now, once.
+/// A single attempt that the caller must start now.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// To be given to [`Delivery::handle_outcome`].
+    /// Pass this to [`Delivery::handle_outcome`].
     pub token: Token,
-    /// The handler.
     pub handler: HandlerName,
-    /// The key it was offered with.
+    /// The key that the event was offered with.
     pub key: u128,
-    /// What to deliver.
     pub event: Arc<Event>,
     /// 1 for the first attempt.
     pub number: u32,
 }
 
-/// What came of an attempt.
+/// The result of an attempt. `text` is the reason, for logs and status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It arrived.
     Delivered,
-    /// It did not.
     Failed {
-        /// Whether trying again may help.
         retryable: bool,
-        /// Why, for logs and status.
         text: String,
     },
-    /// It did not, and the receiver says when to come again.
+    /// The receiver asks for a retry after this time.
     Busy {
-        /// After how long.
         after: Duration,
-        /// Why, for logs and status.
         text: String,
     },
 }
 
-impl Outcome {
-    /// The outcome of an HTTP answer: any 2xx is success; 4xx but 408, 425 and 429 is final; the rest
-    /// may be tried again.
-    pub fn of_http_status(status: u16, text: impl FnOnce() -> String) -> Self {
-        match status {
-            200..300 => Self::Delivered,
-            _ => {
-                let last = (400..500).contains(&status) && !matches!(status, 408 | 425 | 429);
-                Self::Failed { retryable: !last, text: text() }
-            }
-        }
-    }
-}
-
-/// How an event ended for a handler.
+/// The final result of an event for one handler.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
-    /// Delivered.
     Delivered,
-    /// Failed for good at once.
+    /// Failed with a permanent error.
     Refused(String),
-    /// Failed until the timeout; the last reason.
+    /// Failed until the timeout. Holds the last error.
     GivenUp(String),
-    /// Not wanted any more: somebody else is done with it, or the handler is gone.
+    /// Another member has finished it, or the handler was removed.
     Cancelled,
 }
 
 /// An event that is no longer pending for a handler.
 #[derive(Clone, Debug)]
 pub struct Finished {
-    /// The handler.
     pub handler: HandlerName,
-    /// The key it was offered with.
+    /// The key that the event was offered with.
     pub key: u128,
-    /// The event.
     pub event: Arc<Event>,
-    /// How it ended.
     pub end: End,
-    /// Attempts made.
     pub attempts: u32,
 }
 
-/// The handler's queue is full; the event was not taken, and counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the handler's queue is full")]
-pub struct Full;
-
-/// What became of a handler's events, and what is pending now.
+/// Statistics of one handler.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
-    /// Events taken.
-    pub offered: u64,
-    /// Events not taken because the queue was full.
-    pub overflowed: u64,
-    /// Ends by kind.
+pub struct DeliveryCounters {
     pub delivered: u64,
-    /// Failed for good at once.
     pub refused: u64,
-    /// Failed until the timeout.
     pub given_up: u64,
-    /// Cancelled.
     pub cancelled: u64,
     /// Attempts after the first.
     pub retries: u64,
-    /// Pending now, running ones included.
+    /// Events that are pending now, including the running ones.
     pub pending: usize,
-    /// Bytes pending now.
-    pub bytes: usize,
-    /// Attempts running now.
     pub running: usize,
-    /// Why the last attempt failed; none if it did not.
+    /// `None` if the last attempt succeeded.
     pub last_error: Option<String>,
     /// When the last attempt ended.
     pub last_attempt: Duration,
 }
 
-/// The pending deliveries of one member. See the module's doc for the order of calls.
-#[derive(Debug)]
+/// The pending deliveries of one member. See the module documentation for the order of calls.
+#[derive(Debug, Default)]
 pub struct Delivery {
+    shared: Shared,
+    queues: BTreeMap<HandlerName, Queue>,
+    /// Queues that can start an attempt.
+    runnable: BTreeSet<HandlerName>,
+    timers: BTreeSet<(Duration, HandlerName)>,
+    running: FxHashMap<Token, HandlerName>,
+}
+
+/// State that all queues use.
+#[derive(Debug, Default)]
+struct Shared {
     limits: DeliveryLimits,
-    backoff: Backoff,
-    names: BTreeMap<HandlerName, usize>,
-    queues: Vec<Option<Queue>>,
-    /// Queues that may start an attempt.
-    runnable: BTreeSet<usize>,
-    /// When which queue wants [`Delivery::handle_timeout`].
-    timers: BTreeSet<(Duration, usize)>,
-    /// The queue of each running attempt.
-    running: FxHashMap<u64, usize>,
-    finished: VecDeque<Finished>,
-    last_token: u64,
-    /// The queue that started an attempt last: the next one goes first.
-    turn: usize,
-    draining: bool,
-    /// The newest time that came in.
+    seed: u64,
     now: Duration,
+    last_token: u64,
+    finished: VecDeque<Finished>,
 }
 
 impl Delivery {
-    /// Nothing pending. The seed is for the jitter of pauses.
+    /// `seed` determines the jitter of the backoff.
     pub fn new(limits: DeliveryLimits, seed: u64) -> Self {
-        Self {
-            limits,
-            backoff: Backoff::new(seed),
-            names: BTreeMap::new(),
-            queues: Vec::new(),
-            runnable: BTreeSet::new(),
-            timers: BTreeSet::new(),
-            running: FxHashMap::default(),
-            finished: VecDeque::new(),
-            last_token: 0,
-            turn: 0,
-            draining: false,
-            now: Duration::ZERO,
-        }
+        Self { shared: Shared { limits, seed, ..Shared::default() }, ..Self::default() }
     }
 
-    /// Sets how many first attempts of a handler may run at a time (at least 1); without it
+    /// Sets the number of concurrent first attempts of a handler. The default is
     /// [`DeliveryLimits::PARALLEL`]. See [`Action::parallel`](crate::handler::Action::parallel).
     pub fn set_parallel(&mut self, handler: &HandlerName, parallel: usize) {
-        let at = self.queue(handler);
-        self.queues[at].as_mut().expect("named").parallel = parallel.max(1);
-        self.refresh(at);
+        self.update(handler, |queue, _| queue.parallel = parallel.max(1));
     }
 
-    /// Takes an event for a handler. A key that is pending for it already is ignored. `since`: when somebody
-    /// could first have tried to deliver it; the timeout counts from then.
+    /// Queues an event for a handler, unless `key` is already pending for it. The timeout counts
+    /// from `since`, the earliest time at which any member could have sent the event.
     pub fn offer(
         &mut self,
         now: Duration,
@@ -261,166 +191,92 @@ impl Delivery {
         key: u128,
         event: Arc<Event>,
         since: Duration,
-    ) -> Result<(), Full> {
-        self.now = self.now.max(now);
-        let at = self.queue(handler);
-        self.last_token += 1;
-        let token = self.last_token;
-        let queue = self.queues[at].as_mut().expect("named");
-        let taken = queue.push(token, key, event, [since, now], &self.limits);
-        self.refresh(at);
-        taken
+    ) {
+        self.shared.now = self.shared.now.max(now);
+        self.update(handler, |queue, shared| queue.push(key, event, since, shared));
     }
 
-    /// Whether the handler's queue takes one more event.
-    pub fn has_room(&self, handler: &HandlerName) -> bool {
-        let queue = self.names.get(handler).and_then(|at| self.queues[*at].as_ref());
-        queue.is_none_or(|queue| queue.has_room(0, &self.limits))
-    }
-
-    /// No further attempt is wanted. One that runs is not stopped: it ends as delivered or refused, or, if it
-    /// might be tried again, as cancelled. False when nothing was pending.
+    /// Prevents further attempts. A running attempt continues; if it fails with a retryable error,
+    /// the event ends as cancelled. Returns false if the key was not pending.
     pub fn cancel(&mut self, handler: &HandlerName, key: u128) -> bool {
-        let Some(&at) = self.names.get(handler) else { return false };
-        let queue = self.queues[at].as_mut().expect("named");
-        let found = queue.cancel(key, &mut self.finished);
-        self.refresh(at);
-        found
+        self.queues.contains_key(handler)
+            && self.update(handler, |queue, shared| queue.cancel(key, shared))
     }
 
-    /// The handler is gone: cancels what is pending for it.
+    /// Cancels all pending events of a handler. Outcomes of its running attempts will be ignored.
     pub fn remove_handler(&mut self, handler: &HandlerName) {
-        let Some(at) = self.names.remove(handler) else { return };
-        let mut queue = self.queues[at].take().expect("named");
-        queue.cancel_all(&mut self.finished);
-        self.runnable.remove(&at);
+        let Some(mut queue) = self.queues.remove(handler) else { return };
+        queue.cancel_all(&mut self.shared);
+        self.runnable.remove(handler);
         if let Some(timer) = queue.timer {
-            self.timers.remove(&(timer, at));
+            self.timers.remove(&(timer, handler.clone()));
         }
-        // Outcomes of its running attempts find no queue any more and are ignored.
-        self.running.retain(|_, queue| *queue != at);
+        self.running.retain(|_, name| name != handler);
     }
 
-    /// What came of an attempt. Unknown tokens (of removed handlers) are ignored.
     pub fn handle_outcome(&mut self, now: Duration, token: Token, outcome: Outcome) {
-        self.now = self.now.max(now);
-        let Some(at) = self.running.remove(&token.0) else { return };
-        let Some(queue) = self.queues[at].as_mut() else { return };
-        queue.end_attempt(
-            now,
-            token.0,
-            outcome,
-            &self.limits,
-            &mut self.backoff,
-            &mut self.finished,
-        );
-        self.refresh(at);
-    }
-
-    /// Time has passed: retries become due, old events are given up.
-    pub fn handle_timeout(&mut self, now: Duration) {
-        self.now = self.now.max(now);
-        while let Some(&(due, at)) = self.timers.first() {
-            if due > now {
-                break;
-            }
-            let queue = self.queues[at].as_mut().expect("timers belong to queues");
-            queue.pass(now, &mut self.finished);
-            self.refresh(at);
+        self.shared.now = self.shared.now.max(now);
+        if let Some(handler) = self.running.remove(&token) {
+            self.update(&handler, |queue, shared| queue.end_attempt(token.0, outcome, shared));
         }
     }
 
-    /// When to call [`Delivery::handle_timeout`].
+    /// Makes retries due and gives up old events.
+    pub fn handle_timeout(&mut self, now: Duration) {
+        self.shared.now = self.shared.now.max(now);
+        while let Some((_, handler)) = self.timers.first().filter(|(due, _)| *due <= now).cloned() {
+            self.update(&handler, Queue::handle_timeout);
+        }
+    }
+
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.timers.first().map(|(due, _)| *due)
     }
 
-    /// The next attempt to start; handlers take turns. `None` while draining.
     pub fn poll_attempt(&mut self) -> Option<Attempt> {
-        if self.draining {
-            return None;
-        }
-        let after = self.runnable.range(self.turn + 1..).next();
-        let at = *after.or_else(|| self.runnable.first())?;
-        self.turn = at;
-        let attempt =
-            self.queues[at].as_mut().expect("runnable").start_next(self.now, &self.limits);
-        self.running.insert(attempt.token.0, at);
-        self.refresh(at);
+        let handler = self.runnable.first()?.clone();
+        let attempt = self.update(&handler, |queue, shared| queue.start_next(shared));
+        self.running.insert(attempt.token, handler);
         Some(attempt)
     }
 
-    /// The next event that is no longer pending for a handler.
     pub fn poll_finished(&mut self) -> Option<Finished> {
-        self.finished.pop_front()
+        self.shared.finished.pop_front()
     }
 
-    /// Shutdown or removal from the cluster: no attempt starts any more. When [`Delivery::running`]
-    /// is 0, [`Delivery::take_pending`] gives what is left.
-    pub fn drain(&mut self) {
-        self.draining = true;
-    }
-
-    /// Attempts running now.
+    /// The number of running attempts.
     pub fn running(&self) -> usize {
         self.running.len()
     }
 
-    /// Everything that is pending, in order of handler and offer; to be handed over. Afterwards
-    /// nothing is pending, and no end is reported for these.
-    pub fn take_pending(&mut self) -> Vec<(HandlerName, u128, Arc<Event>)> {
-        let mut pending = Vec::new();
-        for at in self.names.values().copied().collect::<Vec<_>>() {
-            self.queues[at].as_mut().expect("named").take_pending(&mut pending);
-            self.refresh(at);
-        }
-        self.running.clear();
-        pending
+    /// All handlers with their counters, sorted by name.
+    pub fn counters(&self) -> impl Iterator<Item = (&HandlerName, DeliveryCounters)> {
+        self.queues.iter().map(|(name, queue)| (name, queue.counters()))
     }
 
-    /// Handlers with their counters, in order of name.
-    pub fn counters(&self) -> impl Iterator<Item = (&HandlerName, Counters)> {
-        self.names.iter().map(|(name, at)| {
-            let queue = self.queues[*at].as_ref().expect("named");
-            (name, queue.counters())
-        })
-    }
-
-    fn queue(&mut self, handler: &HandlerName) -> usize {
-        if let Some(at) = self.names.get(handler) {
-            return *at;
-        }
-        let queue = Some(Queue::new(handler.clone()));
-        let at = match self.queues.iter().position(Option::is_none) {
-            Some(free) => {
-                self.queues[free] = queue;
-                free
-            }
-            None => {
-                self.queues.push(queue);
-                self.queues.len() - 1
-            }
-        };
-        self.names.insert(handler.clone(), at);
-        at
-    }
-
-    /// Notes whether queue number `at` can start something and when it wants to be woken.
-    fn refresh(&mut self, at: usize) {
-        let queue = self.queues[at].as_mut().expect("refreshed queues exist");
-        if queue.can_start() {
-            self.runnable.insert(at);
+    /// Changes a queue, creating it if necessary, and keeps `runnable` and `timers` up to date.
+    fn update<T>(&mut self, name: &HandlerName, f: impl FnOnce(&mut Queue, &mut Shared) -> T) -> T {
+        let queue = self.queues.entry(name.clone()).or_insert_with(|| Queue::new(name.clone()));
+        let result = f(queue, &mut self.shared);
+        if queue.next_token().is_some() {
+            self.runnable.insert(name.clone());
         } else {
-            self.runnable.remove(&at);
+            self.runnable.remove(name);
         }
         let timer = queue.next_timer();
         if timer != queue.timer {
             if let Some(old) = std::mem::replace(&mut queue.timer, timer) {
-                self.timers.remove(&(old, at));
+                self.timers.remove(&(old, name.clone()));
             }
-            if let Some(new) = timer {
-                self.timers.insert((new, at));
-            }
+            self.timers.extend(timer.map(|new| (new, name.clone())));
         }
+        result
     }
+}
+
+/// The pause after attempt number `attempt` (1, 2, …), randomly shortened by up to half.
+fn backoff(attempt: u32, seed: u64) -> Duration {
+    let half = MIN_PAUSE.saturating_mul(2u32.saturating_pow(attempt - 1)).min(MAX_PAUSE) / 2;
+    let random = xxh3_64_with_seed(&attempt.to_le_bytes(), seed);
+    half + Duration::from_nanos(random % half.as_nanos() as u64)
 }

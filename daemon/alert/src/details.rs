@@ -81,7 +81,7 @@ fn default_json(body: &Body, server: &ServerInfo) -> String {
     member(&mut out, ",\"ServerID\":", &server.server_id);
     member(&mut out, "},\"ID\":", &body.id);
     out.push_str(",\"Fields\":");
-    json::write_fields(&mut out, &data.fields);
+    json::write_object(&mut out, data.fields.iter(), json::write_value);
     member(&mut out, ",\"Level\":", body.level.name());
     out.push_str(",\"Time\":");
     json::write_time(&mut out, body.time);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Details, EventState, Level, Position, Row, Series};
+use crate::{Details, EventState, Level, Position, Series, SeriesRow};
 pub use cut::MAX_EVENT_BYTES;
 pub(crate) use cut::{head, pair, text_of};
 
@@ -127,14 +127,8 @@ impl Event {
 
     /// The same event for another topic; `None` when it has made [`MAX_HOPS`] hops.
     pub fn published_to(&self, topic: Str) -> Option<Self> {
-        let hops = self.hops + 1;
-        (hops <= MAX_HOPS).then(|| Self {
-            topic,
-            previous: Level::Ok,
-            hops,
-            version: self.version,
-            body: Arc::clone(&self.body),
-        })
+        let next = || Self { topic, previous: Level::Ok, hops: self.hops + 1, ..self.clone() };
+        (self.hops < MAX_HOPS).then(next)
     }
 
     /// True when the level differs from the one the topic had: `changed()` in a match.
@@ -145,9 +139,9 @@ impl Event {
     /// Rough size in bytes, for the limits of queues.
     pub fn weight(&self) -> usize {
         let body = &*self.body;
-        let rows = match &body.series() {
+        let rows = match &body.data.series {
             Series::Point => 0,
-            Series::Rows(rows) => rows.iter().map(Row::weight).sum(),
+            Series::Rows(rows) => rows.iter().map(SeriesRow::weight).sum(),
         };
         let texts = [&body.id, &body.message, &body.data.group, &body.data.name];
         512 + texts.iter().map(|text| text.len()).sum::<usize>()
@@ -176,18 +170,13 @@ impl Body {
         }
     }
 
-    /// The rows' form.
-    pub fn series(&self) -> &Series {
-        &self.data.series
-    }
-
     /// The rows as tables; the row of a point is made up here.
-    pub fn rows(&self) -> Arc<[Row]> {
+    pub fn rows(&self) -> Arc<[SeriesRow]> {
         match &self.data.series {
             Series::Rows(rows) => Arc::clone(rows),
             Series::Point => {
                 let data = &self.data;
-                Arc::new([Row::of_parts(&data.name, &data.tags, &data.fields, self.time)])
+                Arc::new([SeriesRow::of_parts(&data.name, &data.tags, &data.fields, self.time)])
             }
         }
     }

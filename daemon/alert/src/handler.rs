@@ -5,11 +5,11 @@
 //! 2. Name the file and its static below, a line each.
 //! 3. Its section of `kapacitor.conf` stands in `daemon/src/config/schema`; it is built when the kind is.
 //! 4. Name it in `docs/tickscript.md`, and take its cases off `e2e/conformance/missing.txt`.
-//! 5. Only one that speaks a new protocol needs more: a [`Request`], and the code that makes it in `daemon/src/deliver`.
+//! 5. Only one that speaks a new protocol needs more: a [`HandlerRequest`], and the code that makes it in `daemon/src/deliver`.
 
 #![expect(clippy::unnecessary_wraps, reason = "all kinds share the type of `Work::Send`")]
 
-pub mod aggregate;
+mod aggregate;
 mod alerta;
 mod bigpanda;
 mod discord;
@@ -44,23 +44,25 @@ mod options;
 mod parameter;
 mod request;
 mod sample;
-mod section;
+mod sections;
 #[cfg(test)]
 mod tests;
 
 use serde_json::{Map, Value};
 
+use crate::schema::ConfigSection;
+
 pub use context::Context;
 use fit::{fit, fit_key, head};
-pub use kind::{Kind, KindError, Script, Work};
+pub use kind::{HandlerKind, KindError, Script, Work};
 pub use options::Options;
-pub use parameter::{Form, Parameter};
-pub use request::{Http, Mail, Publication, Record, Request};
-pub use sample::{Sample, Sets};
-pub use section::{Section, Sections};
+pub use parameter::{Form, Parameter, whole_number};
+pub use request::{HandlerRequest, Http, KafkaRecord, Mail, MqttMessage};
+use sample::Sample;
+pub use sections::Sections;
 
 /// All kinds.
-pub static KINDS: &[&Kind] = &[
+pub static KINDS: &[&HandlerKind] = &[
     &aggregate::AGGREGATE,
     &alerta::ALERTA,
     &bigpanda::BIGPANDA,
@@ -90,11 +92,16 @@ pub static KINDS: &[&Kind] = &[
     &zenoss::ZENOSS,
 ];
 
+/// The sections of `kapacitor.conf` that belong to handlers.
+pub fn sections() -> impl Iterator<Item = &'static ConfigSection> + Clone {
+    KINDS.iter().filter_map(|kind| kind.section.as_ref())
+}
+
 /// A kind with options that fit it.
 #[derive(Clone, Debug)]
 pub struct Action {
     /// The kind.
-    pub kind: &'static Kind,
+    pub kind: &'static HandlerKind,
     /// What the user set.
     pub options: Options,
 }

@@ -1,6 +1,5 @@
 //! Inhibition: a group of one alert suppresses events of a category, across tasks.
 
-use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -8,10 +7,10 @@ use model::{Str, Tags};
 use rustc_hash::FxHashMap;
 
 /// All inhibitors of a member. Cloning shares; asking costs one atomic load while none is on.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Inhibitors(Arc<Registry>);
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Registry {
     /// How many inhibitors are on.
     active: AtomicUsize,
@@ -19,6 +18,7 @@ struct Registry {
 }
 
 /// The inhibitors of a category that compare the same tags.
+#[derive(Debug)]
 struct Shape {
     keys: Vec<Str>,
     /// Tag values that are suppressed now, and by how many inhibitors.
@@ -26,6 +26,7 @@ struct Shape {
 }
 
 /// One inhibitor: a group of an alert node and one of its `.inhibit` calls. It ends when dropped.
+#[derive(Debug)]
 pub struct Inhibitor {
     registry: Arc<Registry>,
     category: Str,
@@ -57,13 +58,6 @@ fn restrict(tags: &Tags, keys: &[Str]) -> Tags {
     keys.iter()
         .map(|key| (key.clone(), tags.get(key).cloned().unwrap_or_else(|| "".into())))
         .collect()
-}
-
-impl fmt::Debug for Inhibitors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let active = self.0.active.load(Ordering::Acquire);
-        f.debug_struct("Inhibitors").field("active", &active).finish_non_exhaustive()
-    }
 }
 
 impl Inhibitor {
@@ -100,16 +94,6 @@ impl Inhibitor {
         if shapes.is_empty() {
             map.remove(&self.category);
         }
-    }
-}
-
-impl fmt::Debug for Inhibitor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Inhibitor")
-            .field("category", &self.category)
-            .field("tags", &self.tags)
-            .field("on", &self.on)
-            .finish_non_exhaustive()
     }
 }
 

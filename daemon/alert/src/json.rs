@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use model::{Fields, Tags, Time, Value};
+use model::{Str, Tags, Time, Value};
 
 /// Something that is written as one JSON document: a point or a batch in row form.
 pub trait Document {
@@ -15,7 +15,7 @@ pub trait Document {
 const FIRST_OF_SEPARATORS: u8 = 0xe2;
 
 /// Appends `text` as a JSON string: `< > &` and the line separators U+2028, U+2029 are escaped.
-pub fn write_string(out: &mut String, text: &str) {
+pub(crate) fn write_string(out: &mut String, text: &str) {
     out.reserve(text.len() + 2);
     out.push('"');
     let bytes = text.as_bytes();
@@ -55,7 +55,7 @@ pub fn write_string(out: &mut String, text: &str) {
 }
 
 /// Appends an integer.
-pub fn write_int(out: &mut String, value: i64) {
+pub(crate) fn write_int(out: &mut String, value: i64) {
     let _ = write!(out, "{value}");
 }
 
@@ -64,7 +64,7 @@ const EXACT: f64 = 9_007_199_254_740_992.0;
 
 /// Appends a float: shortest digits that read back the same; exponent form below 1e-6 and from 1e21
 /// (`1e-7`, `1e+21`). What JSON cannot say (NaN, infinities) becomes `null`.
-pub fn write_float(out: &mut String, value: f64) {
+pub(crate) fn write_float(out: &mut String, value: f64) {
     if !value.is_finite() {
         out.push_str("null");
         return;
@@ -90,44 +90,35 @@ pub fn write_value(out: &mut String, value: &Value) {
         Value::Float(f) => write_float(out, *f),
         Value::Int(i) => write_int(out, *i),
         Value::Str(s) => write_string(out, s),
-        Value::Bool(true) => out.push_str("true"),
-        Value::Bool(false) => out.push_str("false"),
+        Value::Bool(b) => out.push_str(if *b { "true" } else { "false" }),
         Value::Duration(d) => write_int(out, d.0),
         Value::Nil => out.push_str("null"),
     }
 }
 
 /// Appends a time as a string: RFC 3339, nanoseconds with trailing zeros cut, `Z`.
-pub fn write_time(out: &mut String, time: Time) {
+pub(crate) fn write_time(out: &mut String, time: Time) {
     let _ = write!(out, "\"{time}\"");
 }
 
-/// Appends tags as an object, in order of key.
-pub fn write_tags(out: &mut String, tags: &Tags) {
+/// Appends tags or fields as an object.
+pub(crate) fn write_object<'a, V: 'a>(
+    out: &mut String,
+    members: impl Iterator<Item = &'a (Str, V)>,
+    write: impl Fn(&mut String, &V),
+) {
     out.push('{');
-    for (i, (key, value)) in tags.iter().enumerate() {
-        if i > 0 {
-            out.push(',');
-        }
-        write_string(out, key);
+    for (i, (name, value)) in members.enumerate() {
+        out.push_str(if i > 0 { "," } else { "" });
+        write_string(out, name);
         out.push(':');
-        write_string(out, value);
+        write(out, value);
     }
     out.push('}');
 }
 
-/// Appends fields as an object, in order of name.
-pub fn write_fields(out: &mut String, fields: &Fields) {
-    out.push('{');
-    for (i, (name, value)) in fields.iter().enumerate() {
-        if i > 0 {
-            out.push(',');
-        }
-        write_string(out, name);
-        out.push(':');
-        write_value(out, value);
-    }
-    out.push('}');
+pub(crate) fn write_tags(out: &mut String, tags: &Tags) {
+    write_object(out, tags.iter(), |out, value| write_string(out, value));
 }
 
 #[cfg(test)]

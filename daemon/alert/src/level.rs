@@ -3,13 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::{Deserialize, Deserializer, Serialize, de};
 
 /// The level of an event, an alert node's group or a topic. Ordered: OK is lowest.
 ///
 /// As JSON it is its upper-case name, on compact wires its number (0…3).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[repr(u8)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "UPPERCASE")]
 pub enum Level {
     /// Nothing is wrong; an event of this level is a recovery.
     #[default]
@@ -47,23 +47,15 @@ impl Level {
     }
 
     /// The level of a number, if there is one.
-    pub const fn from_number(n: u8) -> Option<Self> {
-        match n {
-            0 => Some(Self::Ok),
-            1 => Some(Self::Info),
-            2 => Some(Self::Warning),
-            3 => Some(Self::Critical),
-            _ => None,
-        }
+    pub fn from_number(n: u8) -> Option<Self> {
+        Self::ALL.get(usize::from(n)).copied()
     }
 
     /// Parses the `min-level` parameter: any case, a prefix of a name is enough, empty is OK.
     pub fn parse_min(text: &str) -> Result<Self, InvalidLevel> {
         let upper = text.to_uppercase();
-        Self::ALL
-            .into_iter()
-            .find(|level| level.name().starts_with(&upper))
-            .ok_or(InvalidLevel(upper))
+        let found = Self::ALL.into_iter().find(|level| level.name().starts_with(&upper));
+        found.ok_or(InvalidLevel(upper))
     }
 }
 
@@ -78,20 +70,8 @@ impl FromStr for Level {
     type Err = InvalidLevel;
 
     fn from_str(text: &str) -> Result<Self, InvalidLevel> {
-        Self::ALL
-            .into_iter()
-            .find(|level| level.name().eq_ignore_ascii_case(text))
-            .ok_or_else(|| InvalidLevel(text.to_owned()))
-    }
-}
-
-impl Serialize for Level {
-    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
-        if s.is_human_readable() {
-            s.serialize_str(self.name())
-        } else {
-            s.serialize_u8(*self as u8)
-        }
+        let found = Self::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(text));
+        found.ok_or_else(|| InvalidLevel(text.to_owned()))
     }
 }
 

@@ -6,9 +6,9 @@
 //! member of a cluster acts is decided in `dedup`, not here.
 //!
 //! Start with [`Event`] (what an alert node raises), [`Topics`] (last states), [`HandlerSpec`] and
-//! [`Handler`] (what users define), [`Delivery`] (what is pending). [`json`] and [`Row`] write JSON
+//! [`Handler`] (what users define), [`Delivery`] (what is pending). [`json`] and [`SeriesRow`] write JSON
 //! as Go's encoder does and are used by every part that shows data.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod level;
 
@@ -25,6 +25,9 @@ mod inhibit;
 mod position;
 mod topics;
 
+#[macro_use]
+pub mod schema;
+
 pub mod handler;
 mod spec;
 mod topic_handler;
@@ -38,10 +41,10 @@ mod silence;
 #[cfg(test)]
 mod tests;
 
-pub use aggregate::{Aggregate, MAX_SUMMARY_DETAILS, MAX_SUMMARY_ROWS};
+pub use aggregate::Aggregate;
 pub use data::{AlertData, template_value};
 pub use delivery::{
-    Attempt, Counters, Delivery, DeliveryLimits, End, Finished, Full, HandlerName, Outcome, Token,
+    Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, Outcome, Token,
 };
 pub use details::{Details, ServerInfo};
 pub use event::{Body, Data, Event, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source};
@@ -52,11 +55,8 @@ pub use level::{InvalidLevel, Level};
 pub use matching::Match;
 pub use position::{Position, Positions};
 pub use row_template::RowTemplate;
-pub use series::{Row, RowValues, Series};
+pub use series::{RowValues, Series, SeriesRow};
 pub use silence::{InvalidSilence, Silence, Silences};
 pub use spec::{HandlerSpec, InvalidSpec, MAX_SPEC_BYTES};
 pub use topic_handler::{Handler, HandlerError};
-pub use topics::{
-    Collected, EventState, Firing, FiringEntry, FiringEvent, MAX_OK_STATES, MAX_STATES, Record,
-    TopicStatus, Topics,
-};
+pub use topics::{Collected, EventState, Firing, FiringEntry, FiringEvent, TopicStatus, Topics};

@@ -6,7 +6,8 @@ use jiff::tz::TimeZone;
 use model::{Fields, Tags, Time};
 use template::{Mode, Object, Template, Value};
 
-use crate::{Row, RowValues, template_value};
+use crate::data::template_tags;
+use crate::{RowValues, SeriesRow, template_value};
 
 /// A template over `.Name`, `.Tags` and `.Values` (a list of maps from column to value). Plain text
 /// is not rendered.
@@ -25,13 +26,13 @@ impl RowTemplate {
             return Ok(Self::Plain(text.to_owned()));
         }
         let template = Template::parse(name, text, Mode::TextWithJson)?.in_zone(zone.clone());
-        let row = Row::of_parts(&"test".into(), &Tags::empty(), &Fields::empty(), Time(0));
+        let row = SeriesRow::of_parts(&"test".into(), &Tags::empty(), &Fields::empty(), Time(0));
         template.check(&RowObject(row))?;
         Ok(Self::Parsed(template))
     }
 
     /// Renders over a row, which is made only when it is needed.
-    pub fn render(&self, row: impl Fn() -> Row) -> Result<String, String> {
+    pub fn render(&self, row: impl Fn() -> SeriesRow) -> Result<String, String> {
         match self {
             Self::Plain(text) => Ok(text.clone()),
             Self::Parsed(template) => template.render(&RowObject(row())),
@@ -40,7 +41,7 @@ impl RowTemplate {
 }
 
 /// A row as templates see it.
-struct RowObject(Row);
+struct RowObject(SeriesRow);
 
 impl Object for RowObject {
     fn fields(&self) -> &'static [&'static str] {
@@ -48,13 +49,10 @@ impl Object for RowObject {
     }
 
     fn field(&self, name: &str) -> Option<Value> {
-        let Row { name: measurement, tags, columns, values } = &self.0;
+        let SeriesRow { name: measurement, tags, columns, values } = &self.0;
         Some(match name {
             "Name" => Value::Str(measurement.clone()),
-            "Tags" => {
-                let tags = tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
-                Value::Tags(tags.collect::<BTreeMap<_, _>>().into())
-            }
+            "Tags" => template_tags(tags),
             "Values" => {
                 let line = |line: &RowValues| {
                     let cells = columns.iter().map(ToString::to_string).zip(line.cells.iter());

@@ -1,4 +1,4 @@
-//! Row form: how points and batches look in JSON (`name`, `tags`, `columns`, `values`).
+//! SeriesRow form: how points and batches look in JSON (`name`, `tags`, `columns`, `values`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ pub enum Series {
     /// One row made of the event's own name, tags, fields and time: the event of a stream point.
     Point,
     /// Rows: one for the event of a batch, several for an aggregate's summary.
-    Rows(Arc<[Row]>),
+    Rows(Arc<[SeriesRow]>),
 }
 
 /// A table: points that share name and tags.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Row {
+pub struct SeriesRow {
     /// Measurement; left out of the JSON when empty.
     pub name: Str,
     /// Point: all tags. Batch: the group's tags. Left out when empty.
@@ -31,7 +31,7 @@ pub struct Row {
     pub values: Vec<RowValues>,
 }
 
-/// One line of a [`Row`].
+/// One line of a [`SeriesRow`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RowValues {
     /// The point's time, the first column.
@@ -40,7 +40,7 @@ pub struct RowValues {
     pub cells: Vec<Value>,
 }
 
-impl Row {
+impl SeriesRow {
     /// The row of a stream point: all its tags, all its fields.
     pub fn of_point(point: &Point) -> Self {
         Self::of_parts(&point.name, &point.tags, &point.fields, point.time)
@@ -148,13 +148,13 @@ impl Row {
 
 impl json::Document for Point {
     fn write_json(&self, out: &mut String) {
-        Row::of_point(self).write_json(out);
+        SeriesRow::of_point(self).write_json(out);
     }
 }
 
 impl json::Document for Batch {
     fn write_json(&self, out: &mut String) {
-        Row::of_batch(self).write_json(out);
+        SeriesRow::of_batch(self).write_json(out);
     }
 }
 

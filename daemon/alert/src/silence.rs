@@ -49,13 +49,13 @@ pub enum InvalidSilence {
     #[error("a silence needs a topic, task, alert or tag; topic \"*\" silences everything")]
     MatchesAll,
     /// A tag without a pattern, as of a variable that is not set.
-    #[error("tag {0:?} has no value; * stands for any")]
+    #[error("tag {0:?} has no value; use * to match any value")]
     NoValue(String),
     /// It is over before it begins.
-    #[error("the end of a silence must be after its begin")]
+    #[error("the end of a silence must be after its beginning")]
     Times,
     /// A text that is too long.
-    #[error("{0} has more than {MAX_TEXT} bytes")]
+    #[error("{0} is longer than {MAX_TEXT} bytes")]
     TooLong(&'static str),
 }
 

@@ -8,26 +8,24 @@ use serde_json::{Map, Value};
 
 /// A topic handler as it was defined. JSON form: `{id, topic, kind, options, match}`; missing members
 /// are empty, unknown ones ignored.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct HandlerSpec {
     /// Names the handler within its topic.
-    #[serde(default)]
     pub id: String,
     /// The topic it listens to.
-    #[serde(default)]
     pub topic: String,
     /// What it does: `log`, `post`, ….
-    #[serde(default)]
     pub kind: String,
     /// Options of the kind, in order of key.
-    #[serde(default, deserialize_with = "read_options")]
+    #[serde(deserialize_with = "read_options")]
     pub options: Map<String, Value>,
     /// A lambda that selects events; empty: all.
-    #[serde(default, rename = "match")]
+    #[serde(rename = "match")]
     pub matching: String,
     /// Whether its author had the permission `exec`. Set by the member that accepts the handler, whatever the
     /// author sent.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
 }
 
@@ -78,38 +76,18 @@ impl HandlerSpec {
     }
 }
 
-/// Options may hold secrets, so only their names are shown.
+/// Options may hold secrets, so they are not shown.
 impl fmt::Debug for HandlerSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HandlerSpec")
-            .field("id", &self.id)
-            .field("topic", &self.topic)
-            .field("kind", &self.kind)
-            .field("options", &self.options.keys().collect::<Vec<_>>())
-            .field("match", &self.matching)
-            .field("privileged", &self.privileged)
-            .finish()
+        write!(f, "HandlerSpec({}/{}, {})", self.topic, self.id, self.kind)
     }
 }
 
 fn read_options<'de, D: Deserializer<'de>>(d: D) -> Result<Map<String, Value>, D::Error> {
-    Ok(sorted(Option::deserialize(d)?.unwrap_or_default()))
-}
-
-/// The same options in order of key, at every depth.
-fn sorted(map: Map<String, Value>) -> Map<String, Value> {
-    let mut entries: Vec<_> =
-        map.into_iter().map(|(key, value)| (key, sorted_value(value))).collect();
-    entries.sort_by(|a, b| a.0.cmp(&b.0));
-    entries.into_iter().collect()
-}
-
-fn sorted_value(value: Value) -> Value {
-    match value {
-        Value::Object(map) => Value::Object(sorted(map)),
-        Value::Array(list) => Value::Array(list.into_iter().map(sorted_value).collect()),
-        other => other,
-    }
+    let mut options: Map<String, Value> = Option::deserialize(d)?.unwrap_or_default();
+    options.sort_keys();
+    options.values_mut().for_each(Value::sort_all_objects);
+    Ok(options)
 }
 
 #[cfg(test)]

@@ -16,11 +16,11 @@ use crate::{Event, Glob, Level};
 pub use firing::{Firing, FiringEntry, FiringEvent};
 
 /// Most event ids whose state is OK that a topic remembers; beyond it the older half is forgotten.
-pub const MAX_OK_STATES: usize = 10_000;
+const MAX_OK_STATES: usize = 10_000;
 
 /// Most event ids that a topic remembers at all. Events of further ids are handled, but not
 /// remembered, and counted by [`Topics::overflowed`].
-pub const MAX_STATES: usize = 1_000_000;
+const MAX_STATES: usize = 1_000_000;
 
 /// What one topic remembers.
 #[derive(Clone, Copy, Debug)]
@@ -44,22 +44,11 @@ pub struct EventState {
     pub duration: Duration,
 }
 
-/// What to do with the stored record of an event id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Record {
-    /// Write the new state.
-    Put,
-    /// Delete it: the event is OK.
-    Delete,
-}
-
 /// What collecting an event came to.
 #[derive(Clone, Debug)]
 pub struct Collected {
     /// The event with its previous level, for the topic's handlers.
     pub event: Arc<Event>,
-    /// What becomes of the stored record.
-    pub record: Record,
     /// False when the topic is full and this is a further event id.
     pub remembered: bool,
 }
@@ -134,19 +123,15 @@ impl Topics {
 
     /// Takes an event in: notes its previous level, remembers its state, counts it.
     pub fn collect(&mut self, mut event: Event) -> Collected {
-        self.reopen(&event.topic);
-        let record = if event.body.level == Level::Ok { Record::Delete } else { Record::Put };
-        if !self.open.contains_key(&event.topic) {
-            self.open.insert(event.topic.clone(), Topic::default());
-        }
-        let topic = self.open.get_mut(&event.topic).expect("just made sure");
+        let limits = self.limits;
+        let topic = self.open_topic(&event.topic);
         topic.collected += 1;
-        event.previous = topic.level_of(&event.body.id).unwrap_or_default();
+        event.previous = topic.states.get(&event.body.id).map_or(Level::Ok, Entry::level);
         let event = Arc::new(event);
         let entry = Entry::Event(Arc::clone(&event));
-        let put = topic.put(event.body.id.clone(), entry, self.limits);
+        let put = topic.put(event.body.id.clone(), entry, limits);
         let remembered = self.note(put);
-        Collected { event, record, remembered }
+        Collected { event, remembered }
     }
 
     /// Whether a topic is that of an alert node without a `topic`, which is in the lists while its task runs.
@@ -157,10 +142,8 @@ impl Topics {
     /// Puts a state back: read from disk, taken from another topic, or from another member. Not
     /// counted as collected. False when the topic is full.
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) -> bool {
-        self.reopen(topic);
         let limits = self.limits;
-        let topic = self.open.entry(topic.clone()).or_default();
-        let put = topic.put(id, Entry::Restored(state), limits);
+        let put = self.open_topic(topic).put(id, Entry::Restored(state), limits);
         self.note(put)
     }
 
@@ -173,8 +156,7 @@ impl Topics {
 
     /// Makes sure that the topic exists, as a handler or a task does.
     pub fn touch(&mut self, topic: &Str) {
-        self.reopen(topic);
-        self.open.entry(topic.clone()).or_default();
+        self.open_topic(topic);
     }
 
     /// Takes a topic out of the lists; its states come back when it is touched again (they are
@@ -232,13 +214,8 @@ impl Topics {
 
     /// States of a topic with at least level `min`; `None` for an unknown topic.
     pub fn events(&self, topic: &str, min: Level) -> Option<Vec<(Str, EventState)>> {
-        let topic = self.open.get(topic)?;
-        let mut states: Vec<_> = topic
-            .states
-            .iter()
-            .filter(|(_, entry)| entry.level() >= min)
-            .map(|(id, entry)| (id.clone(), entry.state()))
-            .collect();
+        let states = self.open.get(topic)?.states.iter().filter(|(_, entry)| entry.level() >= min);
+        let mut states: Vec<_> = states.map(|(id, entry)| (id.clone(), entry.state())).collect();
         states.sort_by(|a, b| a.0.cmp(&b.0));
         Some(states)
     }
@@ -246,19 +223,6 @@ impl Topics {
     /// The state of an event id in a topic that is in the lists.
     pub fn event(&self, topic: &str, id: &str) -> Option<EventState> {
         self.open.get(topic)?.states.get(id).map(Entry::state)
-    }
-
-    /// Every state that is to be stored: of open and closed topics, OK left out, in order of topic
-    /// and id. For checkpoints and for full sync.
-    pub fn records(&self) -> impl Iterator<Item = (Str, Str, EventState)> + '_ {
-        let mut ids: Vec<(&Str, &Topic)> = self.open.iter().chain(&self.closed).collect();
-        ids.sort_by_key(|(id, _)| *id);
-        ids.into_iter().flat_map(|(id, topic)| {
-            let mut states: Vec<_> =
-                topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok).collect();
-            states.sort_by_key(|(id, _)| *id);
-            states.into_iter().map(|(event, entry)| (id.clone(), event.clone(), entry.state()))
-        })
     }
 
     /// How many events were not remembered because their topic was full.
@@ -271,23 +235,15 @@ impl Topics {
         self.forgotten
     }
 
-    fn reopen(&mut self, topic: &str) {
-        if !self.closed.is_empty()
-            && let Some((id, topic)) = self.closed.remove_entry(topic)
-        {
-            self.open.entry(id).or_insert(topic);
-        }
+    /// Returns an open topic. Reopens or creates it if necessary.
+    fn open_topic(&mut self, id: &Str) -> &mut Topic {
+        self.open.entry(id.clone()).or_insert_with(|| self.closed.remove(id).unwrap_or_default())
     }
 }
 
 impl Topic {
     fn level(&self) -> Level {
-        let highest = self.levels.iter().rposition(|count| *count > 0).unwrap_or(0);
-        Level::from_number(highest as u8).expect("one of four")
-    }
-
-    fn level_of(&self, id: &str) -> Option<Level> {
-        self.states.get(id).map(Entry::level)
+        Level::ALL[self.levels.iter().rposition(|count| *count > 0).unwrap_or(0)]
     }
 
     fn status(&self, id: &Str) -> TopicStatus {
@@ -316,12 +272,8 @@ impl Topic {
         if self.levels[0] <= keep {
             return 0;
         }
-        let mut ok: Vec<(Time, Str)> = self
-            .states
-            .iter()
-            .filter(|(_, entry)| entry.level() == Level::Ok)
-            .map(|(id, entry)| (entry.time(), id.clone()))
-            .collect();
+        let ok = self.states.iter().filter(|(_, entry)| entry.level() == Level::Ok);
+        let mut ok: Vec<(Time, Str)> = ok.map(|(id, entry)| (entry.time(), id.clone())).collect();
         ok.sort_unstable();
         ok.truncate(ok.len().saturating_sub(keep));
         self.levels[0] -= ok.len();
@@ -337,25 +289,18 @@ mod tests {
     use super::*;
     use crate::data::tests::event;
 
-    fn collect(
-        topics: &mut Topics,
-        topic: &str,
-        id: &str,
-        level: Level,
-        at: i64,
-    ) -> (Level, Record) {
-        let collected = topics.collect(event(topic, id, level, at));
-        (collected.event.previous, collected.record)
+    fn collect(topics: &mut Topics, topic: &str, id: &str, level: Level, at: i64) -> Level {
+        topics.collect(event(topic, id, level, at)).event.previous
     }
 
     #[test]
     fn a_topic_remembers_the_last_state_of_each_event() {
         let mut topics = Topics::new(true);
         let topics = &mut topics;
-        assert_eq!(collect(topics, "t", "a", Level::Critical, 1), (Level::Ok, Record::Put));
-        assert_eq!(collect(topics, "t", "b", Level::Info, 1), (Level::Ok, Record::Put));
-        assert_eq!(collect(topics, "t", "a", Level::Ok, 2), (Level::Critical, Record::Delete));
-        assert_eq!(collect(topics, "t", "a", Level::Ok, 3), (Level::Ok, Record::Delete));
+        assert_eq!(collect(topics, "t", "a", Level::Critical, 1), Level::Ok);
+        assert_eq!(collect(topics, "t", "b", Level::Info, 1), Level::Ok);
+        assert_eq!(collect(topics, "t", "a", Level::Ok, 2), Level::Critical);
+        assert_eq!(collect(topics, "t", "a", Level::Ok, 3), Level::Ok);
         let status = topics.topic("t").expect("known");
         assert_eq!((status.level, status.collected), (Level::Info, 4));
         let ids = |min| {
@@ -365,7 +310,6 @@ mod tests {
         assert_eq!(ids(Level::Ok), ["a", "b"]);
         assert_eq!(ids(Level::Info), ["b"]);
         assert!(topics.events("none", Level::Ok).is_none());
-        assert_eq!(topics.records().map(|(_, id, _)| id.to_string()).collect::<Vec<_>>(), ["b"]);
     }
 
     #[test]
@@ -396,7 +340,7 @@ mod tests {
             assert!(topics.topic("main:al:alert2").is_none());
             let level = topics.level_of("main:al:alert2", "a").map(|(level, _)| level);
             assert_eq!(level, persist.then_some(Level::Critical));
-            let (previous, _) = collect(&mut topics, "main:al:alert2", "b", Level::Info, 2);
+            let previous = collect(&mut topics, "main:al:alert2", "b", Level::Info, 2);
             assert_eq!(previous, Level::Ok);
             let status = topics.topic("main:al:alert2").expect("reopened");
             assert_eq!(status.collected, 1);

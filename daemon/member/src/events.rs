@@ -105,13 +105,8 @@ pub(crate) struct Events {
 
 impl Events {
     pub(crate) fn new(me: MemberId, config: &Config, now: Now) -> Self {
-        let limits = DeliveryLimits {
-            timeout: config.delivery_timeout,
-            // De-duplication bounds what waits.
-            entries: usize::MAX,
-            bytes: usize::MAX,
-            ..DeliveryLimits::default()
-        };
+        let limits =
+            DeliveryLimits { timeout: config.delivery_timeout, ..DeliveryLimits::default() };
         let seed = config.seed ^ 0x0073_656e_6473;
         let mut lines = Lines::new(me, config.deduplicate_inline);
         lines.now = now;

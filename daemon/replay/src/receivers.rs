@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
-use alert::handler::aggregate::Aggregate as AggregateOptions;
-use alert::handler::{KINDS, Kind, Work};
+use alert::handler::{HandlerKind, KINDS, Work};
 use alert::{Aggregate, Event, EventState, Handler, HandlerError, HandlerSpec, Topics};
 use model::{Str, Time, nearest};
 
@@ -51,8 +50,7 @@ impl Receivers {
         for spec in specs {
             let handler = Arc::new(Handler::compile(Arc::new(spec))?);
             let spec = handler.spec();
-            let aggregate = AggregateOptions::of(handler.action())
-                .map(|options| Aggregate::new(&spec.topic, &spec.id, options));
+            let aggregate = Aggregate::of(&handler);
             let topic = spec.topic.as_str().into();
             listeners.entry(topic).or_default().push(Listener { handler, aggregate });
         }
@@ -201,7 +199,7 @@ fn split(text: &str) -> (&str, Option<&str>) {
 }
 
 /// Its name in topic handlers, and in scripts.
-fn kind_names(kind: &Kind) -> impl Iterator<Item = &'static str> {
+fn kind_names(kind: &HandlerKind) -> impl Iterator<Item = &'static str> {
     [kind.name].into_iter().chain(kind.script.as_ref().map(|script| script.method.name))
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Where a listener binds: `:9092`, `127.0.0.1:9092`, `[::1]:0`, `localhost:9092`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listen {
     /// `None` = all interfaces.
     pub host: Option<String>,
@@ -22,7 +22,8 @@ impl Listen {
     /// Reads `host:port` or `:port`. The error is a fragment for "KEY: …".
     pub fn parse(text: &str) -> Result<Self, String> {
         let (host, port) = split(text)?;
-        let port = port.ok_or_else(|| format!("{text:?} has no port, write host:port or :port"))?;
+        let port =
+            port.ok_or_else(|| format!("missing port in {text:?}: expected host:port or :port"))?;
         Ok(Self { host, port })
     }
 
@@ -48,36 +49,34 @@ impl Listen {
 impl Advertise {
     /// Reads ``, `host`, `host:port` or `:port`.
     pub fn parse(text: &str) -> Result<Self, String> {
-        if text.is_empty() {
-            return Ok(Self::default());
-        }
-        let (host, port) = split(text)?;
-        Ok(Self { host, port })
+        split(text).map(|(host, port)| Self { host, port })
     }
 }
 
 impl fmt::Display for Listen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.host {
-            None => write!(f, ":{}", self.port),
-            Some(host) => f.write_str(&join(host, self.port)),
-        }
+        f.write_str(&join(self.host.as_deref().unwrap_or_default(), self.port))
     }
 }
 
-/// Reads whose page something is, as browsers say it: `https://host` or `http://host:port`. The error is a fragment
-/// for "KEY: item N …".
-pub fn parse_origin(text: &str) -> Result<String, String> {
+/// Validates a web origin: `https://host` or `http://host:port`.
+pub(super) fn parse_origin(text: &str) -> Result<String, String> {
     let (scheme, host) = text.split_once("://").unwrap_or_default();
-    if matches!(scheme, "http" | "https")
-        && !host.contains('@')
-        && split(host).is_ok_and(|at| at.0.is_some())
-    {
-        return Ok(text.to_owned());
-    }
-    Err(format!(
-        "must be http://HOST or https://HOST, with :PORT if it is another than usual, got {text:?}"
-    ))
+    let has_host = !host.contains('@') && matches!(split(host), Ok((Some(_), _)));
+    let origin = (matches!(scheme, "http" | "https") && has_host).then(|| text.to_owned());
+    origin.ok_or_else(|| format!("invalid origin {text:?}: expected http(s)://HOST[:PORT]"))
+}
+
+/// Validates the RPC address of another member.
+pub(super) fn parse_seed(text: &str) -> Result<String, String> {
+    let seed = matches!(split(text), Ok((Some(_), Some(1..)))).then(|| text.to_owned());
+    seed.ok_or_else(|| format!("invalid RPC address {text:?}: expected host:port"))
+}
+
+pub(super) fn parse_http_url(text: &str) -> Result<String, String> {
+    let is_http = text.starts_with("http://") || text.starts_with("https://");
+    let url = (is_http && reqwest::Url::parse(text).is_ok()).then(|| text.to_owned());
+    url.ok_or_else(|| format!("invalid URL {text:?}: expected http://HOST or https://HOST"))
 }
 
 /// `host:port`, with brackets around an IPv6 address.
@@ -86,29 +85,22 @@ pub fn join(host: &str, port: u16) -> String {
 }
 
 fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
-    let (host, port) = if let Some(rest) = text.strip_prefix('[') {
-        let (host, rest) =
-            rest.split_once(']').ok_or_else(|| format!("{text:?} lacks the closing bracket"))?;
-        match rest.strip_prefix(':') {
-            Some(port) => (host, Some(port)),
-            None if rest.is_empty() => (host, None),
-            None => return Err(format!("{text:?} is no host:port")),
+    let invalid = |expected| format!("invalid address {text:?}: expected {expected}");
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if !text.ends_with(']') => (host, Some(port)),
+        _ => (text, None),
+    };
+    let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        Some(ipv6) => ipv6,
+        None if host.contains([':', '[']) => {
+            return Err(invalid("host:port, or [::1]:9090 for IPv6"));
         }
-    } else {
-        match text.rsplit_once(':') {
-            Some((host, _)) if host.contains(':') => {
-                return Err(format!("{text:?}: an IPv6 address needs brackets, [::1]:9090"));
-            }
-            Some((host, port)) => (host, Some(port)),
-            None => (text, None),
-        }
+        None => host,
     };
     if host.contains(|c: char| c.is_whitespace() || c == '/') {
-        return Err(format!("{text:?} is no host:port"));
+        return Err(invalid("host:port"));
     }
-    let port = port
-        .map(|p| p.parse::<u16>().map_err(|_| format!("{text:?}: the port must be 0 to 65535")))
-        .transpose()?;
+    let port = port.map(str::parse).transpose().map_err(|_| invalid("a port from 0 to 65535"))?;
     Ok(((!host.is_empty()).then(|| host.to_owned()), port))
 }
 

@@ -1,160 +1,122 @@
 //! The `[[influxdb]]` elements and the rules between them.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::build::{Ground, PACKETS, SOCKET_BYTES};
-use super::problem::{Origin, Problem};
-use super::settings::{Settings, Value};
+use serde_json::Value as Json;
+
+use super::draft::{Draft, Element};
+use super::settings::Settings;
 use super::typed::{Config, InfluxDb, Mode, Protocol};
-use super::values::Values;
 
-const SECOND: Duration = Duration::from_secs(1);
-const DAY: Duration = Duration::from_hours(24);
-
-/// How InfluxDB sends points where the configuration does not say it: as the HTTP API speaks.
-pub(crate) fn default_protocol(settings: &Settings) -> Value {
-    let https = settings.table("http")["https-enabled"] == Value::Bool(true);
-    Value::Text(if https { "https" } else { "http" }.to_owned())
+/// The default of `subscription-protocol`: the protocol of the HTTP API.
+pub(super) fn default_protocol(settings: &Settings) -> Json {
+    if settings.elements("http")[0].flag("https-enabled") { "https" } else { "http" }.into()
 }
 
-/// A warning for each InfluxDB whose points would not arrive: it sends them to this member in a way that the HTTP API does
-/// not speak.
+/// True if an element explicitly sets `subscription-mode = "cluster"`.
+pub(super) fn names_cluster_mode(draft: &Draft) -> bool {
+    let is_set =
+        |v: &Element<'_>| draft.origins.contains_key(&(v.path.clone() + ".subscription-mode"));
+    draft.elements("influxdb").iter().any(|v| is_set(v) && v.text("subscription-mode") == "cluster")
+}
+
+/// Returns a warning for each InfluxDB that sends points by a protocol that the HTTP API does not serve.
 pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
-    let (spoken, enabled) = match config.http.https {
-        Some(_) => (Protocol::Https, "true"),
-        None => (Protocol::Http, "false"),
-    };
-    let is_unheard = |it: &&InfluxDb| {
-        let leads_here = it.kapacitor_hostname == config.hostname && it.http_port.is_none();
-        let subscribes = it.enabled && !it.disable_subscriptions;
-        subscribes && leads_here && ![spoken, Protocol::Udp].contains(&it.subscription_protocol)
+    let https = config.http.https.is_some();
+    let wrong = if https { Protocol::Http } else { Protocol::Https };
+    let is_mismatched = |it: &&InfluxDb| {
+        let is_direct = it.kapacitor_hostname == config.hostname && it.http_port.is_none();
+        it.enabled && !it.disable_subscriptions && is_direct && it.subscription_protocol == wrong
     };
     let warning = |it: &InfluxDb| {
-        let (name, protocol) = (&it.name, it.subscription_protocol.as_str());
+        let (name, protocol) = (&it.name, wrong.as_str());
         format!(
-            "InfluxDB {name:?} sends points with subscription-protocol = {protocol:?}, and none arrives, as [http] \
-             https-enabled is {enabled}: remove subscription-protocol from [[influxdb]]"
+            "points of InfluxDB {name:?} cannot arrive: subscription-protocol is {protocol:?}, but \
+             [http] https-enabled is {https}; remove subscription-protocol from [[influxdb]]"
         )
     };
-    config.influxdb.iter().filter(is_unheard).map(warning).collect()
+    config.influxdb.iter().filter(is_mismatched).map(warning).collect()
 }
 
-/// Builds all elements; a single enabled one is the default whatever it says.
-pub(crate) fn build_influxdb(ground: &Ground<'_>, hostname: &str) -> Vec<InfluxDb> {
-    let count = ground.settings.elements("influxdb").len();
-    let mut elements: Vec<InfluxDb> =
-        (0..count).map(|index| build_one(&ground.values("influxdb", index), hostname)).collect();
-    let mut names = BTreeSet::new();
-    for (index, element) in elements.iter().enumerate() {
-        if !names.insert(element.name.clone()) {
-            let text = format!("duplicate name {:?} for influxdb configs", element.name);
-            ground.values("influxdb", index).original("name", text);
-        }
-    }
-    let enabled: Vec<usize> = (0..count).filter(|i| elements[*i].enabled).collect();
-    let defaults: Vec<usize> = enabled.iter().copied().filter(|i| elements[*i].default).collect();
-    match (enabled.as_slice(), defaults.as_slice()) {
-        ([only], _) => elements[*only].default = true,
-        ([], _) | (_, [_]) => {}
-        (_, []) => {
-            let origin = ground.source.clone().map_or(Origin::Default, Origin::File);
-            let text = "at least one of the enabled InfluxDB clusters must be marked as default.";
-            ground.problems.borrow_mut().push(Problem::new(origin, "[[influxdb]]", text));
-        }
-        (_, [first, second, ..]) => {
-            let text = format!(
-                "More than one InfluxDB default was specified: {} {}",
-                elements[*first].name, elements[*second].name
+/// Builds all elements. If only one is enabled, it is the default.
+pub(super) fn build_influxdb(draft: &Draft, hostname: &str) -> Vec<InfluxDb> {
+    let elements = draft.elements("influxdb");
+    let mut all: Vec<InfluxDb> = elements.iter().map(|v| build_one(v, hostname)).collect();
+    for (at, InfluxDb { name, .. }) in all.iter().enumerate() {
+        if all[..at].iter().any(|other| other.name == *name) {
+            elements[at].report(
+                "name",
+                "",
+                format!("duplicate name {name:?} for influxdb configs"),
             );
-            ground.values("influxdb", *second).original("default", text);
         }
     }
-    elements
+    let enabled: Vec<usize> = (0..all.len()).filter(|at| all[*at].enabled).collect();
+    let defaults: Vec<usize> = enabled.iter().copied().filter(|at| all[*at].default).collect();
+    match (&*enabled, &*defaults) {
+        (&[only], _) => all[only].default = true,
+        ([], _) | (_, [_]) => {}
+        (&[first, ..], []) => {
+            let text = "at least one of the enabled InfluxDB clusters must be marked as default.";
+            elements[first].report("default", "[[influxdb]]", text);
+        }
+        (_, &[first, second, ..]) => {
+            let names = format!("{} {}", all[first].name, all[second].name);
+            let text = format!("More than one InfluxDB default was specified: {names}");
+            elements[second].report("default", "", text);
+        }
+    }
+    all
 }
 
-fn build_one(v: &Values<'_>, hostname: &str) -> InfluxDb {
-    let enabled = v.bool("enabled");
-    let name = v.text("name");
-    if name.is_empty() {
-        v.original("name", "influxdb cluster must be given a name");
+fn build_one(v: &Element<'_>, hostname: &str) -> InfluxDb {
+    v.require("name", "influxdb cluster must be given a name");
+    v.require("urls", "must specify at least one InfluxDB URL");
+    if v.get("http-shared-secret") {
+        let text = "http-shared-secret is not supported: use username and password, or token";
+        v.report("http-shared-secret", "", text);
     }
-    let urls = v.list("urls");
-    if urls.is_empty() {
-        v.original("urls", "must specify at least one InfluxDB URL");
+    let (name, protocol) = (v.text("name"), v.text("subscription-protocol"));
+    let protocols = [Protocol::Http, Protocol::Https, Protocol::Udp];
+    let protocol = protocols.into_iter().find(|it| it.as_str() == protocol).unwrap_or_else(|| {
+        let text = "invalid subscription protocol, must be one of 'udp', 'http' or 'https'";
+        v.report("subscription-protocol", "", format!("{text}, got {protocol:?}: {name}"));
+        Protocol::Http
+    });
+    let compression = v.text("compression");
+    if !["gzip", "none"].contains(&compression) {
+        let text =
+            format!("Invalid compression, must be one of 'gzip' or 'none', got {compression}");
+        v.report("compression", "", text);
     }
-    for url in &urls {
-        let known =
-            ["http://", "https://"].iter().any(|p| url.len() > p.len() && url.starts_with(p));
-        if !known {
-            v.wrong("urls", format!("{url:?} must start with http:// or https://"));
-        }
-    }
-    if v.bool("http-shared-secret") {
-        v.wrong("http-shared-secret", "is not built yet: use username and password, or token");
-    }
-    let protocol = build_protocol(v);
     let mode = if v.text("subscription-mode") == "server" { Mode::Server } else { Mode::Cluster };
-    let host = v.text("kapacitor-hostname");
-    let timeout = v.duration("timeout", None, Duration::ZERO..=DAY);
+    let host = Some(v.text("kapacitor-hostname")).filter(|host| !host.is_empty());
+    let sync_interval = v.nonzero_duration("subscriptions-sync-interval");
     InfluxDb {
-        enabled,
-        name,
-        default: v.bool("default"),
-        urls,
-        username: v.text("username"),
+        enabled: v.get("enabled"),
+        name: name.to_owned(),
+        default: v.get("default"),
+        urls: v.parse_each("urls", super::address::parse_http_url),
+        username: v.get("username"),
         password: v.secret("password"),
         token: v.secret("token"),
         ssl_ca: v.path("ssl-ca"),
         ssl_cert: v.path("ssl-cert"),
         ssl_key: v.path("ssl-key"),
-        insecure_skip_verify: v.bool("insecure-skip-verify"),
-        timeout: (!timeout.is_zero()).then_some(timeout),
-        disable_subscriptions: v.bool("disable-subscriptions"),
+        insecure_skip_verify: v.get("insecure-skip-verify"),
+        timeout: v.nonzero_duration("timeout"),
+        disable_subscriptions: v.get("disable-subscriptions"),
         subscription_protocol: protocol,
         subscription_mode: mode,
-        subscriptions: v.lists("subscriptions"),
-        excluded_subscriptions: v.lists("excluded-subscriptions"),
-        kapacitor_hostname: if host.is_empty() { hostname.to_owned() } else { host },
-        http_port: u16::try_from(v.int("http-port", 0..=65_535)).ok().filter(|p| *p != 0),
-        udp_bind: v.text("udp-bind"),
-        udp_buffer: v.int("udp-buffer", PACKETS) as usize,
-        udp_read_buffer: v.int("udp-read-buffer", SOCKET_BYTES) as usize,
-        startup_timeout: v.duration("startup-timeout", None, Duration::ZERO..=DAY),
-        subscriptions_sync_interval: v.duration(
-            "subscriptions-sync-interval",
-            Some(SECOND * 60),
-            Duration::from_millis(100)..=DAY,
-        ),
-        subscription_path: v.text("subscription-path"),
-        compress: build_compression(v),
-    }
-}
-
-fn build_protocol(v: &Values<'_>) -> Protocol {
-    match v.text("subscription-protocol").as_str() {
-        "http" => Protocol::Http,
-        "https" => Protocol::Https,
-        "udp" => Protocol::Udp,
-        other => {
-            let text = format!(
-                "invalid subscription protocol, must be one of 'udp', 'http' or 'https', got {other:?}: {}",
-                v.text("name")
-            );
-            v.original("subscription-protocol", text);
-            Protocol::Http
-        }
-    }
-}
-
-fn build_compression(v: &Values<'_>) -> bool {
-    match v.text("compression").as_str() {
-        "gzip" => true,
-        "none" => false,
-        other => {
-            let text = format!("Invalid compression, must be one of 'gzip' or 'none', got {other}");
-            v.original("compression", text);
-            true
-        }
+        subscriptions: v.get("subscriptions"),
+        excluded_subscriptions: v.get("excluded-subscriptions"),
+        kapacitor_hostname: host.unwrap_or(hostname).to_owned(),
+        http_port: Some(v.get("http-port")).filter(|port| *port != 0),
+        udp_bind: v.get("udp-bind"),
+        udp_buffer: v.get("udp-buffer"),
+        udp_read_buffer: v.get("udp-read-buffer"),
+        subscriptions_sync_interval: sync_interval.unwrap_or(Duration::from_mins(1)),
+        subscription_path: v.get("subscription-path"),
+        compress: compression == "gzip",
     }
 }

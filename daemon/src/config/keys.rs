@@ -72,39 +72,24 @@ pub fn read_admin_keys(path: &Path) -> Result<Vec<AdminKey>, String> {
 
 fn decode(text: &str) -> Result<[u8; KEY_BYTES], String> {
     // The text is secret: the message must not repeat it.
-    let bytes = STANDARD
-        .decode(text.trim())
-        .map_err(|_| "is no base64; make a key with `kapacitorctl keys generate`".to_owned())?;
-    <[u8; KEY_BYTES]>::try_from(bytes.as_slice())
-        .map_err(|_| format!("is {} bytes long, a key has {KEY_BYTES}", bytes.len()))
+    let not_base64 = "invalid key: expected base64, as `kapacitorctl keys generate` prints it";
+    let bytes = STANDARD.decode(text.trim()).map_err(|_| not_base64)?;
+    let wrong_size = |_| format!("invalid key: expected {KEY_BYTES} bytes, got {}", bytes.len());
+    bytes.as_slice().try_into().map_err(wrong_size)
 }
 
 fn each_key<K>(path: &Path, parse: impl Fn(&str) -> Result<K, String>) -> Result<Vec<K>, String> {
     let about = |e: &dyn fmt::Display| format!("failed to read key file {}: {e}", path.display());
-    let size = std::fs::metadata(path).map_err(|e| about(&e))?.len();
-    if size > FILE_LIMIT {
-        return Err(about(&format!("{size} bytes are more than a key file has ({FILE_LIMIT})")));
-    }
-    let text = crate::text_file::read_text(path).map_err(|e| about(&e))?;
+    let text = crate::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
+    let mut lines = text.lines().map(str::trim).zip(1..);
     let mut keys = Vec::new();
-    let mut block: Option<(usize, String)> = None;
-    for (index, line) in text.lines().enumerate() {
-        let line = line.trim();
-        if let Some((start, pem)) = &mut block {
-            pem.push_str(line);
-            pem.push('\n');
-            if line.starts_with("-----END") {
-                keys.push(parse(pem).map_err(|e| about(&format!("line {start}: {e}")))?);
-                block = None;
-            }
-        } else if line.starts_with("-----BEGIN") {
-            block = Some((index + 1, format!("{line}\n")));
-        } else if !line.is_empty() && !line.starts_with('#') {
-            keys.push(parse(line).map_err(|e| about(&format!("line {}: {e}", index + 1)))?);
+    while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
+        let about = |e: &str| about(&format!("line {number}: {e}"));
+        let mut key = vec![line];
+        while line.starts_with("-----BEGIN") && !key[key.len() - 1].starts_with("-----END") {
+            key.push(lines.next().ok_or_else(|| about("the PEM block has no end"))?.0);
         }
-    }
-    if let Some((start, _)) = block {
-        return Err(about(&format!("line {start}: the PEM block has no end")));
+        keys.push(parse(&key.join("\n")).map_err(|e| about(&e))?);
     }
     Ok(keys)
 }
@@ -136,7 +121,7 @@ mod tests {
         let path = dir.path().join("keys");
         std::fs::write(&path, "\nc2hvcnQ=\n").expect("written");
         let error = read_cluster_keys(&path).expect_err("too short");
-        assert!(error.contains("line 2: is 5 bytes long, a key has 32"), "{error}");
+        assert!(error.contains("line 2: invalid key: expected 32 bytes, got 5"), "{error}");
         std::fs::write(&path, "hunter2!\n").expect("written");
         assert!(!read_cluster_keys(&path).expect_err("no base64").contains("hunter2"));
     }

@@ -1,31 +1,29 @@
-//! What the HTTP API changes of the configuration: its updates, what is kept of them, and how they are
-//! put on top of file, environment and flags. The original's words in errors.
+//! Configuration changes through the HTTP API: the update requests, the stored overrides, and how
+//! they are applied on top of file, environment and flags. Error messages are the original's.
 
 mod secrets;
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use alert::handler::KINDS;
+use alert::handler::Options;
+use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use super::build::Ground;
-use super::environment;
+use super::Config;
+use super::build::build_sections;
+use super::draft::Draft;
 use super::influxdb::{build_influxdb, default_protocol};
 use super::kubernetes::build_kubernetes;
-use super::read::{choose, duration};
-use super::schema::{Key, Kind, Section, Shape, section};
-use super::settings::{Element, Settings, Value};
-use super::{Config, services};
+use super::schema::{api_name, is_handler_section, is_overridable, section};
+use super::settings::{Settings, new_element};
+use super::values::{convert, from_text, in_range};
 
-/// The option of the one element of a section that is meant where none is named.
+/// The option that marks the default element of a list.
 const DEFAULT: &str = "default";
 
-/// What is asked of a section (`add`, `remove`) or of one of its elements (`set`, `delete`).
-#[derive(Default, Deserialize)]
-#[serde(default)]
+/// A request to change a section (`add`, `remove`) or one of its elements (`set`, `delete`).
+#[derive(Deserialize)]
 pub struct Update {
     set: Option<Map<String, Json>>,
     delete: Option<Vec<String>>,
@@ -33,331 +31,234 @@ pub struct Update {
     remove: Option<Vec<String>>,
 }
 
-/// What was changed of one element.
+/// The changed options of one element. They may be secrets, so there is no `Debug`.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Override {
-    /// The element is there because the API added it.
+    /// True if the API added the element.
     added: bool,
     options: Map<String, Json>,
 }
 
-/// Everything that was changed, by `SECTION/ELEMENT`. It may hold secrets: it has no `Debug`.
+/// All overrides, by `SECTION/ELEMENT`.
 pub type Overrides = BTreeMap<String, Override>;
 
-/// Whether all members of a cluster have the same changes of this element: it belongs to a receiver of alerts.
+/// True if changes at this path apply to all members of a cluster.
 pub fn is_shared(path: &str) -> bool {
-    let sections = KINDS.iter().filter_map(|kind| kind.section.as_ref());
-    path.split('/').next().is_some_and(|name| sections.into_iter().any(|it| it.name == name))
+    path.split('/').next().is_some_and(is_handler_section)
 }
 
-/// What is kept after an update of `SECTION` or `SECTION/ELEMENT`, and the element that it gave values to.
+/// Applies an update of `SECTION` or `SECTION/ELEMENT`. Returns the new overrides, and the path of
+/// the element that received new values.
 pub fn update(
-    kept: &Overrides,
+    stored: &Overrides,
     base: &Settings,
     path: &str,
-    asked: Update,
+    update: Update,
 ) -> Result<(Overrides, Option<String>), String> {
     let invalid = |text: &str| Err(format!("invalid update action: {text}"));
-    let set = asked.set.filter(|options| !options.is_empty());
-    let add = asked.add.filter(|options| !options.is_empty());
-    let [delete, remove] = [asked.delete, asked.remove].map(Option::unwrap_or_default);
-    let edits = set.is_some() || !delete.is_empty();
-    let lists = add.is_some() || !remove.is_empty();
-    if edits && lists {
+    let [set, add] = [update.set, update.add].map(Option::unwrap_or_default);
+    let [delete, remove] = [update.delete, update.remove].map(Option::unwrap_or_default);
+    let changes_list = !add.is_empty() || !remove.is_empty();
+    if changes_list && (!set.is_empty() || !delete.is_empty()) {
         return invalid("cannot provide both set/delete and add/remove actions in the same update");
     }
-    let (section, element) = path.split_once('/').map_or((path, None), |(s, e)| (s, Some(e)));
-    if !section.chars().all(|c| c.is_alphanumeric() || "-_+".contains(c)) {
-        return invalid(&format!("invalid section name {section:?}"));
+    let (name, element) = path.split_once('/').map_or((path, None), |(s, e)| (s, Some(e)));
+    if !name.chars().all(|c| c.is_alphanumeric() || "-_+".contains(c)) {
+        return invalid(&format!("invalid section name {name:?}"));
     }
-    let mut kept = kept.clone();
-    match element {
-        None if !lists => invalid("element not specified, are you missing a trailing '/'?"),
-        Some(_) if lists => invalid("add and remove are of a section, not of one element"),
-        Some(_) => {
-            let given = set.as_ref().map(|_| path.to_owned());
-            if let Some(options) = set {
-                if options.get(DEFAULT) == Some(&Json::Bool(true)) {
-                    forget_default(&mut kept, section);
-                }
-                let changed = kept.entry(path.to_owned()).or_default();
-                if let Some(section) = overridable(section)
-                    && let Some(was) = changed.on_top_of(section, base, element.unwrap_or_default())
-                {
-                    secrets::stay(section, &options, &was)?;
-                }
-                changed.options.extend(options);
-            }
-            if let Some(changed) = kept.get_mut(path) {
-                changed.options.retain(|name, _| !delete.contains(name));
-            }
-            kept.retain(|_, changed| *changed != Override::default());
-            Ok((kept, given))
+    let mut stored = stored.clone();
+    if makes_default(&set) || makes_default(&add) {
+        for (_, other) in stored.iter_mut().filter(|(it, _)| it.split('/').next() == Some(name)) {
+            other.options.remove(DEFAULT);
         }
-        None => {
-            let mut given = None;
-            if let Some(options) = add {
-                let (element, options) = added(base, section, options)?;
-                if options.get(DEFAULT) == Some(&Json::Bool(true)) {
-                    forget_default(&mut kept, section);
-                }
-                let element = given.insert(format!("{section}/{element}"));
-                kept.insert(element.clone(), Override { added: true, options });
+    }
+    let mut changed = None;
+    match (element, changes_list) {
+        (None, false) => return invalid("element not specified, are you missing a trailing '/'?"),
+        (Some(_), true) => return invalid("add and remove apply to a section, not to an element"),
+        (Some(element), false) => {
+            changed = (!set.is_empty()).then(|| path.to_owned());
+            let entry = stored.entry(path.to_owned()).or_default();
+            if let Some(section) = overridable(name)
+                && let Some(current) = entry.applied_to(section, base, element)
+            {
+                secrets::check(section, &set, &current)?;
+            }
+            entry.options.extend(set);
+            entry.options.retain(|name, _| !delete.contains(name));
+        }
+        (None, true) => {
+            if !add.is_empty() {
+                let (path, added) = add_element(base, name, add)?;
+                stored.insert(changed.insert(path).clone(), added);
             }
             for element in remove {
-                kept.remove(&format!("{section}/{element}"));
+                stored.remove(&format!("{name}/{element}"));
             }
-            Ok((kept, given))
         }
     }
+    stored.retain(|_, entry| *entry != Override::default());
+    Ok((stored, changed))
 }
 
-/// Another element becomes the default of its section.
-fn forget_default(kept: &mut Overrides, section: &str) {
-    let of_section = |path: &String| path.split_once('/').is_some_and(|(name, _)| name == section);
-    for (_, changed) in kept.iter_mut().filter(|(path, _)| of_section(path)) {
-        changed.options.remove(DEFAULT);
-    }
+fn makes_default(options: &Map<String, Json>) -> bool {
+    options.get(DEFAULT) == Some(&Json::Bool(true))
 }
 
-/// Name and options of a new element.
-fn added(
+/// Returns the path and the override of a new element.
+fn add_element(
     base: &Settings,
     name: &str,
     mut options: Map<String, Json>,
-) -> Result<(String, Map<String, Json>), String> {
+) -> Result<(String, Override), String> {
     let section = overridable(name).ok_or_else(|| format!("unknown section {name:?}"))?;
-    let Shape::List { key, .. } = section.shape else {
-        return Err(format!("section {name:?} is not a list, cannot add new element"));
-    };
-    let element = match options.remove(key) {
-        Some(Json::String(element)) => element,
-        Some(other) => {
-            return Err(format!("expected {key:?} key to be a string, got {}", shape(&other)));
-        }
-        None => return Err(format!("missing key {key:?} in \"add\" map")),
-    };
-    if base.elements(name).iter().any(|it| it[key] == Value::Text(element.clone())) {
-        return Err(format!(
-            "{name}/{element} stands in the configuration, set its options instead"
-        ));
+    let not_a_list = || format!("section {name:?} is not a list, cannot add new element");
+    let key = section.id_key.ok_or_else(not_a_list)?;
+    let id = options.remove(key).ok_or_else(|| format!("missing key {key:?} in \"add\" map"))?;
+    let wrong_type = || format!("expected {key:?} key to be a string, got {}", go_kind(&id));
+    let id = id.as_str().ok_or_else(wrong_type)?;
+    if position(section, base, id).is_some() {
+        return Err(format!("{name}/{id} already exists in the configuration file; use \"set\""));
     }
-    Ok((element, options))
+    Ok((format!("{name}/{id}"), Override { added: true, options }))
 }
 
-/// Where the element of that name stands in its section.
-fn position(section: &Section, elements: &[Element], element: &str) -> Option<usize> {
-    match section.shape {
-        Shape::Table => element.is_empty().then_some(0),
-        Shape::List { key, .. } => {
-            elements.iter().position(|it| it[key] == Value::Text(element.to_owned()))
-        }
-    }
+/// The index of an element. The only element of a `[table]` has the empty id.
+fn position(section: &ConfigSection, settings: &Settings, id: &str) -> Option<usize> {
+    let mut elements = settings.elements(section.name).iter();
+    elements.position(|element| section.id_key.map_or("", |key| element.text(key)) == id)
+}
+
+fn overridable(name: &str) -> Option<&'static ConfigSection> {
+    section(name).filter(|section| is_overridable(section))
 }
 
 impl Override {
-    /// The element as it is with what was changed of it; `None`: there is none of that name.
-    fn on_top_of(&self, section: &Section, base: &Settings, element: &str) -> Option<Element> {
-        let elements = base.elements(section.name);
-        let mut changed = match position(section, elements, element) {
-            Some(index) => elements[index].clone(),
-            None if self.added => section.added_element(),
-            None => return None,
-        };
-        for (name, json) in &self.options {
-            let key = section.key_of_api(name);
-            if let Some((key, value)) = key.and_then(|key| Some((key, changed.get_mut(key.name)?)))
-            {
-                // What does not fit any more has no effect.
-                let _ = set(value, key, json);
+    /// The element with all valid options of this override; `None` if it does not exist.
+    fn applied_to(&self, section: &ConfigSection, base: &Settings, id: &str) -> Option<Options> {
+        let existing =
+            position(section, base, id).map(|at| base.elements(section.name)[at].clone());
+        let mut element = existing.or_else(|| self.added.then(|| new_element(section)))?;
+        for key in section.keys {
+            if let Some(given) = self.options.get(api_name(key)) {
+                let _ = set(&mut element.0[key.name], key, given);
             }
         }
-        Some(changed)
+        Some(element)
     }
-}
 
-/// The section of that name, if the API may change it.
-fn overridable(name: &str) -> Option<&'static Section> {
-    section(name).filter(|section| section.overridable)
+    /// Returns the settings with this override applied to the element at `path`.
+    fn apply(&self, path: &str, settings: &Settings) -> Result<Settings, String> {
+        let (name, id) = path.split_once('/').unwrap_or((path, ""));
+        let section = overridable(name).ok_or_else(|| format!("unknown section {name}"))?;
+        let found = position(section, settings, id);
+        let exists = found.is_some() || self.added && section.id_key.is_some();
+        let is_known =
+            |name: &&str| exists && section.keys.iter().any(|key| api_name(key) == *name);
+        let names = self.options.keys().map(String::as_str);
+        let unknown: Vec<&str> = names.filter(|name| !is_known(name)).collect();
+        if !exists || !unknown.is_empty() {
+            return Err(format!("unknown options [{}] in section {name}", unknown.join(" ")));
+        }
+        let mut changed = settings.clone();
+        let elements = changed.elements_mut(section.name);
+        let index = found.unwrap_or(elements.len());
+        if let (None, Some(id_key)) = (found, section.id_key) {
+            elements.push(new_element(section));
+            elements[index].0[id_key] = id.into();
+            if let Some(protocol) = elements[index].0.get_mut("subscription-protocol") {
+                *protocol = default_protocol(settings);
+            }
+        }
+        secrets::check(section, &self.options, &elements[index])?;
+        if makes_default(&self.options) {
+            for other in &mut *elements {
+                other.0[DEFAULT] = false.into();
+            }
+        }
+        for key in section.keys {
+            let name = api_name(key);
+            let Some(given) = self.options.get(name) else { continue };
+            if section.id_key == Some(name) {
+                return Err(format!("cannot override element key {name}"));
+            }
+            // Otherwise the caller could send any file of this host to a server of their choice.
+            if let Some(kind) = name.strip_suffix("-template-file").filter(|_| given != "") {
+                return Err(format!("cannot set option {name}: set {kind}-template instead"));
+            }
+            let stored = &mut elements[index].0[key.name];
+            set(stored, key, given).map_err(|why| format!("cannot set option {name}: {why}"))?;
+        }
+        Ok(changed)
+    }
 }
 
 impl Config {
-    /// This one with everything on top that fits, and what does not fit with the reason: the file may have
-    /// changed since.
-    pub fn overridden(&self, kept: &Overrides) -> (Self, BTreeMap<String, String>) {
-        let mut unfit = BTreeMap::new();
+    /// Applies all valid overrides. Also returns the reason for each invalid one, by path: the file
+    /// may have changed since they were stored.
+    pub fn overridden(&self, stored: &Overrides) -> (Self, BTreeMap<String, String>) {
+        let mut invalid = BTreeMap::new();
         let mut settings = self.settings.clone();
-        for (path, change) in kept {
-            let mut next = settings.clone();
-            match put(&mut next, path, change) {
-                Ok(()) => settings = next,
-                Err(why) => drop(unfit.insert(path.clone(), why)),
+        for (path, entry) in stored {
+            match entry.apply(path, &settings) {
+                Ok(changed) => settings = changed,
+                Err(why) => drop(invalid.insert(path.clone(), why)),
             }
         }
         if let Ok(config) = self.with(settings) {
-            return (config, unfit);
+            return (config, invalid);
         }
-        // One of them is wrong, or does not go with another: each that goes with those before it stays.
+        // They are not valid together. Keep each one that is compatible with those before it.
         let mut config = self.clone();
-        for (path, change) in
-            kept.iter().filter(|(path, _)| !unfit.contains_key(*path)).collect::<Vec<_>>()
-        {
-            let mut next = config.settings.clone();
-            match put(&mut next, path, change).and_then(|()| config.with(next)) {
+        for (path, entry) in stored {
+            match entry.apply(path, &config.settings).and_then(|changed| config.with(changed)) {
                 Ok(changed) => config = changed,
-                Err(why) => drop(unfit.insert(path.clone(), why)),
+                Err(why) => drop(invalid.entry(path.clone()).or_insert(why)),
             }
         }
-        (config, unfit)
+        (config, invalid)
     }
 
-    /// The same with these settings.
+    /// Rebuilds the parts that the API can change.
     fn with(&self, settings: Settings) -> Result<Self, String> {
-        let origins = BTreeMap::new();
-        let ground = Ground {
-            settings: &settings,
-            origins: &origins,
-            source: self.source.clone(),
-            problems: RefCell::default(),
-        };
-        let influxdb = build_influxdb(&ground, &self.hostname);
-        let kubernetes = build_kubernetes(&ground);
-        if let Some(problem) = ground.problems.into_inner().first() {
-            return Err(format!("failed validation: {}", problem.without_origin()));
+        let draft = Draft { settings, ..Draft::default() };
+        let influxdb = build_influxdb(&draft, &self.hostname);
+        let (kubernetes, sections) = (build_kubernetes(&draft), build_sections(&draft));
+        if let Some(error) = draft.errors.into_inner().first() {
+            return Err(format!("failed validation: {}", error.text));
         }
-        let sections = services::read(&settings).map_err(|mistakes| {
-            let text = mistakes.into_iter().next().map(|(_, _, text)| text).unwrap_or_default();
-            format!("failed validation: {text}")
-        })?;
-        let sections = Arc::new(sections);
-        Ok(Self { influxdb, sections, kubernetes, settings, ..self.clone() })
+        Ok(Self { influxdb, sections, kubernetes, settings: draft.settings, ..self.clone() })
     }
 }
 
-/// Puts one override on the settings.
-fn put(settings: &mut Settings, path: &str, change: &Override) -> Result<(), String> {
-    let (name, element) = path.split_once('/').unwrap_or((path, ""));
-    let section = overridable(name).ok_or_else(|| format!("unknown section {name}"))?;
-    let unknown =
-        |names: Vec<&str>| format!("unknown options [{}] in section {name}", names.join(" "));
-    let protocol = default_protocol(settings);
-    let elements = settings.elements_mut(section.name);
-    let found = position(section, elements, element);
-    let index = match (found, section.shape) {
-        (Some(index), _) => index,
-        (None, Shape::List { key, .. }) if change.added => {
-            let mut new = section.added_element();
-            new.insert(key, Value::Text(element.to_owned()));
-            if section.name == "influxdb" {
-                new.insert("subscription-protocol", protocol);
-            }
-            elements.push(new);
-            elements.len() - 1
-        }
-        (None, _) => return Err(unknown(change.options.keys().map(String::as_str).collect())),
+/// Sets one option from JSON. Numbers may be given as strings. A nested table keeps the options
+/// that are not given.
+fn set(stored: &mut Json, key: &ConfigKey, given: &Json) -> Result<(), String> {
+    let expected = match key.kind {
+        KeyType::Int(_) => "int",
+        KeyType::Duration(_) => "int64",
+        KeyType::Table(_) => "struct",
+        _ => go_kind(stored),
     };
-    let named = change.options.iter().map(|(name, json)| (name, section.key_of_api(name), json));
-    secrets::stay(section, &change.options, &elements[index])?;
-    if change.options.get(DEFAULT) == Some(&Json::Bool(true)) && section.key(DEFAULT).is_some() {
-        for other in &mut *elements {
-            other.insert(DEFAULT, Value::Bool(false));
+    let wrong = format!("wrong kind {}, expected value of kind {expected}: false", go_kind(given));
+    let given = match (key.kind, given) {
+        (KeyType::Table(keys), Json::Object(options)) => {
+            return options.iter().try_for_each(|(name, given)| {
+                let key = keys.iter().find(|key| key.name.eq_ignore_ascii_case(name));
+                let key = key.ok_or_else(|| format!("unknown option {name}"))?;
+                set(&mut stored[key.name], key, given)
+            });
         }
-    }
-    let others = named.clone().filter(|(_, key, _)| key.is_none());
-    let others: Vec<&str> = others.map(|(name, ..)| name.as_str()).collect();
-    if !others.is_empty() {
-        return Err(unknown(others));
-    }
-    for (name, key, json) in named {
-        let Some(key) = key else { continue };
-        if matches!(section.shape, Shape::List { key: own, .. } if own == key.name) {
-            return Err(format!("cannot override element key {name}"));
-        }
-        // Alerts would carry any file of this host to wherever the same caller sends them.
-        if let Some(text) = name.strip_suffix("-file")
-            && text.ends_with("-template")
-            && *json != ""
-        {
-            return Err(format!("cannot set option {name}: send the text itself as {text}"));
-        }
-        let value =
-            elements[index].get_mut(key.name).expect("an element has every key of its table");
-        set(value, key, json).map_err(|why| format!("cannot set option {name}: {why}"))?;
-    }
+        (KeyType::Int(_) | KeyType::Float(_), Json::String(text)) => &from_text(key.kind, text),
+        _ => given,
+    };
+    *stored = in_range(key, convert(key.kind, given, &wrong)?)?;
     Ok(())
 }
 
-/// Sets one option from JSON: numbers may come as text, durations do.
-fn set(value: &mut Value, key: &Key, json: &Json) -> Result<(), String> {
-    let wrong = || {
-        format!("wrong kind {}, expected value of kind {}: false", shape(json), go_kind(&key.kind))
-    };
-    if let (Kind::Table(keys), Value::Table(element), Json::Object(options)) =
-        (key.kind, &mut *value, json)
-    {
-        return set_table(element, keys, options);
-    }
-    *value = match (key.kind, json) {
-        (Kind::Text(_) | Kind::Secret(_) | Kind::Loose(_), Json::String(text)) => {
-            Value::Text(text.clone())
-        }
-        (Kind::Choice(_, words), Json::String(text)) => Value::Text(choose(words, text)?),
-        (Kind::Duration(default), Json::String(text)) => duration(default, text)?,
-        (Kind::Int(_) | Kind::Float(_), Json::String(text)) => {
-            environment::parse(key.kind, text).map_err(|_| wrong())?
-        }
-        (Kind::Int(_), Json::Number(n)) => Value::Int(whole(n).ok_or_else(wrong)?),
-        (Kind::Float(_), Json::Number(n)) => Value::Float(n.as_f64().ok_or_else(wrong)?),
-        (Kind::Loose(_), Json::Number(n)) => Value::Text(n.to_string()),
-        (Kind::Bool(_), Json::Bool(b)) => Value::Bool(*b),
-        (Kind::List(_) | Kind::Secrets(_), json) => Value::List(texts(json).ok_or_else(wrong)?),
-        (Kind::Map, Json::Object(map)) => {
-            let text = |(name, it): (&String, &Json)| Some((name.clone(), it.as_str()?.to_owned()));
-            Value::Map(map.iter().map(text).collect::<Option<_>>().ok_or_else(wrong)?)
-        }
-        (Kind::Lists(_), Json::Object(map)) => {
-            let list = |(name, it): (&String, &Json)| Some((name.clone(), texts(it)?));
-            Value::Lists(map.iter().map(list).collect::<Option<_>>().ok_or_else(wrong)?)
-        }
-        _ => return Err(wrong()),
-    };
-    Ok(())
-}
-
-fn set_table(
-    element: &mut Element,
-    keys: &'static [Key],
-    options: &Map<String, Json>,
-) -> Result<(), String> {
-    for (name, json) in options {
-        let key = keys
-            .iter()
-            .find(|key| key.name.eq_ignore_ascii_case(name))
-            .ok_or_else(|| format!("unknown option {name}"))?;
-        let value = element.get_mut(key.name).expect("an element has every key of its table");
-        set(value, key, json)?;
-    }
-    Ok(())
-}
-
-/// A number without a fraction, also when it is written with a point.
-fn whole(n: &serde_json::Number) -> Option<i64> {
-    let exact = |x: f64| (x.fract() == 0.0 && x.abs() < 2f64.powi(53)).then_some(x as i64);
-    n.as_i64().or_else(|| n.as_f64().and_then(exact))
-}
-
-/// A list of texts; nothing is an empty one.
-fn texts(json: &Json) -> Option<Vec<String>> {
-    match json {
-        Json::Null => Some(Vec::new()),
-        Json::Array(items) => items.iter().map(|it| it.as_str().map(str::to_owned)).collect(),
-        _ => None,
-    }
-}
-
-/// What Go calls a value that came as JSON.
-fn shape(json: &Json) -> &'static str {
+/// Go's name for the type of a JSON value.
+fn go_kind(json: &Json) -> &'static str {
     match json {
         Json::Null => "invalid",
         Json::Bool(_) => "bool",
@@ -365,20 +266,6 @@ fn shape(json: &Json) -> &'static str {
         Json::String(_) => "string",
         Json::Array(_) => "slice",
         Json::Object(_) => "map",
-    }
-}
-
-/// What Go calls the type of an option.
-fn go_kind(kind: &Kind) -> &'static str {
-    match kind {
-        Kind::Text(_) | Kind::Secret(_) | Kind::Choice(..) | Kind::Loose(_) => "string",
-        Kind::Int(_) => "int",
-        Kind::Float(_) => "float64",
-        Kind::Bool(_) => "bool",
-        Kind::Duration(_) => "int64",
-        Kind::List(_) | Kind::Secrets(_) => "slice",
-        Kind::Map | Kind::Lists(_) | Kind::Tables(_) => "map",
-        Kind::Table(_) => "struct",
     }
 }
 

@@ -1,431 +1,243 @@
-//! From the text of a file to [`Settings`]: known names, right types, every problem with its line.
+//! Reads the TOML file into a [`Draft`], and reports unknown names and invalid values with their line.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use model::Duration;
+use alert::handler::Options;
+use alert::schema::{ConfigKey, ConfigSection, KeyType};
+use serde_json::{Map, Value as Json};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeString, DeTable, DeValue};
 
-use super::problem::{Origin, Problem};
-use super::schema::{Key, Kind, SECTIONS, Section, Shape, section};
-use super::settings::{Element, Settings, Value, new_element};
-use super::unbuilt;
+use super::draft::Draft;
+use super::error::{ConfigError, Origin};
+use super::schema::{TOP, section, sections};
+use super::settings::new_element;
+use super::unsupported;
+use super::values::{convert, defaults, in_range};
 
-/// Where each value came from, by path (`influxdb.0.urls`, `http.bind-address`, `data_dir`).
-pub(crate) type Origins = BTreeMap<String, Origin>;
+type Value<'a> = Spanned<DeValue<'a>>;
+type Entry<'a, 'b> = (&'b Spanned<DeString<'a>>, &'b Value<'a>);
 
-/// A file as read: values of the wrong type keep their default and are among the problems.
-#[derive(Debug, Default)]
-pub(crate) struct Raw {
-    pub(crate) settings: Settings,
-    pub(crate) origins: Origins,
-    pub(crate) problems: Vec<Problem>,
-    /// Options that ask for what this program does not have.
-    pub(crate) without_effect: BTreeSet<String>,
-    /// What shall be said at the start beside them.
-    pub(crate) warnings: Vec<String>,
-}
-
-/// Reads a whole file.
-pub(crate) fn read(path: &Path, text: &str) -> Raw {
-    let (tree, errors) = DeTable::parse_recoverable(text);
-    let mut reader = Reader {
-        path,
-        line_starts: std::iter::once(0)
-            .chain(text.match_indices('\n').map(|(i, _)| i + 1))
-            .collect(),
-        raw: Raw::default(),
-    };
+pub(super) fn read(path: &Path, text: &str) -> Draft {
+    let (tree, syntax_errors) = DeTable::parse_recoverable(text);
+    let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+    let draft = Draft { source: Some(path.to_owned()), ..Draft::default() };
+    let mut reader = Reader { path, line_ends, draft, without_effect: BTreeSet::new() };
     reader.document(tree.get_ref());
-    // What follows from a syntax error on the same line would only distract.
-    let broken: BTreeSet<usize> =
-        errors.iter().filter_map(|e| Some(reader.line(&e.span()?))).collect();
-    let in_line = |p: &Problem| match p.origin {
-        Origin::Line(_, line) => line,
-        _ => 0,
-    };
-    let mut problems = reader.raw.problems.clone();
-    problems.retain(|p| !broken.contains(&in_line(p)));
-    for error in &errors {
-        let origin = error.span().map_or(Origin::File(path.to_owned()), |s| reader.origin(&s));
-        problems.push(Problem::new(origin, "", format!("no valid TOML: {}", error.message())));
+    let syntax_errors = syntax_errors.iter().map(|error| {
+        let origin = error.span().map_or(Origin::File(path.to_owned()), |s| reader.origin(s.start));
+        ConfigError::new(origin, "invalid TOML", error.message())
+    });
+    let syntax_errors: Vec<ConfigError> = syntax_errors.collect();
+    let Reader { mut draft, without_effect, .. } = reader;
+    // Other errors on the line of a syntax error are only its consequences.
+    let errors = draft.errors.get_mut();
+    errors.retain(|error| syntax_errors.iter().all(|syntax| syntax.origin != error.origin));
+    errors.extend(syntax_errors);
+    if !without_effect.is_empty() {
+        let names = Vec::from_iter(without_effect).join(", ");
+        draft.warnings.push(format!("these options have no effect: {names}"));
     }
-    problems.sort_by_key(in_line);
-    Raw { problems, ..reader.raw }
+    draft
 }
 
 struct Reader<'a> {
     path: &'a Path,
-    line_starts: Vec<usize>,
-    raw: Raw,
+    line_ends: Vec<usize>,
+    draft: Draft,
+    /// Unsupported options of the original that the file sets.
+    without_effect: BTreeSet<String>,
 }
 
-/// What is being read: the names for messages and for [`Origins`].
-struct At<'a> {
-    /// `[http]`, `[[influxdb]]`, `[httppost.basic-auth]`; empty at top level.
-    shown: &'a str,
-    /// `http`, `influxdb.0`; empty at top level.
-    path: &'a str,
+/// The table that is being read.
+struct Scope {
+    /// For messages: `[http]`, `[[influxdb]]`, `[httppost.basic-auth]`. Empty at the top level.
+    header: String,
+    /// For [`Draft::origins`].
+    path: String,
+    keys: &'static [ConfigKey],
 }
 
-impl At<'_> {
-    fn key(&self, name: &str) -> String {
-        if self.shown.is_empty() { name.to_owned() } else { format!("{} {name}", self.shown) }
-    }
-
-    fn path_of(&self, name: &str) -> String {
-        if self.path.is_empty() { name.to_owned() } else { format!("{}.{name}", self.path) }
+impl Scope {
+    fn nested(&self, name: &str, keys: &'static [ConfigKey]) -> Self {
+        let header = format!("[{}.{name}]", self.header.trim_matches(['[', ']']));
+        Self { header, path: format!("{}.{name}", self.path), keys }
     }
 }
 
 impl Reader<'_> {
-    fn line(&self, span: &Range<usize>) -> usize {
-        self.line_starts.partition_point(|start| *start <= span.start)
+    fn origin(&self, offset: usize) -> Origin {
+        Origin::Line(self.path.to_owned(), 1 + self.line_ends.partition_point(|end| *end < offset))
     }
 
-    fn origin(&self, span: &Range<usize>) -> Origin {
-        Origin::Line(self.path.to_owned(), self.line(span))
-    }
-
-    fn report(&mut self, span: &Range<usize>, key: String, text: String, hint: Option<String>) {
-        let problem = Problem::new(self.origin(span), key, text).with_hint(hint);
-        self.raw.problems.push(problem);
+    fn report<T>(&self, at: &Spanned<T>, subject: &str, text: String) {
+        let error = ConfigError::new(self.origin(at.span().start), subject, text);
+        self.draft.errors.borrow_mut().push(error);
     }
 
     fn document(&mut self, tree: &DeTable<'_>) {
-        let top = section("").expect("the top level is in the table");
-        let mut element = top.new_element();
-        let at = At { shown: "", path: "" };
-        for (name, value) in tree {
-            let text = name.get_ref().as_ref();
-            if let Some(key) = top.key(text) {
-                self.value(&at, key, name.span(), value, &mut element);
-            } else if let Some(section) = section(text).filter(|s| !s.name.is_empty()) {
+        let scope = Scope { header: String::new(), path: ".0".to_owned(), keys: TOP.keys };
+        let mut top = defaults(TOP.keys);
+        for (key, value) in tree {
+            let name: &str = key.get_ref();
+            let mut tables = items(value).iter().filter_map(|item| item.get_ref().as_table());
+            if let Some(section) = section(name).filter(|_| !name.is_empty()) {
                 self.section(section, value);
-            } else if unbuilt::SECTIONS.contains(&text) {
-                self.unbuilt(text, value);
-            } else if !unbuilt::IGNORED.contains(&text) {
-                self.unknown_at_top(name, value);
-            }
-        }
-        *self.raw.settings.elements_mut("") = vec![element];
-    }
-
-    /// A section that may not be switched on.
-    fn unbuilt(&mut self, name: &str, value: &Spanned<DeValue<'_>>) {
-        let elements = value.get_ref().as_array().map_or(std::slice::from_ref(value), |all| all);
-        let tables = elements.iter().filter_map(|element| element.get_ref().as_table());
-        for enabled in tables.filter_map(|table| table.get("enabled")) {
-            if enabled.get_ref().as_bool() == Some(true) {
-                let text = "this section is not built yet and cannot be enabled";
-                let hint = "set enabled = false or remove the section".to_owned();
-                let key = format!("[{name}] enabled");
-                self.report(&enabled.span(), key, text.to_owned(), Some(hint));
-            }
-        }
-    }
-
-    fn unknown_at_top(
-        &mut self,
-        name: &Spanned<std::borrow::Cow<'_, str>>,
-        value: &Spanned<DeValue<'_>>,
-    ) {
-        let text = name.get_ref().as_ref();
-        let is_table = match value.get_ref() {
-            DeValue::Table(_) => true,
-            DeValue::Array(items) => items.iter().any(|item| item.get_ref().is_table()),
-            _ => false,
-        };
-        if is_table {
-            let names = SECTIONS.iter().map(|s| s.name).filter(|n| !n.is_empty());
-            let hint = model::nearest(text, names).map(|n| format!("did you mean [{n}]?"));
-            self.report(&name.span(), format!("[{text}]"), "unknown section".to_owned(), hint);
-        } else {
-            let top = section("").expect("the top level is in the table");
-            let hint = Self::hint_for_key(text, top);
-            self.report(&name.span(), text.to_owned(), "unknown key".to_owned(), hint);
-        }
-    }
-
-    fn hint_for_key(name: &str, section: &Section) -> Option<String> {
-        if let Some(near) = model::nearest(name, section.keys.iter().map(|k| k.name)) {
-            return Some(format!("did you mean {near:?}?"));
-        }
-        let homes: Vec<String> = SECTIONS
-            .iter()
-            .filter(|s| s.key(name).is_some())
-            .map(|s| {
-                if s.name.is_empty() {
-                    "the top of the file".to_owned()
-                } else {
-                    format!("[{}]", s.name)
+            } else if unsupported::SECTIONS.contains(&name) {
+                let switches = tables.filter_map(|table| table.get("enabled"));
+                for enabled in switches.filter(|it| it.get_ref().as_bool() == Some(true)) {
+                    let text = "this section is not supported; set enabled = false or remove it";
+                    self.report(enabled, &format!("[{name}] enabled"), text.to_owned());
                 }
-            })
-            .take(3)
-            .collect();
-        (!homes.is_empty()).then(|| format!("it is a key of {}", homes.join(", ")))
+            } else if tables.next().is_none() {
+                self.entry(&scope, (key, value), &mut top);
+            } else if !unsupported::IGNORED.contains(&name) {
+                let near = model::nearest(name, sections().skip(1).map(|section| section.name));
+                let hint = near.map(|near| format!("; did you mean [{near}]?")).unwrap_or_default();
+                self.report(key, &format!("[{name}]"), format!("unknown section{hint}"));
+            }
+        }
+        *self.draft.settings.elements_mut("") = vec![Options(top)];
     }
 
-    fn section(&mut self, section: &'static Section, value: &Spanned<DeValue<'_>>) {
+    fn section(&mut self, section: &ConfigSection, value: &Value<'_>) {
+        let is_list = value.get_ref().is_array();
+        if is_list != section.id_key.is_some() && !section.may_be_table {
+            let text = format!("expected {section}, got {}", describe(value));
+            return self.report(value, &format!("[{}]", section.name), text);
+        }
         let mut elements = Vec::new();
-        match (section.shape, value.get_ref()) {
-            (Shape::Table, DeValue::Table(table)) => {
-                let shown = format!("[{}]", section.name);
-                let at = At { shown: &shown, path: section.name };
-                elements.push(self.element(&at, section, section.new_element(), table));
-            }
-            (Shape::List { single: true, .. }, DeValue::Table(table)) => {
-                let (shown, path) = (format!("[{}]", section.name), format!("{}.0", section.name));
-                let at = At { shown: &shown, path: &path };
-                elements.push(self.element(&at, section, section.new_element(), table));
-            }
-            (Shape::List { .. }, DeValue::Array(items)) => {
-                for (index, item) in items.iter().enumerate() {
-                    let shown = format!("[[{}]]", section.name);
-                    let path = format!("{}.{index}", section.name);
-                    self.raw.origins.insert(path.clone(), self.origin(&item.span()));
-                    match item.get_ref() {
-                        DeValue::Table(table) => {
-                            let (at, new) =
-                                (At { shown: &shown, path: &path }, section.added_element());
-                            elements.push(self.element(&at, section, new, table));
-                        }
-                        other => {
-                            let text = format!("expected a table, got {}", shape_of(other));
-                            self.report(&item.span(), shown, text, None);
-                        }
-                    }
+        for item in items(value) {
+            let path = format!("{}.{}", section.name, elements.len());
+            let scope = Scope { header: section.to_string(), path, keys: section.keys };
+            let Some(table) = self.table(&scope, item) else { continue };
+            let mut element = if is_list { new_element(section).0 } else { defaults(section.keys) };
+            let mut without_effect = BTreeSet::new();
+            for (key, value) in table {
+                if !unsupported::is_option(section.name, key.get_ref()) {
+                    self.entry(&scope, (key, value), &mut element);
+                } else if !to_json(value).is_some_and(|value| is_zero(&value)) {
+                    without_effect.insert(format!("{section} {key}"));
                 }
             }
-            (shape, other) => {
-                let (written, expected) = match shape {
-                    Shape::Table => (format!("[{}]", section.name), "one section"),
-                    Shape::List { .. } => (format!("[[{}]]", section.name), "a list of sections"),
-                };
-                let text = format!("{expected} is expected, got {}", shape_of(other));
-                let hint = Some(format!("write {written}"));
-                self.report(&value.span(), format!("[{}]", section.name), text, hint);
-                return;
+            if element.get("enabled") != Some(&Json::Bool(false)) {
+                self.without_effect.append(&mut without_effect);
             }
+            elements.push(Options(element));
         }
-        // A list that is mentioned but empty still means its defaults.
+        // An empty list keeps the defaults.
         if !elements.is_empty() {
-            *self.raw.settings.elements_mut(section.name) = elements;
+            *self.draft.settings.elements_mut(section.name) = elements;
         }
     }
 
-    fn element(
-        &mut self,
-        at: &At<'_>,
-        section: &'static Section,
-        mut element: Element,
-        table: &DeTable<'_>,
-    ) -> Element {
-        let mut without_effect = BTreeSet::new();
-        for (name, value) in table {
-            let text = name.get_ref().as_ref();
-            match section.key(text) {
-                Some(key) => self.value(at, key, name.span(), value, &mut element),
-                None if unbuilt::is_option(section.name, text) => {
-                    if asks(value.get_ref()) {
-                        without_effect.insert(at.key(text));
-                    }
-                }
-                None => {
-                    let hint = Self::hint_for_key(text, section);
-                    self.report(&name.span(), at.key(text), "unknown key".to_owned(), hint);
-                }
-            }
+    /// Records where a table is, or reports that the value is not a table.
+    fn table<'a, 'b>(&mut self, scope: &Scope, value: &'b Value<'a>) -> Option<&'b DeTable<'a>> {
+        self.draft.origins.insert(scope.path.clone(), self.origin(value.span().start));
+        if !value.get_ref().is_table() {
+            self.report(value, &scope.header, format!("expected a table, got {}", describe(value)));
         }
-        if element.get("enabled") != Some(&Value::Bool(false)) {
-            self.raw.without_effect.append(&mut without_effect);
-        }
-        element
+        value.get_ref().as_table()
     }
 
-    fn nested(&mut self, at: &At<'_>, keys: &'static [Key], table: &DeTable<'_>) -> Element {
-        let mut element = new_element(keys);
-        for (name, value) in table {
-            let text = name.get_ref().as_ref();
-            // The original's files write some of them in upper case.
-            match keys.iter().find(|k| k.name.eq_ignore_ascii_case(text)) {
-                Some(key) => self.value(at, key, name.span(), value, &mut element),
-                None => {
-                    let hint = model::nearest(text, keys.iter().map(|k| k.name))
-                        .map(|near| format!("did you mean {near:?}?"));
-                    self.report(&name.span(), at.key(text), "unknown key".to_owned(), hint);
-                }
-            }
+    fn nested(&mut self, scope: &Scope, value: &Value<'_>) -> Json {
+        let mut element = defaults(scope.keys);
+        for entry in self.table(scope, value).into_iter().flatten() {
+            self.entry(scope, entry, &mut element);
         }
-        element
+        element.into()
     }
 
-    fn value(
-        &mut self,
-        at: &At<'_>,
-        key: &'static Key,
-        name: Range<usize>,
-        value: &Spanned<DeValue<'_>>,
-        element: &mut Element,
-    ) {
-        let path = at.path_of(key.name);
-        self.raw.origins.insert(path.clone(), self.origin(&name));
-        let inner = |shown: &str| {
-            let prefix = shown.trim_start_matches('[').trim_end_matches(']').to_owned();
-            format!("[{prefix}.{}]", key.name)
+    /// Reads one `key = value` into `element`. As in the original, keys are case-insensitive.
+    fn entry(&mut self, at: &Scope, (name, value): Entry<'_, '_>, element: &mut Map<String, Json>) {
+        let subject = format!("{} {name}", at.header);
+        let Some(key) = at.keys.iter().find(|k| k.name.eq_ignore_ascii_case(name.get_ref())) else {
+            return self.report(name, &subject, unknown_key(name.get_ref(), at.keys));
         };
-        let result = match (key.kind, value.get_ref()) {
-            (Kind::Table(keys), DeValue::Table(table)) => {
-                let shown = inner(at.shown);
-                Ok(Value::Table(self.nested(&At { shown: &shown, path: &path }, keys, table)))
-            }
-            (Kind::Tables(keys), DeValue::Table(tables)) => {
-                let mut named = BTreeMap::new();
-                for (name, value) in tables {
-                    let text = name.get_ref().as_ref();
-                    let shown = format!("{}.{text}]", inner(at.shown).trim_end_matches(']'));
-                    let at = At { shown: &shown, path: &format!("{path}.{text}") };
-                    if let DeValue::Table(table) = value.get_ref() {
-                        named.insert(text.to_owned(), self.nested(&at, keys, table));
-                    } else {
-                        let text = format!("expected a table, got {}", shape_of(value.get_ref()));
-                        self.report(&name.span(), shown.clone(), text, None);
-                    }
+        let origin = self.origin(name.span().start);
+        self.draft.origins.insert(format!("{}.{}", at.path, key.name), origin);
+        let stored = &mut element[key.name];
+        match key.kind {
+            KeyType::Table(keys) => *stored = self.nested(&at.nested(key.name, keys), value),
+            KeyType::Tables(keys) => {
+                let scope = at.nested(key.name, keys);
+                for (name, value) in self.table(&scope, value).into_iter().flatten() {
+                    let name: &str = name.get_ref();
+                    stored[name] = self.nested(&scope.nested(name, keys), value);
                 }
-                Ok(Value::Tables(named))
             }
-            // As in the original, the file adds to what is there by default.
-            (Kind::Lists(_), DeValue::Table(_)) => convert(key.kind, value.get_ref()).map(|new| {
-                match (element.remove(key.name), new) {
-                    (Some(Value::Lists(mut all)), Value::Lists(new)) => {
-                        all.extend(new);
-                        Value::Lists(all)
-                    }
-                    (_, new) => new,
-                }
-            }),
-            (kind, value) => convert(kind, value),
-        };
-        match result {
-            Ok(value) => {
-                element.insert(key.name, value);
-            }
-            Err(text) => self.report(&value.span(), at.key(key.name), text, None),
+            _ => match (validate(key, value), stored) {
+                // As in the original, the file adds to the default entries.
+                (Ok(Json::Object(new)), Json::Object(entries)) => entries.extend(new),
+                (Ok(new), stored) => *stored = new,
+                (Err(text), _) => self.report(value, &subject, text),
+            },
         }
     }
 }
 
-/// Whether a value asks for anything.
-fn asks(value: &DeValue<'_>) -> bool {
-    match value {
-        DeValue::String(text) => !text.is_empty(),
-        DeValue::Boolean(is_on) => *is_on,
-        DeValue::Integer(n) => n.as_str() != "0",
-        DeValue::Array(items) => !items.is_empty(),
-        DeValue::Table(table) => !table.is_empty(),
-        DeValue::Float(_) | DeValue::Datetime(_) => true,
+fn validate(key: &ConfigKey, value: &Value<'_>) -> Result<Json, String> {
+    let expected = match key.kind {
+        KeyType::Int(_) => "an integer",
+        KeyType::Float(_) => "a finite number",
+        KeyType::Bool(_) => "true or false",
+        KeyType::Duration(_) => "a duration such as \"10s\" or \"1h30m\"",
+        KeyType::List(_) | KeyType::Secrets => "a list of strings",
+        KeyType::Map => "a table of strings",
+        KeyType::Lists(_) => "a table of lists of strings",
+        KeyType::Loose(_) => "a string or a number",
+        _ => "a string",
+    };
+    let got = describe(value);
+    let got = if expected.starts_with(got) { "an entry of another type" } else { got };
+    let wrong_type = format!("expected {expected}, got {got}");
+    in_range(key, convert(key.kind, &to_json(value).ok_or(&wrong_type)?, &wrong_type)?)
+}
+
+fn unknown_key(name: &str, keys: &[ConfigKey]) -> String {
+    if let Some(near) = model::nearest(name, keys.iter().map(|key| key.name)) {
+        return format!("unknown key; did you mean {near:?}?");
+    }
+    let owners = sections().filter(|section| section.key(name).is_some()).take(3);
+    match &*owners.map(ToString::to_string).collect::<Vec<_>>() {
+        [] => "unknown key".to_owned(),
+        [top, ..] if top.is_empty() => "unknown key; it belongs at the top of the file".to_owned(),
+        owners => format!("unknown key; it belongs in {}", owners.join(" or ")),
     }
 }
 
-/// A TOML value as the type the table wants; the error says what was expected and found, never the
-/// value of a secret.
-fn convert(kind: Kind, value: &DeValue<'_>) -> Result<Value, String> {
-    let wrong = || Err(format!("expected {}, got {}", kind.expected(), shape_of(value)));
-    Ok(match (kind, value) {
-        (Kind::Text(_) | Kind::Secret(_) | Kind::Loose(_), DeValue::String(s)) => {
-            Value::Text(s.to_string())
-        }
-        (Kind::Choice(_, words), DeValue::String(s)) => Value::Text(choose(words, s)?),
-        (Kind::Bool(_), DeValue::Boolean(b)) => Value::Bool(*b),
-        (Kind::Int(_), DeValue::Integer(n)) => Value::Int(integer(n)?),
-        (Kind::Loose(_), DeValue::Integer(n)) => Value::Text(integer(n)?.to_string()),
-        (Kind::Float(_), DeValue::Integer(n)) => Value::Float(integer(n)? as f64),
-        (Kind::Float(_), DeValue::Float(x)) => match x.as_str().parse::<f64>() {
-            Ok(x) if x.is_finite() => Value::Float(x),
-            _ => return Err("expected a finite number".to_owned()),
-        },
-        (Kind::Duration(default), DeValue::String(s)) => duration(default, s)?,
-        // Go reads a bare 0, as the file has it that packages of the original bring.
-        (Kind::Duration(default), DeValue::Integer(n)) if n.as_str() == "0" => {
-            duration(default, "0s")?
-        }
-        (Kind::Duration(_), DeValue::Integer(n)) => {
-            return Err(format!("a duration is a string with a unit, write \"{}s\"", n.as_str()));
-        }
-        (Kind::List(_) | Kind::Secrets(_), DeValue::Array(_)) => Value::List(strings(value)?),
-        (Kind::Map, DeValue::Table(table)) => {
-            let mut map = BTreeMap::new();
-            for (name, value) in table {
-                let Some(text) = value.get_ref().as_str() else {
-                    return Err(format!(
-                        "{:?} must be a string, got {}",
-                        name.get_ref(),
-                        shape_of(value.get_ref())
-                    ));
-                };
-                map.insert(name.get_ref().to_string(), text.to_owned());
-            }
-            Value::Map(map)
-        }
-        (Kind::Lists(_), DeValue::Table(table)) => {
-            let mut map = BTreeMap::new();
-            for (name, value) in table {
-                let list =
-                    strings(value.get_ref()).map_err(|e| format!("{:?}: {e}", name.get_ref()))?;
-                map.insert(name.get_ref().to_string(), list);
-            }
-            Value::Lists(map)
-        }
-        _ => return wrong(),
-    })
+/// The items of an array, or else the value itself.
+fn items<'a, 'b>(value: &'b Value<'a>) -> &'b [Value<'a>] {
+    value.get_ref().as_array().map_or(std::slice::from_ref(value), |items| items)
 }
 
-fn strings(value: &DeValue<'_>) -> Result<Vec<String>, String> {
-    let list = value
-        .as_array()
-        .ok_or_else(|| format!("expected a list of strings, got {}", shape_of(value)))?;
-    list.iter()
-        .map(|item| match item.get_ref().as_str() {
-            Some(text) => Ok(text.to_owned()),
-            None => Err(format!(
-                "expected a list of strings, one of them is {}",
-                shape_of(item.get_ref())
-            )),
-        })
-        .collect()
+/// Returns `None` for values that JSON cannot represent.
+fn to_json(value: &Value<'_>) -> Option<Json> {
+    match value.get_ref() {
+        DeValue::String(text) => Some(Json::from(&**text)),
+        DeValue::Boolean(flag) => Some(Json::from(*flag)),
+        DeValue::Integer(n) => i64::from_str_radix(n.as_str(), n.radix()).ok().map(Json::from),
+        DeValue::Float(x) => serde_json::Number::from_f64(x.as_str().parse().ok()?).map(Json::from),
+        DeValue::Array(items) => items.iter().map(to_json).collect(),
+        DeValue::Table(table) => {
+            table.iter().map(|(name, value)| Some((name.to_string(), to_json(value)?))).collect()
+        }
+        DeValue::Datetime(_) => None,
+    }
 }
 
-fn integer(n: &toml::de::DeInteger<'_>) -> Result<i64, String> {
-    i64::from_str_radix(&n.as_str().replace('_', ""), n.radix())
-        .map_err(|_| format!("{} is out of range", n.as_str()))
+/// True for Go's zero values, which mean that an option is not used.
+fn is_zero(value: &Json) -> bool {
+    ["\"\"", "false", "0", "[]", "{}"].contains(&&*value.to_string())
 }
 
-/// One of `words`, whatever its case.
-pub(crate) fn choose(words: &[&str], text: &str) -> Result<String, String> {
-    words
-        .iter()
-        .find(|word| word.eq_ignore_ascii_case(text))
-        .map(|word| (*word).to_owned())
-        .ok_or_else(|| format!("must be one of {}, got {text:?}", words.join(", ")))
-}
-
-/// Go's spelling, or with days and weeks; an empty text means the default.
-pub(crate) fn duration(default: &str, text: &str) -> Result<Value, String> {
-    let text = if text.is_empty() { default } else { text };
-    Duration::parse_go(text)
-        .or_else(|| Duration::parse_influx(text))
-        .map(Value::Duration)
-        .ok_or_else(|| format!("expected a duration such as \"10s\" or \"1h30m\", got {text:?}"))
-}
-
-fn shape_of(value: &DeValue<'_>) -> &'static str {
-    match value {
+fn describe(value: &Value<'_>) -> &'static str {
+    match value.get_ref() {
         DeValue::String(_) => "a string",
-        DeValue::Integer(_) => "an integer",
-        DeValue::Float(_) => "a number with a point",
-        DeValue::Boolean(_) => "true or false",
+        DeValue::Integer(_) => "a whole number",
+        DeValue::Float(_) => "a floating-point number",
+        DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date",
         DeValue::Array(_) => "a list",
         DeValue::Table(_) => "a table",

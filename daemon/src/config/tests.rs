@@ -1,5 +1,6 @@
 //! Files, environments and flags as users write them.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
@@ -17,7 +18,7 @@ fn ok(text: &str) -> Config {
     parse(Path::new("k.conf"), &format!("data_dir = \"/d\"\n{text}")).expect(text)
 }
 
-fn with_env(text: &str, vars: &[(&str, &str)]) -> Result<Config, Problems> {
+fn with_env(text: &str, vars: &[(&str, &str)]) -> Result<Config, ConfigErrors> {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("k.conf");
     std::fs::write(&path, format!("data_dir = \"/d\"\n{text}")).expect("written");
@@ -41,6 +42,31 @@ fn generated_sample_is_fresh_and_reads_back_to_the_defaults() {
 }
 
 #[test]
+fn rendered_settings_read_back_unchanged() {
+    let config = ok(r#"
+[[httppost]]
+  endpoint = "a \"b\" \u007f\n"
+  url = "http://x"
+  headers = {"X Y" = "z"}
+  basic-auth = {Username = "u", password = "p"}
+[[httppost]]
+  endpoint = "b"
+  url = "http://x"
+[udf.functions."f.1"]
+  timeout = "1.5ms1ms"
+  prog = "p"
+  env = {A = "b"}
+[alert]
+  redundancy = 1_0
+[deadman]
+  threshold = 1_0.5
+"#);
+    let again = parse(Path::new("k.conf"), &render(&config.settings)).expect("valid");
+    assert_eq!(again.settings, config.settings);
+    assert_eq!(again.alert.redundancy, 10);
+}
+
+#[test]
 fn changed_sections_that_need_a_restart_are_named() {
     let before = ok("").settings;
     for (text, expect) in [
@@ -53,15 +79,15 @@ fn changed_sections_that_need_a_restart_are_named() {
         ),
     ] {
         let changed = before.need_restart(&ok(text).settings).join(" ");
-        assert_eq!(changed.replace("the options above all sections", "top"), expect, "{text}");
+        assert_eq!(changed.replace("the top-level options", "top"), expect, "{text}");
     }
 }
 
 #[test]
 fn every_section_is_documented_and_named_once() {
     let mut names = BTreeSet::new();
-    for section in schema::SECTIONS {
-        assert!(names.insert(section.name), "[{}] stands twice", section.name);
+    for section in schema::sections() {
+        assert!(names.insert(section.name), "[{}] is declared twice", section.name);
         assert!(
             section.name.is_empty() || !section.doc.is_empty(),
             "[{}] lacks a doc",
@@ -108,11 +134,10 @@ hostname = "h"
             "k.conf:5: [http] log-enabled: expected true or false, got a string",
             "k.conf:6: [clutser]: unknown section; did you mean [cluster]?",
             "k.conf:9: [[influxdb]] urls: expected a list of strings, got a string",
-            "k.conf:10: [[influxdb]] timeout: a duration is a string with a unit, write \"10s\"",
-            "k.conf:12: [opentsdb] enabled: this section is not built yet and cannot be enabled; \
-             set enabled = false or remove the section",
-            "k.conf:14: [cluster] gossip-interval: must be 20ms to 1m0s, got 1ms",
-            "k.conf:15: [cluster] data_dir: unknown key; it is a key of the top of the file",
+            "k.conf:10: [[influxdb]] timeout: a duration is a string with a unit, such as \"10s\"",
+            "k.conf:12: [opentsdb] enabled: this section is not supported; set enabled = false or remove it",
+            "k.conf:14: [cluster] gossip-interval: must be between 20ms and 1m, got 1ms",
+            "k.conf:15: [cluster] data_dir: unknown key; it belongs at the top of the file",
         ]
     );
 }
@@ -120,7 +145,7 @@ hostname = "h"
 #[test]
 fn syntax_errors_are_shown_with_the_other_problems() {
     let found = problems("data_dir = \"/d\"\n[http\nlog-enabled = true\n[cluster]\nrole = 1\n");
-    assert!(found.iter().any(|p| p.starts_with("k.conf:2: no valid TOML: ")), "{found:?}");
+    assert!(found.iter().any(|p| p.starts_with("k.conf:2: invalid TOML: ")), "{found:?}");
     assert!(
         found.iter().any(|p| p.starts_with("k.conf:5: [cluster] role: unknown key")),
         "{found:?}"
@@ -337,7 +362,7 @@ fn values_of_the_environment_have_the_types_of_the_table() {
 }
 
 #[test]
-fn a_bad_value_of_the_environment_is_told_as_the_original_does() {
+fn a_bad_value_of_the_environment_has_the_message_of_the_original() {
     let found = with_env("", &[("KAPACITOR_HTTP_LOG_ENABLED", "y")]).expect_err("no bool");
     assert_eq!(
         found.to_string(),
@@ -371,13 +396,13 @@ fn variables_that_set_nothing_are_named() {
     assert_eq!(
         config.warnings,
         [
-            "KAPACITOR_ALERT_REDUNDANZY sets no option; did you mean KAPACITOR_ALERT_REDUNDANCY?",
-            "KAPACITOR_CLUSTER_GOSSIP__INTERVAL sets no option; did you mean \
+            "KAPACITOR_ALERT_REDUNDANZY matches no option; did you mean KAPACITOR_ALERT_REDUNDANCY?",
+            "KAPACITOR_CLUSTER_GOSSIP__INTERVAL matches no option; did you mean \
              KAPACITOR_CLUSTER_GOSSIP_INTERVAL?",
-            "KAPACITOR_INFLUXDB_0_URLS_3 sets no option; did you mean KAPACITOR_INFLUXDB_0_URLS_0?",
-            "KAPACITOR_INFLUXDB_7_KAPACITOR_HOSTNAME sets no option; did you mean \
+            "KAPACITOR_INFLUXDB_0_URLS_3 matches no option; did you mean KAPACITOR_INFLUXDB_0_URLS_0?",
+            "KAPACITOR_INFLUXDB_7_KAPACITOR_HOSTNAME matches no option; did you mean \
              KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME?",
-            "KAPACITOR_INFLUXDB_URLS_0 sets no option; did you mean KAPACITOR_INFLUXDB_0_URLS_0?",
+            "KAPACITOR_INFLUXDB_URLS_0 matches no option; did you mean KAPACITOR_INFLUXDB_0_URLS_0?",
         ]
     );
 }
@@ -386,7 +411,7 @@ fn variables_that_set_nothing_are_named() {
 fn one_element_of_a_single_section_needs_no_index() {
     let config = with_env("[kubernetes]\nid = \"k\"\n", &[("KAPACITOR_KUBERNETES_CA_PATH", "/ca")])
         .unwrap_or_else(|p| panic!("{p}"));
-    assert_eq!(config.settings.elements("kubernetes")[0]["ca-path"], Value::Text("/ca".to_owned()));
+    assert_eq!(config.settings.elements("kubernetes")[0].text("ca-path"), "/ca");
 }
 
 #[test]
@@ -464,7 +489,7 @@ fn influxdb_sends_points_as_the_http_api_speaks() {
         let config = parse(Path::new("k.conf"), &format!("data_dir = \"/d\"\n{text}"));
         let config = config.unwrap_or_else(|p| panic!("{p}"));
         assert_eq!(config.influxdb[0].subscription_protocol, protocol, "{text}");
-        let is_warned = config.warnings.iter().any(|w| w.contains("none arrives"));
+        let is_warned = config.warnings.iter().any(|w| w.contains("cannot arrive"));
         assert_eq!(is_warned, warned, "{text}: {:?}", config.warnings);
     }
 }
@@ -479,7 +504,7 @@ fn invalid_utf8_and_every_prefix_of_a_file_are_no_panic() {
     std::fs::write(&path, b"a = 1\nb = \"\xff\"\n").expect("written");
     let flags = Flags { config: Some(path.clone()), ..Flags::default() };
     let found = load(&flags, &Environment::default()).expect_err("no UTF-8");
-    assert_eq!(found.to_string(), format!("{}:2: no valid UTF-8", path.display()));
+    assert_eq!(found.to_string(), format!("{}:2: invalid UTF-8", path.display()));
 }
 
 #[test]

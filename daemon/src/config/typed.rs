@@ -126,8 +126,6 @@ pub struct Cluster {
 pub struct Rpc {
     pub bind: Listen,
     pub advertise: Advertise,
-    /// `enable-grpc-logging`: one log line per message.
-    pub log_messages: bool,
 }
 
 /// `[alert]`.
@@ -180,7 +178,6 @@ pub struct InfluxDb {
     pub udp_bind: String,
     pub udp_buffer: usize,
     pub udp_read_buffer: usize,
-    pub startup_timeout: Duration,
     pub subscriptions_sync_interval: Duration,
     pub subscription_path: String,
     /// gzip the bodies of writes.
@@ -293,8 +290,6 @@ pub struct Replay {
 /// `[tls]`.
 #[derive(Clone, Debug)]
 pub struct Tls {
-    /// Names of cipher suites; empty = the library's choice.
-    pub ciphers: Vec<String>,
     /// Least version: 1.2 or 1.3.
     pub min_version: TlsVersion,
     pub max_version: TlsVersion,

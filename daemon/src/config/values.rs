@@ -1,170 +1,169 @@
-//! Typed access to one element of the settings while the configuration is built; what is out of
-//! range is noted with its place and replaced by something harmless.
+//! Option values: defaults, types and ranges. File, environment and API all convert their input to
+//! JSON and validate it here.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use super::address::{Advertise, Listen};
-use super::problem::{Origin, Problem};
-use super::read::Origins;
-use super::settings::{Element, Value};
-use crate::logging::Secret;
+use alert::schema::{ConfigKey, KeyRule, KeyType};
+use model::Duration;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value as Json, json};
 
-/// One element and where its values came from.
-pub(crate) struct Values<'a> {
-    pub(crate) element: &'a Element,
-    /// `http`, `influxdb.0`; empty at top level.
-    pub(crate) path: String,
-    /// `[http]`, `[[influxdb]]`; empty at top level.
-    pub(crate) shown: String,
-    pub(crate) origins: &'a Origins,
-    pub(crate) problems: &'a RefCell<Vec<Problem>>,
+pub(super) fn defaults(keys: &[ConfigKey]) -> Map<String, Json> {
+    let default = |key: &ConfigKey| match key.kind {
+        KeyType::Text(text) | KeyType::Secret(text) | KeyType::Loose(text) => json!(text),
+        KeyType::Choice(words) => json!(words[0]),
+        KeyType::Int(n) => json!(n),
+        KeyType::Float(x) => json!(x),
+        KeyType::Bool(flag) => json!(flag),
+        KeyType::Duration(text) => json!(nanos(text)),
+        KeyType::List(items) => json!(items),
+        KeyType::Secrets => json!([]),
+        KeyType::Map | KeyType::Tables(_) => json!({}),
+        KeyType::Lists(lists) => lists.iter().map(|(name, list)| (*name, json!(list))).collect(),
+        KeyType::Table(keys) => defaults(keys).into(),
+    };
+    keys.iter().map(|key| (key.name.to_owned(), default(key))).collect()
 }
 
-impl Values<'_> {
-    fn get(&self, key: &str) -> &Value {
-        self.element.get(key).expect("the table of options has every key that is built")
-    }
+/// Converts a value to its stored form. Fails with `wrong_type` if it has another type. Errors
+/// never contain the value of a secret. Callers handle nested tables themselves.
+pub(super) fn convert(kind: KeyType, given: &Json, wrong_type: &str) -> Result<Json, String> {
+    let converted = match (kind, given) {
+        (KeyType::Text(_) | KeyType::Secret(_) | KeyType::Loose(_), Json::String(_))
+        | (KeyType::Bool(_), Json::Bool(_)) => Some(given.clone()),
+        (KeyType::Loose(_), Json::Number(n)) => Some(n.to_string().into()),
+        (KeyType::Choice(words), Json::String(text)) => {
+            let word = words.iter().find(|word| word.eq_ignore_ascii_case(text));
+            let unknown = || format!("must be one of {}, got {text:?}", words.join(", "));
+            Some(json!(word.ok_or_else(unknown)?))
+        }
+        (KeyType::Int(_), _) => alert::handler::whole_number(given).map(Json::from),
+        (KeyType::Float(_), _) => retype::<f64>(given),
+        (KeyType::Duration(default), Json::String(text)) => {
+            let text = if text.is_empty() { default } else { text };
+            let parsed = Duration::parse_go(text).or_else(|| Duration::parse_influx(text));
+            let invalid =
+                || format!("expected a duration such as \"10s\" or \"1h30m\", got {text:?}");
+            Some(parsed.ok_or_else(invalid)?.0.into())
+        }
+        // Go accepts a bare 0, and the file in the original's packages has one.
+        (KeyType::Duration(_), Json::Number(_)) if given == 0 => Some(given.clone()),
+        (KeyType::Duration(_), Json::Number(n)) => {
+            return Err(format!("a duration is a string with a unit, such as \"{n}s\""));
+        }
+        (KeyType::List(_) | KeyType::Secrets, Json::Null) => Some(json!([])),
+        (KeyType::List(_) | KeyType::Secrets, _) => retype::<Vec<String>>(given),
+        (KeyType::Map, _) => retype::<BTreeMap<String, String>>(given),
+        (KeyType::Lists(_), _) => retype::<BTreeMap<String, Vec<String>>>(given),
+        _ => None,
+    };
+    converted.ok_or_else(|| wrong_type.to_owned())
+}
 
-    pub(crate) fn origin(&self, key: &str) -> Origin {
-        let path =
-            if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) };
-        self.origins
-            .get(&path)
-            .or_else(|| self.origins.get(&self.path))
-            .cloned()
-            .unwrap_or(Origin::Default)
-    }
+/// Returns the value if it is a valid `T`.
+fn retype<T: DeserializeOwned + Serialize>(given: &Json) -> Option<Json> {
+    T::deserialize(given).ok().map(|value| json!(value))
+}
 
-    /// Notes what is wrong with `key`, after its name.
-    pub(crate) fn wrong(&self, key: &str, text: impl Into<String>) {
-        let name = format!("{} {key}", self.shown).trim().to_owned();
-        self.problems.borrow_mut().push(Problem::new(self.origin(key), name, text));
+/// Returns a converted value if it is within the limits of its key.
+pub(super) fn in_range(key: &ConfigKey, value: Json) -> Result<Json, String> {
+    match key.rule {
+        Some(KeyRule::Between(min, max))
+            if value.as_f64().is_none_or(|x| x < min as f64 || x > max as f64) =>
+        {
+            Err(format!("must be between {min} and {max}, got {value}"))
+        }
+        Some(KeyRule::ZeroOrWithin(..)) if value == 0 => Ok(value),
+        Some(KeyRule::Within(min, max) | KeyRule::ZeroOrWithin(min, max))
+            if value.as_i64().is_none_or(|n| n < nanos(min) || n > nanos(max)) =>
+        {
+            Err(format!("must be between {min} and {max}, got {}", show_duration(&value)))
+        }
+        _ => Ok(value),
     }
+}
 
-    /// Notes a message of the original, which names no key.
-    pub(crate) fn original(&self, key: &str, text: impl Into<String>) {
-        self.problems.borrow_mut().push(Problem::new(self.origin(key), "", text));
+/// Parses numbers and booleans as Go does. Any other text remains a string.
+pub(super) fn from_text(kind: KeyType, text: &str) -> Json {
+    let parsed = match (kind, text) {
+        (KeyType::Int(_), _) => parse_go_int(text).map(Json::from),
+        (KeyType::Float(_), _) => text.parse::<f64>().ok().map(Json::from),
+        (KeyType::Bool(_), "1" | "t" | "T" | "true" | "TRUE" | "True") => Some(true.into()),
+        (KeyType::Bool(_), "0" | "f" | "F" | "false" | "FALSE" | "False") => Some(false.into()),
+        _ => None,
+    };
+    parsed.unwrap_or_else(|| text.into())
+}
+
+/// Accepts `0x1f`, `0b1`, `0o17` and `017` in addition to decimal numbers.
+fn parse_go_int(text: &str) -> Option<i64> {
+    let text = text.to_lowercase();
+    let (sign, number) = text.split_at(usize::from(text.starts_with(['-', '+'])));
+    let prefixes = [("0x", 16), ("0b", 2), ("0o", 8), ("0", 8), ("", 10)];
+    let (digits, radix) = prefixes.into_iter().find_map(|(prefix, radix)| {
+        let digits = number.strip_prefix(prefix)?;
+        digits.starts_with(char::is_alphanumeric).then_some((digits, radix))
+    })?;
+    i64::from_str_radix(&format!("{sign}{digits}"), radix).ok()
+}
+
+fn nanos(text: &str) -> i64 {
+    Duration::parse_go(text).expect("the schema has valid durations").0
+}
+
+/// A stored duration in Go's syntax.
+pub(crate) fn show_duration(value: &Json) -> String {
+    Duration(value.as_i64().unwrap_or_default()).to_go_string()
+}
+
+/// True for an empty string, list or map, and for a nested table of empty strings.
+pub(crate) fn is_empty(key: &ConfigKey, value: &Json) -> bool {
+    match (key.kind, value) {
+        (KeyType::Table(_), Json::Object(table)) => table.values().all(|value| value == ""),
+        (_, Json::Object(map)) => map.is_empty(),
+        (_, Json::Array(list)) => list.is_empty(),
+        _ => value == "",
     }
+}
 
-    pub(crate) fn text(&self, key: &str) -> String {
-        match self.get(key) {
-            Value::Text(text) => text.clone(),
-            _ => String::new(),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integers_are_parsed_as_in_go() {
+        for (text, expect) in [
+            ("10", Some(10)),
+            ("-7", Some(-7)),
+            ("0x1F", Some(31)),
+            ("017", Some(15)),
+            ("0b11", Some(3)),
+            ("0", Some(0)),
+            ("08", None),
+            ("0x-1", None),
+            ("1.5", None),
+            ("--1", None),
+            ("", None),
+        ] {
+            assert_eq!(parse_go_int(text), expect, "{text}");
         }
     }
 
-    pub(crate) fn secret(&self, key: &str) -> Secret {
-        Secret::new(self.text(key))
-    }
-
-    pub(crate) fn bool(&self, key: &str) -> bool {
-        matches!(self.get(key), Value::Bool(true))
-    }
-
-    pub(crate) fn int(&self, key: &str, range: RangeInclusive<i64>) -> i64 {
-        let Value::Int(n) = *self.get(key) else { return *range.start() };
-        if !range.contains(&n) {
-            self.wrong(key, format!("must be {} to {}, got {n}", range.start(), range.end()));
-        }
-        n.clamp(*range.start(), *range.end())
-    }
-
-    pub(crate) fn float(&self, key: &str, range: RangeInclusive<f64>) -> f64 {
-        let Value::Float(x) = *self.get(key) else { return *range.start() };
-        if !range.contains(&x) {
-            self.wrong(key, format!("must be {} to {}, got {x}", range.start(), range.end()));
-        }
-        x.clamp(*range.start(), *range.end())
-    }
-
-    /// A duration within `range`; 0 is taken for `zero` where that is given.
-    pub(crate) fn duration(
-        &self,
-        key: &str,
-        zero: Option<Duration>,
-        range: RangeInclusive<Duration>,
-    ) -> Duration {
-        let Value::Duration(d) = *self.get(key) else { return *range.start() };
-        let go = |d: Duration| model::Duration(d.as_nanos() as i64).to_go_string();
-        if d.0 < 0 {
-            self.wrong(key, format!("must not be negative, got {}", d.to_go_string()));
-        }
-        let std = d.to_std();
-        match zero {
-            Some(zero) if d.0 == 0 => return zero,
-            _ if d.0 >= 0 && !range.contains(&std) => {
-                let text = format!(
-                    "must be {} to {}, got {}",
-                    go(*range.start()),
-                    go(*range.end()),
-                    go(std)
-                );
-                self.wrong(key, text);
-            }
-            _ => {}
-        }
-        std.clamp(*range.start(), *range.end())
-    }
-
-    pub(crate) fn list(&self, key: &str) -> Vec<String> {
-        match self.get(key) {
-            Value::List(list) => list.clone(),
-            _ => Vec::new(),
-        }
-    }
-
-    pub(crate) fn map(&self, key: &str) -> BTreeMap<String, String> {
-        match self.get(key) {
-            Value::Map(map) => map.clone(),
-            _ => BTreeMap::new(),
-        }
-    }
-
-    pub(crate) fn lists(&self, key: &str) -> BTreeMap<String, Vec<String>> {
-        match self.get(key) {
-            Value::Lists(lists) => lists.clone(),
-            _ => BTreeMap::new(),
-        }
-    }
-
-    /// A path; `None` if it is empty.
-    pub(crate) fn path(&self, key: &str) -> Option<PathBuf> {
-        Some(self.text(key)).filter(|t| !t.is_empty()).map(PathBuf::from)
-    }
-
-    /// A path, below `base` if it is relative.
-    pub(crate) fn path_below(&self, key: &str, base: &Path) -> PathBuf {
-        let text = self.text(key);
-        base.join(text.strip_prefix("./").unwrap_or(&text))
-    }
-
-    pub(crate) fn listen(&self, key: &str) -> Listen {
-        Listen::parse(&self.text(key)).unwrap_or_else(|text| {
-            self.wrong(key, text);
-            Listen { host: None, port: 0 }
-        })
-    }
-
-    pub(crate) fn advertise(&self, key: &str) -> Advertise {
-        Advertise::parse(&self.text(key)).unwrap_or_else(|text| {
-            self.wrong(key, text);
-            Advertise::default()
-        })
-    }
-
-    /// Every item of a list through `parse`.
-    pub(crate) fn each<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
-        let mut parsed = Vec::new();
-        for (index, text) in self.list(key).iter().enumerate() {
-            match parse(text) {
-                Ok(item) => parsed.push(item),
-                Err(text) => self.wrong(key, format!("item {} {text}", index + 1)),
+    #[test]
+    fn all_limits_of_the_schema_can_be_checked() {
+        fn check(keys: &[ConfigKey]) {
+            for key in keys {
+                match (key.kind, key.rule) {
+                    (KeyType::Table(keys) | KeyType::Tables(keys), _) => check(keys),
+                    (kind, Some(KeyRule::Within(min, max) | KeyRule::ZeroOrWithin(min, max))) => {
+                        assert!(matches!(kind, KeyType::Duration(_)), "{}", key.name);
+                        assert!(nanos(min) < nanos(max), "{}", key.name);
+                    }
+                    _ => {}
+                }
             }
         }
-        parsed
+        crate::config::schema::sections().for_each(|section| check(section.keys));
     }
 }

@@ -26,28 +26,28 @@ const FILE: &str = "attempts";
 const MAX_BYTES: u64 = 1 << 20;
 
 /// Crashes after which a delivery is not tried any more.
-const DEADLY: u8 = 2;
+const MAX_CRASHES: u8 = 2;
 
 /// A delivery that the member survives for so long is not to blame for a crash. And a member that is killed from outside
 /// again and again does not live so long: before, nothing that was under way at a crash is retried.
-const CALM: Duration = Duration::from_secs(5);
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 pub(crate) struct CrashGuard {
     began: Instant,
-    notes: Mutex<Notes>,
+    slots: Mutex<Slots>,
     /// Held by the delivery that is retried after a crash.
-    turn: tokio::sync::Mutex<()>,
+    retry_lock: tokio::sync::Mutex<()>,
     set_aside: AtomicU64,
     /// What those deliveries are, in words, and when each was last refused.
     reported: Mutex<BTreeMap<String, Time>>,
 }
 
 /// The name of a delivery, at how many crashes it was under way, and 1 while it is.
-type Note = [u8; 18];
+type Slot = [u8; 18];
 
 /// What the file holds; zeros are free places.
-struct Notes {
-    all: Vec<Note>,
+struct Slots {
+    all: Vec<Slot>,
     /// None: the member stops.
     file: Option<File>,
 }
@@ -60,21 +60,21 @@ impl CrashGuard {
         let file = options.open(directory.join(FILE))?;
         let mut left = Vec::new();
         (&file).take(MAX_BYTES).read_to_end(&mut left)?;
-        let mut all: Vec<Note> = left.as_chunks().0.to_vec();
-        for [.., crashes, is_tried] in &mut all {
-            *crashes = crashes.saturating_add(std::mem::take(is_tried));
+        let mut all: Vec<Slot> = left.as_chunks().0.to_vec();
+        for [.., crashes, is_running] in &mut all {
+            *crashes = crashes.saturating_add(std::mem::take(is_running));
         }
         all.retain(|[.., crashes, _]| *crashes > 0);
-        let notes = Notes { all, file: Some(file) };
+        let slots = Slots { all, file: Some(file) };
         // A full disk must not keep the member from starting.
-        let _ = notes.write_all();
-        let (notes, turn) = (Mutex::new(notes), tokio::sync::Mutex::default());
+        let _ = slots.write_all();
+        let (slots, retry_lock) = (Mutex::new(slots), tokio::sync::Mutex::default());
         let (set_aside, reported) = Default::default();
-        Ok(Self { began, notes, turn, set_aside, reported })
+        Ok(Self { began, slots, retry_lock, set_aside, reported })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Slots> {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes an attempt at a delivery, whose name is the same after a restart. `None`: it must not be tried.
@@ -84,27 +84,27 @@ impl CrashGuard {
         attempt: impl Future<Output = Outcome>,
     ) -> Option<Outcome> {
         let name = delivery.to_le_bytes();
-        let known = self.lock().all.iter().find(|note| note[..16] == name).copied();
+        let known = self.lock().all.iter().find(|slot| slot[..16] == name).copied();
         let [.., crashes, _] = known.unwrap_or_default();
-        let turn = match crashes {
+        let retry_lock = match crashes {
             0 => None,
-            DEADLY.. => {
+            MAX_CRASHES.. => {
                 self.set_aside.fetch_add(1, Ordering::Relaxed);
                 return None;
             }
-            _ => match CALM.checked_sub(self.began.elapsed()) {
+            _ => match GRACE_PERIOD.checked_sub(self.began.elapsed()) {
                 Some(after) => {
-                    let text = "it was under way when the member crashed".to_owned();
+                    let text = "the delivery was in progress when the member crashed".to_owned();
                     return Some(Outcome::Busy { after, text });
                 }
-                None => Some(self.turn.lock().await),
+                None => Some(self.retry_lock.lock().await),
             },
         };
-        let place = self.lock().begin(name, crashes);
+        let index = self.lock().begin(name, crashes);
         let mut attempt = pin!(attempt);
-        let soon = timeout(CALM, &mut attempt).await;
-        self.lock().put(place, Note::default());
-        drop(turn);
+        let soon = timeout(GRACE_PERIOD, &mut attempt).await;
+        self.lock().put(index, Slot::default());
+        drop(retry_lock);
         Some(match soon {
             Ok(outcome) => outcome,
             Err(_) => attempt.await,
@@ -113,13 +113,13 @@ impl CrashGuard {
 
     /// The member stops because it was told to: what is under way now has nothing to do with it.
     pub(crate) fn stop(&self) {
-        let mut notes = self.lock();
-        notes.all.iter_mut().for_each(|[.., is_tried]| *is_tried = 0);
-        let _ = notes.write_all();
-        notes.file = None;
+        let mut slots = self.lock();
+        slots.all.iter_mut().for_each(|[.., is_running]| *is_running = 0);
+        let _ = slots.write_all();
+        slots.file = None;
     }
 
-    /// Notes for people what is not tried.
+    /// Slots for people what is not tried.
     pub(crate) fn report(&self, delivery: String) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         reported.insert(delivery, clock::now());
@@ -138,25 +138,25 @@ impl CrashGuard {
     }
 }
 
-impl Notes {
-    /// Notes that a delivery is under way; where.
+impl Slots {
+    /// Slots that a delivery is under way; where.
     fn begin(&mut self, name: [u8; 16], crashes: u8) -> usize {
-        let own = self.all.iter().position(|note| note[..16] == name);
-        let free = || self.all.iter().position(|note| *note == Note::default());
-        let place = own.or_else(free).unwrap_or(self.all.len());
-        let mut note = Note::default();
-        note[..16].copy_from_slice(&name);
-        note[16..].copy_from_slice(&[crashes, 1]);
-        self.put(place, note);
-        place
+        let own = self.all.iter().position(|slot| slot[..16] == name);
+        let free = || self.all.iter().position(|slot| *slot == Slot::default());
+        let index = own.or_else(free).unwrap_or(self.all.len());
+        let mut slot = Slot::default();
+        slot[..16].copy_from_slice(&name);
+        slot[16..].copy_from_slice(&[crashes, 1]);
+        self.put(index, slot);
+        index
     }
 
     /// A disk that takes nothing must not keep alerts from being sent.
-    fn put(&mut self, place: usize, note: Note) {
-        self.all.resize(self.all.len().max(place + 1), note);
-        self.all[place] = note;
+    fn put(&mut self, index: usize, slot: Slot) {
+        self.all.resize(self.all.len().max(index + 1), slot);
+        self.all[index] = slot;
         if let Some(file) = &self.file {
-            let _ = file.write_all_at(&note, (place * note.len()) as u64);
+            let _ = file.write_all_at(&slot, (index * slot.len()) as u64);
         }
     }
 
@@ -195,7 +195,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let now = Instant::now();
         let start = |began| CrashGuard::open(directory.path(), began).expect("opened");
-        let long_ago = now.checked_sub(CALM).expect("the host runs for longer");
+        let long_ago = now.checked_sub(GRACE_PERIOD).expect("the host runs for longer");
         let guard = start(now);
         assert_eq!(guard.watch(1, ready(Outcome::Delivered)).await, Some(Outcome::Delivered));
         assert_eq!(begin(&guard, [2, 3]), ["begun or waiting"; 2]);

@@ -9,12 +9,12 @@ use tokio::process::Command;
 
 use alert::Outcome;
 
-use super::{ATTEMPT_LIMIT, passing, within};
+use super::{ATTEMPT_LIMIT, retryable, within};
 
 /// Bytes of each output that are kept for the log.
 const OUTPUT_LIMIT: usize = 4096;
-/// Once it has ended, what it said is awaited for so long.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Once it has ended, what it output is awaited for so long.
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the program to its end; a non-zero status is a failure. It is killed at the time limit.
 pub(super) async fn attempt(program: &str, args: &[String], data: &[u8]) -> Outcome {
@@ -22,6 +22,7 @@ pub(super) async fn attempt(program: &str, args: &[String], data: &[u8]) -> Outc
 }
 
 async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome> {
+    let failed = |e| retryable(format!("failed to run {program}: {e}"));
     let mut child = Command::new(program)
         .args(args)
         .stdin(Stdio::piped())
@@ -29,7 +30,7 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
-        .map_err(|e| passing(format!("failed to run {program}: {e}")))?;
+        .map_err(failed)?;
     let mut stdin = child.stdin.take().expect("piped above");
     let data = data.to_vec();
     let feed = async move {
@@ -37,35 +38,35 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
         let _ = stdin.write_all(&data).await;
     };
     let (out, err) = (child.stdout.take(), child.stderr.take());
-    let said: [Arc<Mutex<Vec<u8>>>; 2] = Default::default();
-    let heard = said.clone();
+    let output: [Arc<Mutex<Vec<u8>>>; 2] = Default::default();
+    let buffers = output.clone();
     // What the program leaves behind may go on writing: then somebody must go on reading.
-    let mut talk = tokio::spawn(async move {
-        let all = async { tokio::join!(feed, listen(out, &heard[0]), listen(err, &heard[1])) };
+    let mut pipes = tokio::spawn(async move {
+        let all =
+            async { tokio::join!(feed, capture(out, &buffers[0]), capture(err, &buffers[1])) };
         let _ = tokio::time::timeout(ATTEMPT_LIMIT, all).await;
     });
-    let status =
-        child.wait().await.map_err(|e| passing(format!("failed to run {program}: {e}")))?;
-    let _ = tokio::time::timeout(LAST_WORDS, &mut talk).await;
+    let status = child.wait().await.map_err(failed)?;
+    let _ = tokio::time::timeout(OUTPUT_TIMEOUT, &mut pipes).await;
     if status.success() {
         return Ok(());
     }
-    let said = said.map(|said| {
-        let said = said.lock().unwrap_or_else(PoisonError::into_inner);
-        String::from_utf8_lossy(&said).trim().to_owned()
+    let output = output.map(|output| {
+        let output = output.lock().unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(&output).trim().to_owned()
     });
-    let said = said.join(" ");
-    Err(passing(format!("{program} ended with {status}: {}", said.trim())))
+    let output = output.join(" ");
+    Err(retryable(format!("{program} ended with {status}: {}", output.trim())))
 }
 
 /// Keeps the first bytes that a program says; the rest is read, so that it can go on, and forgotten.
-async fn listen(stream: Option<impl AsyncRead + Unpin>, said: &Mutex<Vec<u8>>) {
+async fn capture(stream: Option<impl AsyncRead + Unpin>, output: &Mutex<Vec<u8>>) {
     let Some(mut stream) = stream else { return };
     let mut chunk = vec![0; OUTPUT_LIMIT];
     while let Ok(read @ 1..) = stream.read(&mut chunk).await {
-        let mut said = said.lock().unwrap_or_else(PoisonError::into_inner);
-        let kept = read.min(OUTPUT_LIMIT - said.len());
-        said.extend_from_slice(&chunk[..kept]);
+        let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = read.min(OUTPUT_LIMIT - output.len());
+        output.extend_from_slice(&chunk[..kept]);
     }
 }
 

@@ -13,7 +13,7 @@ use connect::response::head;
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
-use super::{ATTEMPT_LIMIT, lasting, passing, within};
+use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::tls::{UNUSABLE, read_pem};
 
 /// Bytes of an answer that are kept, for the log or for the point of an `httpPost` node.
@@ -93,10 +93,10 @@ pub(crate) fn limit(http: &Http) -> Duration {
 
 async fn send(client: &reqwest::Client, http: Http) -> Result<(), Outcome> {
     let (service, refusal) = (http.service, http.refusal);
-    let request = build(client, http).map_err(|e| lasting(format!("failed to POST: {e}")))?;
+    let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
     // Path and query may hold a token.
     let host = request.url().host_str().unwrap_or_default().to_owned();
-    let failed = |e| passing(format!("failed to POST to {host}: {}", causes(e)));
+    let failed = |e| retryable(format!("failed to POST to {host}: {}", causes(e)));
     let mut response = connect::send(client, request).await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {
@@ -110,8 +110,12 @@ async fn send(client: &reqwest::Client, http: Http) -> Result<(), Outcome> {
         Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
             Outcome::Busy { after: Duration::from_secs(seconds), text }
         }
-        _ => Outcome::of_http_status(status.as_u16(), || text),
+        _ => Outcome::Failed { retryable: is_retryable(status.as_u16()), text },
     })
+}
+
+fn is_retryable(status: u16) -> bool {
+    !(400..500).contains(&status) || matches!(status, 408 | 425 | 429)
 }
 
 /// Puts a request together.

@@ -6,24 +6,25 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use alert::Outcome;
-use alert::handler::{Options, Record};
+use alert::handler::{KafkaRecord, Options};
 use connect::Guard;
 use rskafka::BackoffConfig;
 use rskafka::chrono::DateTime;
+use rskafka::client::error::Error;
 use rskafka::client::partition::{Compression, PartitionClient, UnknownTopicHandling};
 use rskafka::client::{Client, ClientBuilder, Credentials, OauthBearerCredentials, SaslConfig};
-use tokio::sync::Mutex as Turn;
+use tokio::sync::Mutex as AsyncMutex;
 
 use super::http::tls_config;
 use super::relay::Relay;
-use super::{ATTEMPT_LIMIT, lasting, passing, within};
+use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::clock;
 
 /// Time of one attempt when none is configured.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes of an answer. The list of 100 000 partitions fits.
-const MAX_ANSWER: usize = 4 << 20;
+const MAX_RESPONSE: usize = 4 << 20;
 
 /// Sends records.
 #[derive(Default)]
@@ -35,7 +36,7 @@ pub(crate) struct Producers {
 /// A Kafka cluster, connected when it is first needed.
 #[derive(Default)]
 struct Cluster {
-    connected: Turn<Option<Arc<Connected>>>,
+    connected: AsyncMutex<Option<Arc<Connected>>>,
     /// Chooses partitions of records that have no hash.
     next: AtomicUsize,
 }
@@ -44,14 +45,14 @@ struct Connected {
     client: Client,
     /// Makes the connections where `-blacklist-cidrs` forbids some.
     _relay: Option<Relay>,
-    topics: Turn<BTreeMap<String, Arc<[PartitionClient]>>>,
+    topics: AsyncMutex<BTreeMap<String, Arc<[PartitionClient]>>>,
 }
 
 impl Producers {
     /// Makes one attempt.
     pub(super) async fn attempt(
         &self,
-        record: Record,
+        record: KafkaRecord,
         section: &Options,
         guard: &Guard,
     ) -> Outcome {
@@ -80,7 +81,12 @@ impl Producers {
 }
 
 impl Cluster {
-    async fn send(&self, record: Record, section: &Options, guard: &Guard) -> Result<(), Outcome> {
+    async fn send(
+        &self,
+        record: KafkaRecord,
+        section: &Options,
+        guard: &Guard,
+    ) -> Result<(), Outcome> {
         let connected = {
             let mut connected = self.connected.lock().await;
             match &*connected {
@@ -88,10 +94,10 @@ impl Cluster {
                 None => connected.insert(Arc::new(connect(section, guard).await?)).clone(),
             }
         };
-        let Record { topic, key, value, hash } = record;
+        let KafkaRecord { topic, key, value, hash } = record;
         let partitions = connected.partitions(&topic).await.map_err(failed)?;
         if partitions.is_empty() {
-            return Err(passing(format!("kafka has no topic {topic:?}")));
+            return Err(retryable(format!("kafka has no topic {topic:?}")));
         }
         let chosen = match hash {
             Some(hash) => hash as usize,
@@ -111,10 +117,7 @@ impl Cluster {
 
 impl Connected {
     /// Those of a topic, in order; none if there is no such topic.
-    async fn partitions(
-        &self,
-        topic: &str,
-    ) -> Result<Arc<[PartitionClient]>, rskafka::client::error::Error> {
+    async fn partitions(&self, topic: &str) -> Result<Arc<[PartitionClient]>, Error> {
         let mut topics = self.topics.lock().await;
         if let Some(partitions) = topics.get(topic) {
             return Ok(partitions.clone());
@@ -139,9 +142,9 @@ async fn connect(section: &Options, guard: &Guard) -> Result<Connected, Outcome>
     let mut builder = ClientBuilder::new(brokers)
         .client_id("kapacitor")
         .backoff_config(backoff)
-        .max_message_size(MAX_ANSWER);
+        .max_message_size(MAX_RESPONSE);
     if section.flag("use-ssl") {
-        builder = builder.tls_config(tls_config(section).map_err(lasting)?);
+        builder = builder.tls_config(tls_config(section).map_err(permanent)?);
     }
     if let Some(sasl) = sasl(section) {
         builder = builder.sasl_config(sasl);
@@ -149,12 +152,12 @@ async fn connect(section: &Options, guard: &Guard) -> Result<Connected, Outcome>
     let mut relay = None;
     if !guard.is_open() {
         let started = Relay::start(guard.clone()).await;
-        let started = started.map_err(|e| passing(format!("failed to connect to kafka: {e}")))?;
+        let started = started.map_err(|e| retryable(format!("failed to connect to kafka: {e}")))?;
         builder = builder.socks5_proxy(started.address.clone());
         relay = Some(started);
     }
     let client = builder.build().await.map_err(failed)?;
-    Ok(Connected { client, _relay: relay, topics: Turn::default() })
+    Ok(Connected { client, _relay: relay, topics: AsyncMutex::default() })
 }
 
 fn sasl(section: &Options) -> Option<SaslConfig> {
@@ -181,7 +184,6 @@ fn sasl(section: &Options) -> Option<SaslConfig> {
     })
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "the form that map_err wants")]
-fn failed(error: rskafka::client::error::Error) -> Outcome {
-    passing(format!("failed to write to kafka: {error}"))
+fn failed(error: Error) -> Outcome {
+    retryable(format!("failed to write to kafka: {error}"))
 }

@@ -12,7 +12,7 @@ use alert::Outcome;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
-use super::{ATTEMPT_LIMIT, passing, within};
+use super::{ATTEMPT_LIMIT, retryable, within};
 use crate::auth::host::is_log_file;
 
 /// The path of a file, and whether the author of the handler had the permission `exec`.
@@ -22,11 +22,11 @@ type Target = (String, bool);
 pub(crate) struct Files {
     data_dir: PathBuf,
     /// Held by the one write to each.
-    turns: Mutex<BTreeMap<Target, Arc<tokio::sync::Mutex<()>>>>,
+    locks: Mutex<BTreeMap<Target, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-const NOT_A_LOG_FILE: &str = "the author of the handler had no permission \"exec\", so it appends only to regular files \
-                              that end in .log, are no links, and lie outside of the data directory";
+const NOT_A_LOG_FILE: &str = "the handler's author lacks the permission \"exec\", so the file must be a regular \
+                              .log file outside the data directory, and not a link";
 
 /// Appends the data (it ends with a newline); creates the file with `mode`.
 pub(super) async fn attempt(
@@ -35,12 +35,12 @@ pub(super) async fn attempt(
     mode: u32,
     data: String,
 ) -> Outcome {
-    let failed = |text: String| passing(format!("failed to append to {}: {text}", target.0));
+    let failed = |text: String| retryable(format!("failed to append to {}: {text}", target.0));
     within(ATTEMPT_LIMIT, async {
-        let turn = files.turn(&target).lock_owned().await;
+        let lock = files.lock(&target).lock_owned().await;
         let (files, target) = (Arc::clone(files), target.clone());
         let write = move || {
-            let _turn = turn;
+            let _lock = lock;
             files.open(&target, mode)?.write_all(data.as_bytes())
         };
         let written = tokio::task::spawn_blocking(write).await;
@@ -52,35 +52,36 @@ pub(super) async fn attempt(
 impl Files {
     pub(crate) fn new(data_dir: &Path) -> Self {
         let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.to_owned());
-        Self { data_dir, turns: Mutex::default() }
+        Self { data_dir, locks: Mutex::default() }
     }
 
-    fn turn(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
-        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        turns.entry(target.clone()).or_default().clone()
+    fn lock(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
+        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        locks.entry(target.clone()).or_default().clone()
     }
 
     /// Opens a file to append to, and creates it if there is none.
     ///
     /// Without the permission `exec` it must be a log file that is neither a link nor anything else that leads the lines
-    /// elsewhere. Links to its folder are followed. The folder is held open, so that it stays the one that was looked at.
+    /// elsewhere. Links to its directory are followed. The directory is held open, so that it stays the one that was looked at.
     fn open(&self, (path, privileged): &Target, mode: u32) -> io::Result<File> {
         let path = Path::new(path);
         if *privileged {
             return OpenOptions::new().create(true).append(true).mode(mode).open(path);
         }
         let refused = || io::Error::other(NOT_A_LOG_FILE);
-        let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(refused)?;
+        let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(refused)?;
         let held = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let folder = rustix::fs::open(folder, held, Mode::empty())?;
-        let real = std::fs::read_link(format!("/proc/self/fd/{}", folder.as_raw_fd()))?;
+        let directory = rustix::fs::open(directory, held, Mode::empty())?;
+        let real = std::fs::read_link(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
         if !is_log_file(&real.join(name), &self.data_dir) {
             return Err(refused());
         }
         let appends = OFlags::WRONLY | OFlags::APPEND | OFlags::CREATE | OFlags::CLOEXEC;
         // Whatever it is, opening it neither waits nor has an effect.
         let safely = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY;
-        let opened = rustix::fs::openat(folder, name, appends | safely, Mode::from_raw_mode(mode));
+        let opened =
+            rustix::fs::openat(directory, name, appends | safely, Mode::from_raw_mode(mode));
         let file = File::from(opened.map_err(|error| match error {
             Errno::LOOP | Errno::NXIO => refused(),
             error => error.into(),
@@ -100,7 +101,7 @@ mod tests {
         let files = Arc::new(Files::new(Path::new("/none")));
         let target = |name: &str| (dir.path().join(name).to_str().unwrap().to_owned(), false);
         let write = |name: &str| attempt(&files, target(name), 0o600, "a\n".to_owned());
-        let hangs = files.turn(&target("hangs.log")).lock_owned().await;
+        let hangs = files.lock(&target("hangs.log")).lock_owned().await;
         let mut waits = std::pin::pin!(write("hangs.log"));
         tokio::select! {
             biased;
@@ -112,7 +113,7 @@ mod tests {
         assert_eq!(write("hangs.log").await, Outcome::Delivered);
         assert_eq!(std::fs::read_to_string(target("hangs.log").0).unwrap(), "a\na\n");
         let Outcome::Failed { text, .. } = write("none/alerts.log").await else {
-            panic!("no folder")
+            panic!("no directory")
         };
         assert!(text.contains("No such file"), "{text}");
     }

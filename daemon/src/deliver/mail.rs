@@ -22,13 +22,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsConnector;
 use uuid::Uuid;
 
-use super::{ATTEMPT_LIMIT, lasting, passing, within};
+use super::{ATTEMPT_LIMIT, permanent, within};
 
 /// The port on which all is encrypted from the start.
 const IMPLICIT_TLS: u16 = 465;
 
 /// Bytes that a server may say in all: a thousand receivers are answered in that.
-const MAX_ANSWERS: usize = 64 << 10;
+const MAX_RESPONSES: usize = 64 << 10;
 
 /// Bytes of a word in the subject. A line of a mail has at most 998, and is folded between words only.
 const MAX_WORD: usize = 900;
@@ -37,41 +37,29 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// Sends a mail; `name` is what this host calls itself.
 pub(super) async fn attempt(name: &str, mail: Mail, guard: &Guard) -> Outcome {
-    within(ATTEMPT_LIMIT, async {
-        let from = mailbox(&mail.from).map_err(lasting)?;
-        let (mut to, mut left_out) = (Vec::new(), Vec::new());
-        for address in &mail.to {
-            match mailbox(address) {
-                Ok(mailbox) => to.push(mailbox),
-                Err(why) => left_out.push(why),
-            }
-        }
-        if to.is_empty() {
-            return Err(lasting(left_out.join("; ")));
-        }
-        let text = message(name, &mail, &from, &to).map_err(lasting)?;
-        let refused =
-            send((name, guard), &mail, from.email, &to, &text).await.map_err(|error| {
-                let why = connect::causes(&*error);
-                let text = format!("failed to send mail by {}: {why}", mail.host);
-                let error = error.downcast_ref::<smtp::Error>();
-                if error.is_some_and(smtp::Error::is_permanent) {
-                    lasting(text)
-                } else {
-                    passing(text)
-                }
-            })?;
-        left_out.extend(refused);
-        if left_out.is_empty() {
-            return Ok(());
-        }
-        // Trying again would send it once more to those who have it.
-        Err(lasting(format!(
-            "the mail was sent, but not to all receivers: {}",
-            left_out.join("; ")
-        )))
-    })
-    .await
+    within(ATTEMPT_LIMIT, deliver(name, mail, guard)).await
+}
+
+async fn deliver(name: &str, mail: Mail, guard: &Guard) -> Result<(), Outcome> {
+    let from = mailbox(&mail.from).map_err(permanent)?;
+    let mut left_out = Vec::new();
+    let to = mail.to.iter().filter_map(|to| mailbox(to).map_err(|why| left_out.push(why)).ok());
+    let to: Vec<Mailbox> = to.collect();
+    if to.is_empty() {
+        return Err(permanent(left_out.join("; ")));
+    }
+    let text = message(name, &mail, &from, &to).map_err(permanent)?;
+    let failed = |error: Error| Outcome::Failed {
+        retryable: !error.downcast_ref().is_some_and(smtp::Error::is_permanent),
+        text: format!("failed to send mail through {}: {}", mail.host, connect::causes(&*error)),
+    };
+    let server = open(name, &mail, guard).await.map_err(failed)?;
+    left_out.extend(send(server, from.email, &to, &text).await.map_err(failed)?);
+    if left_out.is_empty() {
+        return Ok(());
+    }
+    // A retry would send a duplicate to the other recipients.
+    Err(permanent(format!("the mail was sent, but not to all recipients: {}", left_out.join("; "))))
 }
 
 fn mailbox(address: &str) -> Result<Mailbox, String> {
@@ -109,13 +97,11 @@ fn subject(text: &str) -> String {
 
 /// Sends the mail to all whom the server takes; the others, with its reasons. An error if these are all.
 async fn send(
-    (name, guard): (&str, &Guard),
-    mail: &Mail,
+    mut server: AsyncSmtpConnection,
     from: Address,
     to: &[Mailbox],
     text: &[u8],
 ) -> Result<Vec<String>, Error> {
-    let mut server = open(name, mail, guard).await?;
     let is_wide = to.iter().any(|to| !AsRef::<str>::as_ref(&to.email).is_ascii())
         && server.server_info().supports_feature(Extension::SmtpUtfEight);
     let parameters = if is_wide { vec![MailParameter::SmtpUtfEight] } else { Vec::new() };
@@ -149,9 +135,9 @@ async fn open(name: &str, mail: &Mail, guard: &Guard) -> Result<AsyncSmtpConnect
         let trust = if mail.any_certificate { Trust::All } else { Trust::System };
         let tls = TlsConnector::from(Arc::new(connect::client_config(&trust.into())?));
         let stream = tls.connect(ServerName::try_from(mail.host.clone())?, stream).await?;
-        Box::new(Limited { stream, left: MAX_ANSWERS })
+        Box::new(Limited { stream, left: MAX_RESPONSES })
     } else {
-        Box::new(Limited { stream, left: MAX_ANSWERS })
+        Box::new(Limited { stream, left: MAX_RESPONSES })
     };
     let hello = ClientId::Domain(name.to_owned());
     let mut server = AsyncSmtpConnection::connect_with_transport(stream, &hello).await?;
@@ -196,7 +182,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Limited<S> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
         let read = buffer.filled().len() - before;
-        let too_much = || io::Error::other(format!("it said more than {MAX_ANSWERS} bytes"));
+        let too_much =
+            || io::Error::other(format!("the server sent more than {MAX_RESPONSES} bytes"));
         self.left = self.left.checked_sub(read).ok_or_else(too_much)?;
         Poll::Ready(Ok(()))
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::handler::{Context, Http, Kind, Options, Request, Sections, Work};
+use alert::handler::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Work};
 use alert::{Event, Outcome};
 use connect::Guard;
 use engine::HttpPost;
@@ -11,7 +11,7 @@ use super::crash_guard::CrashGuard;
 use super::http::Clients;
 use super::kafka::Producers;
 use super::mqtt::Publisher;
-use super::{exec, http, lasting, log, mail, tcp, udp};
+use super::{exec, http, log, mail, permanent, tcp, udp};
 use crate::history::Recorder;
 use crate::overrides::Overrides;
 
@@ -42,88 +42,75 @@ impl Services {
     /// Makes one attempt to hand an event over. `privileged`: the handler may write to any file.
     pub(crate) async fn attempt(
         &self,
-        kind: &Kind,
+        kind: &HandlerKind,
         options: &Options,
         event: &Arc<Event>,
         privileged: bool,
     ) -> Outcome {
         let sections = self.sections();
-        let made = sections.element(kind, options).and_then(|section| {
+        let attempt = async {
+            let section = sections.element(kind, options)?;
             let Work::Send(render) = kind.work else {
                 return Err(format!("{} sends nothing", kind.name));
             };
-            let api = &*self.api;
-            Ok((render(&Context { event, options, section, api })?, section))
-        });
-        match made {
-            Ok((request, section)) => self.make(request, section, privileged).await,
-            Err(text) => lasting(text),
-        }
+            let request = render(&Context { event, options, section, api: &self.api })?;
+            self.send(request, section, privileged).await
+        };
+        attempt.await.unwrap_or_else(permanent)
     }
 
-    async fn make(&self, request: Request, section: &Options, privileged: bool) -> Outcome {
-        match request {
-            Request::Http(request) => {
-                if let Err(text) = self.guard.check_url(&request.url).await {
-                    return lasting(text);
-                }
-                match self.clients.client(&request, section) {
-                    Ok(client) => http::attempt(&client, request).await,
-                    Err(text) => lasting(text),
-                }
+    /// An error means that the request cannot be sent at all, for example to a blocked address.
+    async fn send(
+        &self,
+        request: HandlerRequest,
+        section: &Options,
+        privileged: bool,
+    ) -> Result<Outcome, String> {
+        let guard = &self.guard;
+        Ok(match request {
+            HandlerRequest::Http(request) => {
+                guard.check_url(&request.url).await?;
+                http::attempt(&self.clients.client(&request, section)?, request).await
             }
-            Request::Tcp { address, data, answer } => {
-                match self.guard.check_address(&address).await {
-                    Ok(()) => tcp::attempt(&address, &self.guard, data.as_bytes(), answer).await,
-                    Err(text) => lasting(text),
-                }
+            HandlerRequest::Tcp { address, data, answer } => {
+                guard.check_address(&address).await?;
+                tcp::attempt(&address, guard, data.as_bytes(), answer).await
             }
-            Request::Mail(mail) => {
-                match self.guard.check_address(&format!("{}:{}", mail.host, mail.port)).await {
-                    // It takes much more room than all others.
-                    Ok(()) => Box::pin(mail::attempt(&self.hostname, mail, &self.guard)).await,
-                    Err(text) => lasting(text),
-                }
+            HandlerRequest::Mail(mail) => {
+                guard.check_address(&format!("{}:{}", mail.host, mail.port)).await?;
+                // Boxed because this future is much larger than the others.
+                Box::pin(mail::attempt(&self.hostname, mail, guard)).await
             }
-            Request::Udp { address, packet } => match self.guard.check_address(&address).await {
-                Ok(()) => udp::attempt(&address, &self.guard, &packet).await,
-                Err(text) => lasting(text),
-            },
-            Request::Mqtt(publication) => {
-                let address = format!("{}:{}", publication.host, publication.port);
-                match self.guard.check_address(&address).await {
-                    Ok(()) => self.mqtt.attempt(publication, section, &self.guard).await,
-                    Err(text) => lasting(text),
-                }
+            HandlerRequest::Udp { address, packet } => {
+                guard.check_address(&address).await?;
+                udp::attempt(&address, guard, &packet).await
             }
-            Request::Kafka(record) => {
+            HandlerRequest::Mqtt(message) => {
+                guard.check_address(&format!("{}:{}", message.host, message.port)).await?;
+                self.mqtt.attempt(message, section, guard).await
+            }
+            HandlerRequest::Kafka(record) => {
                 for broker in section.texts("brokers") {
-                    if let Err(text) = self.guard.check_address(broker).await {
-                        return lasting(text);
-                    }
+                    guard.check_address(broker).await?;
                 }
-                self.kafka.attempt(record, section, &self.guard).await
+                self.kafka.attempt(record, section, guard).await
             }
-            Request::Exec { program, arguments, input } => {
+            HandlerRequest::Exec { program, arguments, input } => {
                 exec::attempt(&program, &arguments, input.as_bytes()).await
             }
-            Request::File { path, mode, text } => {
+            HandlerRequest::File { path, mode, text } => {
                 log::attempt(&self.files, (path, privileged), mode, text).await
             }
-        }
+        })
     }
 
     /// A GET of a URL, or of an `[[httppost]]` endpoint by its name.
     pub(crate) fn get(&self, source: &str) -> Result<(reqwest::Client, reqwest::Request), String> {
         let sections = self.sections();
         let is_url = source.starts_with("http://") || source.starts_with("https://");
-        let endpoint = sections.endpoint(source).filter(|_| !is_url);
-        if !is_url && endpoint.is_none() {
-            return Err(format!(
-                "source {source:?} is no file:///directory, no http:// or https:// URL and no [[httppost]] endpoint"
-            ));
-        }
-        let endpoint = endpoint.unwrap_or(Options::none());
+        let endpoint = if is_url { Some(Options::none()) } else { sections.endpoint(source) };
+        let expected = "file:///directory, an http(s):// URL or an [[httppost]] endpoint";
+        let endpoint = endpoint.ok_or(format!("invalid source {source:?}: expected {expected}"))?;
         let url = if is_url { source } else { endpoint.text("url") };
         let mut http = Http::text("", url, String::new());
         http.add_endpoint(endpoint);

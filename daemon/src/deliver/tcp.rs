@@ -5,10 +5,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use alert::Outcome;
 use connect::Guard;
 
-use super::{ATTEMPT_LIMIT, passing, within};
+use super::{ATTEMPT_LIMIT, retryable, within};
 
 /// Bytes of another answer that are told.
-const ANSWER_LIMIT: usize = 512;
+const RESPONSE_LIMIT: usize = 512;
 
 /// Connects, writes the data, closes. With an `answer` that is what the other side must say.
 pub(super) async fn attempt(
@@ -17,21 +17,22 @@ pub(super) async fn attempt(
     data: &[u8],
     answer: Option<&str>,
 ) -> Outcome {
-    let failed = |e: std::io::Error| passing(format!("failed to send event to {address}: {e}"));
+    let failed = |e: std::io::Error| retryable(format!("failed to send event to {address}: {e}"));
     within(ATTEMPT_LIMIT, async {
         let mut stream = guard.connect(address).await.map_err(failed)?;
         stream.write_all(data).await.map_err(failed)?;
         stream.flush().await.map_err(failed)?;
         if let Some(answer) = answer {
             // Nothing need follow it, not even the end of the connection.
-            let mut said = vec![0; answer.len()];
-            stream.read_exact(&mut said).await.map_err(failed)?;
-            if said != answer.as_bytes() {
-                let mut more = [0; ANSWER_LIMIT];
+            let mut response = vec![0; answer.len()];
+            stream.read_exact(&mut response).await.map_err(failed)?;
+            if response != answer.as_bytes() {
+                let mut more = [0; RESPONSE_LIMIT];
                 let read = stream.read(&mut more).await.map_err(failed)?;
-                said.extend_from_slice(&more[..read]);
-                let said = String::from_utf8_lossy(&said);
-                return Err(passing(format!("{address} answered {:?}, not {answer}", said.trim())));
+                response.extend_from_slice(&more[..read]);
+                let response = String::from_utf8_lossy(&response);
+                let text = format!("{address} responded {:?}, expected {answer}", response.trim());
+                return Err(retryable(text));
             }
         }
         stream.shutdown().await.map_err(failed)

@@ -6,19 +6,20 @@ use alert::Outcome;
 use connect::Guard;
 use tokio::net::UdpSocket;
 
-use super::{ATTEMPT_LIMIT, passing, within};
+use super::{ATTEMPT_LIMIT, retryable, within};
 
 pub(super) async fn attempt(address: &str, guard: &Guard, packet: &[u8]) -> Outcome {
-    let failed = |e: std::io::Error| passing(format!("failed to send to {address}: {e}"));
+    let failed = |e: std::io::Error| retryable(format!("failed to send to {address}: {e}"));
     within(ATTEMPT_LIMIT, async {
-        let places = guard.look_up(address).await.map_err(failed)?;
-        let place = places.first().ok_or_else(|| passing(format!("{address} has no address")))?;
-        let own: IpAddr = match place {
+        let targets = guard.look_up(address).await.map_err(failed)?;
+        let target =
+            targets.first().ok_or_else(|| retryable(format!("{address} has no address")))?;
+        let local: IpAddr = match target {
             SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
             SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
         };
-        let socket = UdpSocket::bind((own, 0)).await.map_err(failed)?;
-        socket.send_to(packet, place).await.map_err(failed)?;
+        let socket = UdpSocket::bind((local, 0)).await.map_err(failed)?;
+        socket.send_to(packet, target).await.map_err(failed)?;
         Ok(())
     })
     .await

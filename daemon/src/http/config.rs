@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use alert::handler::Options;
+use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -12,8 +14,8 @@ use serde_json::{Map, Value as Json, json};
 use super::answer::{Refusal, Reply, compact, no_content};
 use crate::app::App;
 use crate::config::overrides::Update;
-use crate::config::schema::{SECTIONS, Section, Shape};
-use crate::config::{Element, Value};
+use crate::config::schema::{self, api_name, is_overridable};
+use crate::config::values::{is_empty, show_duration};
 use crate::link::Link;
 use crate::overrides::Refused;
 
@@ -26,42 +28,25 @@ impl From<Refused> for Refusal {
     }
 }
 
-/// What stands for a value in a table whose values may be secrets.
-const REDACTED: &str = "[REDACTED]";
-
 /// `GET /config`
 pub(crate) async fn sections(State(app): State<Arc<App>>) -> Reply {
     check_enabled(&app)?;
-    let sections: Map<String, Json> = overridable()
-        .map(|section| {
-            let shown = json!({
-                "link": Link::to(format_args!("/config/{}", section.name)),
-                "elements": elements(&app, section),
-            });
-            (section.name.to_owned(), shown)
-        })
-        .collect();
+    let sections = overridable().map(|section| (section.name, show_section(&app, section)));
+    let sections: Json = sections.collect();
     Ok(compact(&json!({"link": Link::to("/config"), "sections": sections})))
 }
 
 /// `GET /config/SECTION` and `GET /config/SECTION/ELEMENT`
 pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String>) -> Reply {
     check_enabled(&app)?;
-    let (name, element) = match path.split_once('/') {
-        None => (path.as_str(), None),
-        Some((name, element)) => (name, Some(element)),
+    let find = |name: &str| overridable().find(|section| section.name == name);
+    let Some((name, id)) = path.split_once('/') else {
+        let unknown = || Refusal::missing(format!("unknown section: {path}"));
+        return Ok(compact(&show_section(&app, find(&path).ok_or_else(unknown)?)));
     };
-    let section = overridable().find(|s| s.name == name);
-    let Some(element) = element else {
-        let section =
-            section.ok_or_else(|| Refusal::missing(format!("unknown section: {name}")))?;
-        let link = Link::to(format_args!("/config/{name}"));
-        return Ok(compact(&json!({"link": link, "elements": elements(&app, section)})));
-    };
-    let all = section.map(|s| elements_by_key(&app, s)).unwrap_or_default();
-    let found = all.into_iter().find(|(key, _)| key == element);
-    let unknown = || Refusal::missing(format!("unknown section/element: {name}/{element}"));
-    Ok(compact(&found.ok_or_else(unknown)?.1))
+    let elements = find(name).map(|section| elements(&app, section)).unwrap_or_default();
+    let unknown = || Refusal::missing(format!("unknown section/element: {path}"));
+    Ok(compact(&elements.into_iter().find(|(it, _)| it == id).ok_or_else(unknown)?.1))
 }
 
 /// `/config/`
@@ -98,85 +83,42 @@ fn check_enabled(app: &App) -> Result<(), Refusal> {
     Err(Refusal::new(StatusCode::FORBIDDEN, "config override service is not enabled"))
 }
 
-fn overridable() -> impl Iterator<Item = &'static Section> {
-    SECTIONS.iter().copied().filter(|s| s.overridable)
+fn overridable() -> impl Iterator<Item = &'static ConfigSection> {
+    schema::sections().filter(|section| is_overridable(section))
 }
 
-fn elements(app: &App, section: &'static Section) -> Vec<Json> {
-    elements_by_key(app, section).into_iter().map(|(_, shown)| shown).collect()
+fn show_section(app: &App, section: &ConfigSection) -> Json {
+    let elements: Json = elements(app, section).into_iter().map(|(_, shown)| shown).collect();
+    json!({"link": Link::to(format_args!("/config/{}", section.name)), "elements": elements})
 }
 
-/// Elements with their keys, sorted by them.
-fn elements_by_key(app: &App, section: &'static Section) -> Vec<(String, Json)> {
+/// The elements of a section as the API shows them, sorted by their ids.
+fn elements(app: &App, section: &ConfigSection) -> Vec<(String, Json)> {
+    let secrets = section.keys.iter().filter(|key| key.is_secret()).map(|key| key.name);
+    let redacted = Some(secrets.collect::<Vec<_>>()).filter(|names| !names.is_empty());
+    let show = |element: &Options| {
+        let id = section.id_key.map_or("", |key| element.text(key));
+        let link = Link::to(format_args!("/config/{}/{id}", section.name));
+        let options = show_options(section.keys, &element.0);
+        (id.to_owned(), json!({"link": link, "options": options, "redacted": redacted}))
+    };
     let config = app.overrides.shown();
-    let mut all: Vec<(String, Json)> = config
-        .settings
-        .elements(section.name)
-        .iter()
-        .map(|element| {
-            let key = match section.shape {
-                Shape::List { key, .. } => text_of(element.get(key)),
-                Shape::Table => String::new(),
-            };
-            let shown = shown(section, &key, element);
-            (key, shown)
-        })
-        .collect();
+    let mut all: Vec<_> = config.settings.elements(section.name).iter().map(show).collect();
     all.sort_by(|a, b| a.0.cmp(&b.0));
     all
 }
 
-fn shown(section: &Section, key: &str, element: &Element) -> Json {
-    let mut options = Map::new();
-    let mut redacted = Vec::new();
-    for (name, value) in element {
-        let secret = section.keys.iter().any(|k| k.name == *name && k.kind.is_secret());
-        let shown = if secret { json!(is_set(value)) } else { json_of(value) };
-        options.insert(section.api_name(name).to_owned(), shown);
-    }
-    redacted.extend(section.keys.iter().filter(|k| k.kind.is_secret()).map(|k| k.name));
-    let redacted = if redacted.is_empty() { Json::Null } else { json!(redacted) };
-    json!({
-        "link": Link::to(format_args!("/config/{}/{key}", section.name)),
-        "options": options,
-        "redacted": redacted,
-    })
-}
-
-fn is_set(value: &Value) -> bool {
-    match value {
-        Value::Table(element) => element.iter().any(|(_, value)| is_set(value)),
-        value => !text_of(Some(value)).is_empty(),
-    }
-}
-
-fn text_of(value: Option<&Value>) -> String {
-    match value {
-        Some(Value::Text(text)) => text.clone(),
-        Some(Value::List(items)) => items.join(","),
-        _ => String::new(),
-    }
-}
-
-fn json_of(value: &Value) -> Json {
-    match value {
-        Value::Text(text) => json!(text),
-        Value::Int(n) => json!(n),
-        Value::Float(x) => json!(x),
-        Value::Bool(b) => json!(b),
-        Value::Duration(d) => json!(d.to_go_string()),
-        Value::List(items) if items.is_empty() => Json::Null,
-        Value::List(items) => json!(items),
-        Value::Map(map) if map.is_empty() => Json::Null,
-        // Headers and the like: whatever is in there may be a secret.
-        Value::Map(map) => {
-            map.keys().map(|name| (name.clone(), json!(REDACTED))).collect::<Map<_, _>>().into()
-        }
-        Value::Lists(lists) if lists.is_empty() => Json::Null,
-        Value::Lists(lists) => json!(lists),
-        Value::Table(element) => {
-            element.iter().map(|(k, v)| ((*k).to_owned(), json_of(v))).collect::<Map<_, _>>().into()
-        }
-        Value::Tables(_) => Json::Null,
-    }
+fn show_options(keys: &[ConfigKey], element: &Map<String, Json>) -> Json {
+    let show = |key: &ConfigKey| match (key.kind, &element[key.name]) {
+        (_, value) if key.is_secret() => json!(!is_empty(key, value)),
+        (KeyType::Duration(_), value) => json!(show_duration(value)),
+        (KeyType::Table(keys), Json::Object(table)) => show_options(keys, table),
+        (_, value) if !value.is_string() && is_empty(key, value) => Json::Null,
+        // Headers and the like may contain secrets.
+        (KeyType::Map, Json::Object(map)) => map.keys().map(|name| (name, "[REDACTED]")).collect(),
+        (_, value) => value.clone(),
+    };
+    let mut options: Json = keys.iter().map(|key| (api_name(key), show(key))).collect();
+    options.sort_all_objects();
+    options
 }

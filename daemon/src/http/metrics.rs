@@ -286,7 +286,7 @@ async fn deliveries(families: &mut Families, app: &App) -> Result<(), crate::mem
         ["handler", "outcome", "topic"],
         ended,
     );
-    let series = |value: fn(&alert::Counters) -> u64| {
+    let series = |value: fn(&alert::DeliveryCounters) -> u64| {
         all.iter().map(move |(name, counters)| ([&name.handler, &name.topic], value(counters)))
     };
     families.counters(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::handler::{KINDS, Kind};
+use alert::handler::{HandlerKind, KINDS};
 use alert::{Glob, Outcome};
 use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
@@ -20,13 +20,13 @@ use crate::link::Link;
 #[derive(Clone, Copy)]
 enum Service {
     InfluxDb,
-    Receiver(&'static Kind),
+    Receiver(&'static HandlerKind),
 }
 
 /// All of it by name: that of its section.
 fn services() -> BTreeMap<&'static str, Service> {
     let receiver =
-        |kind: &&'static Kind| Some((kind.section.as_ref()?.name, Service::Receiver(kind)));
+        |kind: &&'static HandlerKind| Some((kind.section.as_ref()?.name, Service::Receiver(kind)));
     let receivers = KINDS.iter().filter_map(receiver);
     receivers.chain([("influxdb", Service::InfluxDb)]).collect()
 }

@@ -193,12 +193,10 @@ fn missing_data<'a>(
 pub(crate) fn missing_section(sections: &Sections, action: &Action) -> Option<Finding> {
     let why = sections.element(action.kind, &action.options).err()?;
     let section = action.kind.section.as_ref()?;
-    let (name, kind) = (section.name, action.kind.name);
-    let shown =
-        if section.chosen_by.is_some() { format!("[[{name}]]") } else { format!("[{name}]") };
+    let kind = action.kind.name;
     Some(Finding {
         kind: FindingKind::MissingSection,
         text: format!("{kind} alerts cannot be sent: {why}"),
-        remedy: format!("set up {shown} in kapacitor.conf"),
+        remedy: format!("set up {section} in kapacitor.conf"),
     })
 }

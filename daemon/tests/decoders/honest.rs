@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, Details, Event, EventState, Level, Position, Row, RowValues, Series, Source,
+    Body, Data, Details, Event, EventState, Level, Position, RowValues, Series, SeriesRow, Source,
 };
 use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, KeyRing, Output, Roster};
@@ -212,7 +212,7 @@ fn events() -> Vec<Event> {
     wide.data.fields = (0..500).map(|n| (format!("{n}").into(), Value::Bool(true))).collect();
     let mut sparse = body();
     let values = RowValues { time: Time(0), cells: vec![Value::Nil; 300] };
-    let row = Row {
+    let row = SeriesRow {
         name: "m".into(),
         tags: sparse.data.tags.clone(),
         columns: names(300).into(),

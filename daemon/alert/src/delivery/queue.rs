@@ -1,4 +1,4 @@
-//! What is pending for one handler.
+//! The pending events of one handler.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -7,64 +7,60 @@ use std::time::Duration;
 use model::Str;
 use rustc_hash::FxHashMap;
 
-use super::backoff::Backoff;
-use super::{Attempt, Counters, DeliveryLimits, End, Finished, Full, HandlerName, Outcome, Token};
+use super::{Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, Outcome};
+use super::{MIN_PAUSE, Shared, Token, backoff};
 use crate::Event;
 
-/// The events of one handler. Each event id has a line; its head is attempted, the others wait.
+/// Only the oldest event of each id, its *head*, is attempted. The others wait for it.
 #[derive(Debug)]
 pub(super) struct Queue {
     name: HandlerName,
     pub(super) parallel: usize,
-    /// When the machine will look at this queue again.
+    /// The timer that is registered for this queue.
     pub(super) timer: Option<Duration>,
-    /// By token, which is the order of offers.
+    /// By token, which is the order of the offers.
     entries: BTreeMap<u64, Entry>,
     by_key: FxHashMap<u128, u64>,
-    lines: FxHashMap<Str, Line>,
+    by_id: FxHashMap<Str, VecDeque<u64>>,
     /// Heads that were never attempted.
     fresh: BTreeSet<u64>,
-    /// Heads whose pause is over.
+    /// Heads whose backoff is over.
     due: BTreeSet<u64>,
-    /// Heads that pause, by when they are due.
+    /// Heads in backoff, sorted by its end.
     pausing: BTreeSet<(Duration, u64)>,
-    fresh_running: usize,
-    /// First attempts that may start although others run: one for each that ended meanwhile.
-    credits: usize,
-    /// When one more may start; `None` while no stagger is on.
-    staggered_until: Option<Duration>,
-    /// The same while few wait.
-    ordered_until: Option<Duration>,
-    /// The first attempt that ended last took no longer than the stagger.
-    quick: bool,
+    pacing: Pacing,
     retries_running: usize,
-    counters: Counters,
+    counters: DeliveryCounters,
+}
+
+/// Decides when a first attempt may start while others are running.
+#[derive(Debug, Default)]
+struct Pacing {
+    running: usize,
+    /// Attempts that may start immediately: one for each that ended while others were running.
+    credits: usize,
+    /// End of the current stagger.
+    staggered_until: Option<Duration>,
+    /// End of the current ordered stagger.
+    ordered_until: Option<Duration>,
+    /// True if the last attempt took longer than the stagger.
+    is_slow: bool,
 }
 
 #[derive(Debug)]
 struct Entry {
     key: u128,
     event: Arc<Event>,
-    weight: usize,
-    /// From then on the next attempt that fails is the last.
+    /// An attempt that fails after this time is the last one.
     last_from: Duration,
-    /// Given up without a further attempt, or without any.
+    /// At this time the event is given up, even if it was never attempted.
     deadline: Duration,
     attempts: u32,
-    /// When the last attempt started.
-    started: Duration,
-    running: bool,
+    /// Start of the running attempt.
+    started: Option<Duration>,
     cancelled: bool,
-    /// When a pause ends.
-    paused_until: Option<Duration>,
-    last_error: String,
-}
-
-/// The pending events of one id, in order of offers.
-#[derive(Debug)]
-struct Line {
-    head: u64,
-    waiting: VecDeque<u64>,
+    /// End of the last backoff, and the error that caused it.
+    paused: Option<(Duration, String)>,
 }
 
 impl Queue {
@@ -75,293 +71,182 @@ impl Queue {
             timer: None,
             entries: BTreeMap::new(),
             by_key: FxHashMap::default(),
-            lines: FxHashMap::default(),
+            by_id: FxHashMap::default(),
             fresh: BTreeSet::new(),
             due: BTreeSet::new(),
             pausing: BTreeSet::new(),
-            fresh_running: 0,
-            credits: 0,
-            staggered_until: None,
-            ordered_until: None,
-            quick: true,
+            pacing: Pacing::default(),
             retries_running: 0,
-            counters: Counters::default(),
+            counters: DeliveryCounters::default(),
         }
     }
 
-    pub(super) fn has_room(&self, weight: usize, limits: &DeliveryLimits) -> bool {
-        self.entries.len() < limits.entries && self.counters.bytes + weight <= limits.bytes
-    }
-
-    pub(super) fn push(
-        &mut self,
-        token: u64,
-        key: u128,
-        event: Arc<Event>,
-        [since, now]: [Duration; 2],
-        limits: &DeliveryLimits,
-    ) -> Result<(), Full> {
+    pub(super) fn push(&mut self, key: u128, event: Arc<Event>, since: Duration, s: &mut Shared) {
         if self.by_key.contains_key(&key) {
-            return Ok(());
+            return;
         }
-        let weight = event.weight();
-        if !self.has_room(weight, limits) {
-            self.counters.overflowed += 1;
-            return Err(Full);
+        s.last_token += 1;
+        let token = s.last_token;
+        let same_id = self.by_id.entry(event.body.id.clone()).or_default();
+        if same_id.is_empty() {
+            self.fresh.insert(token);
         }
-        match self.lines.get_mut(&event.body.id) {
-            Some(line) => line.waiting.push_back(token),
-            None => {
-                let line = Line { head: token, waiting: VecDeque::new() };
-                self.lines.insert(event.body.id.clone(), line);
-                self.fresh.insert(token);
-            }
-        }
+        same_id.push_back(token);
         self.by_key.insert(key, token);
-        self.counters.offered += 1;
-        self.counters.bytes += weight;
-        let entry = Entry {
-            key,
-            event,
-            weight,
-            last_from: since + limits.timeout,
-            deadline: now + limits.timeout,
-            attempts: 0,
-            started: Duration::ZERO,
-            running: false,
-            cancelled: false,
-            paused_until: None,
-            last_error: String::new(),
-        };
+        let (last_from, deadline) = (since + s.limits.timeout, s.now + s.limits.timeout);
+        let (attempts, started, cancelled, paused) = (0, None, false, None);
+        let entry = Entry { key, event, last_from, deadline, attempts, started, cancelled, paused };
         self.entries.insert(token, entry);
-        Ok(())
     }
 
-    pub(super) fn can_start(&self) -> bool {
-        self.can_start_fresh() || self.can_start_retry()
+    /// The oldest head that may start now.
+    pub(super) fn next_token(&self) -> Option<u64> {
+        let Pacing { running, credits, .. } = self.pacing;
+        let is_free = credits > 0 || running == 0 || self.stagger_end().is_none();
+        let fresh = self.fresh.first().filter(|_| is_free && running < self.parallel);
+        let retry = self.due.first().filter(|_| self.retries_running < self.parallel);
+        fresh.into_iter().chain(retry).min().copied()
     }
 
-    fn can_start_fresh(&self) -> bool {
-        let free = self.credits > 0 || self.fresh_running == 0 || self.pause_until().is_none();
-        free && !self.fresh.is_empty() && self.fresh_running < self.parallel
+    /// When one more first attempt may start in addition to the running ones.
+    fn stagger_end(&self) -> Option<Duration> {
+        let is_short = self.fresh.len() <= DeliveryLimits::SHORT_QUEUE;
+        self.pacing.ordered_until.filter(|_| is_short).max(self.pacing.staggered_until)
     }
 
-    /// When one more may start beside those that run.
-    fn pause_until(&self) -> Option<Duration> {
-        let calm = self.fresh.len() <= DeliveryLimits::CALM;
-        if calm { self.ordered_until.max(self.staggered_until) } else { self.staggered_until }
-    }
-
-    fn can_start_retry(&self) -> bool {
-        !self.due.is_empty() && self.retries_running < self.parallel
-    }
-
-    /// Starts the oldest head that may start. Only when [`Queue::can_start`].
-    pub(super) fn start_next(&mut self, now: Duration, limits: &DeliveryLimits) -> Attempt {
-        let retry = self.can_start_retry().then(|| self.due.first().copied()).flatten();
-        let fresh = self.can_start_fresh().then(|| self.fresh.first().copied()).flatten();
-        let token = match (retry, fresh) {
-            (Some(retry), Some(fresh)) => retry.min(fresh),
-            (retry, fresh) => retry.or(fresh).expect("something can start"),
-        };
+    pub(super) fn start_next(&mut self, s: &Shared) -> Attempt {
+        let token = self.next_token().expect("the queue is runnable");
         let entry = self.entries.get_mut(&token).expect("heads are pending");
-        entry.running = true;
-        entry.started = now;
+        entry.started = Some(s.now);
         entry.attempts += 1;
-        if entry.attempts == 1 {
-            self.fresh.remove(&token);
-            self.fresh_running += 1;
-            // Behind a receiver that takes its time the stagger goes on beside the ends: were it
-            // begun anew with each of them, never more than stagger and answer allow would run.
-            if self.credits == 0 || self.quick {
-                self.staggered_until = (!limits.stagger.is_zero()).then(|| now + limits.stagger);
+        if self.fresh.remove(&token) {
+            let end_of = |stagger: Duration| (!stagger.is_zero()).then(|| s.now + stagger);
+            let pacing = &mut self.pacing;
+            pacing.running += 1;
+            // With a slow receiver, a start that replaces a finished attempt leaves the stagger
+            // running. Otherwise concurrency could never grow.
+            if pacing.credits == 0 || !pacing.is_slow {
+                pacing.staggered_until = end_of(s.limits.stagger);
             }
-            self.ordered_until =
-                (!limits.ordered_stagger.is_zero()).then(|| now + limits.ordered_stagger);
-            self.credits = self.credits.saturating_sub(1);
+            pacing.ordered_until = end_of(s.limits.ordered_stagger);
+            pacing.credits = pacing.credits.saturating_sub(1);
         } else {
             self.due.remove(&token);
             self.retries_running += 1;
             self.counters.retries += 1;
         }
-        Attempt {
-            token: Token(token),
-            handler: self.name.clone(),
-            key: entry.key,
-            event: Arc::clone(&entry.event),
-            number: entry.attempts,
-        }
+        let (handler, event) = (self.name.clone(), Arc::clone(&entry.event));
+        Attempt { token: Token(token), handler, key: entry.key, event, number: entry.attempts }
     }
 
-    pub(super) fn end_attempt(
-        &mut self,
-        now: Duration,
-        token: u64,
-        outcome: Outcome,
-        limits: &DeliveryLimits,
-        backoff: &mut Backoff,
-        finished: &mut VecDeque<Finished>,
-    ) {
+    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
         let Some(entry) = self.entries.get_mut(&token) else { return };
-        entry.running = false;
+        let Some(started) = entry.started.take() else { return };
         if entry.attempts == 1 {
-            self.fresh_running -= 1;
-            self.quick = now.saturating_sub(entry.started) <= limits.stagger;
-            self.credits = if self.fresh_running == 0 { 0 } else { self.credits + 1 };
+            let pacing = &mut self.pacing;
+            pacing.running -= 1;
+            pacing.is_slow = s.now > started + s.limits.stagger;
+            pacing.credits = if pacing.running == 0 { 0 } else { pacing.credits + 1 };
         } else {
             self.retries_running -= 1;
         }
-        self.counters.last_attempt = now;
+        self.counters.last_attempt = s.now;
         let (pause, text) = match outcome {
             Outcome::Delivered => {
                 self.counters.last_error = None;
-                return self.end(token, End::Delivered, finished);
+                return self.end(token, End::Delivered, s);
             }
             Outcome::Failed { retryable: false, text } => (None, text),
-            Outcome::Failed { text, .. } => (Some(backoff.pause(entry.attempts, limits)), text),
-            // Who says when to come again is believed, however often it failed before.
-            Outcome::Busy { after, text } => (Some(after.max(limits.pause_min)), text),
+            Outcome::Failed { text, .. } => (Some(backoff(entry.attempts, s.seed ^ token)), text),
+            Outcome::Busy { after, text } => (Some(after.max(MIN_PAUSE)), text),
         };
         self.counters.last_error = Some(text.clone());
-        let end = match pause {
-            // Also when cancelled: who goes on with the event need not be refused once more.
-            None => End::Refused(text),
-            Some(_) if entry.cancelled => End::Cancelled,
-            Some(_) if now >= entry.last_from => End::GivenUp(text),
+        match pause {
+            // Even if it was cancelled, so that the next member does not repeat the request.
+            None => self.end(token, End::Refused(text), s),
+            Some(_) if entry.cancelled => self.end(token, End::Cancelled, s),
+            Some(_) if s.now >= entry.last_from => self.end(token, End::GivenUp(text), s),
             Some(pause) => {
-                entry.last_error = text;
-                let until = now + pause;
-                entry.paused_until = Some(until);
-                self.pausing.insert((until, token));
-                return;
+                entry.paused = Some((s.now + pause, text));
+                self.pausing.insert((s.now + pause, token));
             }
-        };
-        self.end(token, end, finished);
+        }
     }
 
-    /// Lets time pass: ends pauses and gives up what is too old.
-    pub(super) fn pass(&mut self, now: Duration, finished: &mut VecDeque<Finished>) {
-        if self.staggered_until.is_some_and(|until| until <= now) {
-            self.staggered_until = None;
+    /// Ends staggers and backoffs, and gives up old events.
+    pub(super) fn handle_timeout(&mut self, s: &mut Shared) {
+        let now = s.now;
+        self.pacing.staggered_until.take_if(|until| *until <= now);
+        self.pacing.ordered_until.take_if(|until| *until <= now);
+        while let Some((&token, entry)) = self.oldest_idle().filter(|(_, e)| e.deadline <= now) {
+            let never_tried = "no attempt within the delivery timeout";
+            let text = entry.paused.as_ref().map_or(never_tried, |(_, error)| error).to_owned();
+            self.end(token, End::GivenUp(text), s);
         }
-        if self.ordered_until.is_some_and(|until| until <= now) {
-            self.ordered_until = None;
-        }
-        // Deadlines are in the order of tokens; what runs is judged when its attempt ends.
-        let old: Vec<u64> = self
-            .entries
-            .iter()
-            .take_while(|(_, entry)| entry.deadline <= now)
-            .filter(|(_, entry)| !entry.running)
-            .map(|(token, _)| *token)
-            .collect();
-        for token in old {
-            let entry = self.entries.get_mut(&token).expect("just seen");
-            let text = match std::mem::take(&mut entry.last_error) {
-                text if text.is_empty() => "no attempt within the delivery timeout".to_owned(),
-                text => text,
-            };
-            self.end(token, End::GivenUp(text), finished);
-        }
-        while let Some(&(until, token)) = self.pausing.first() {
-            if until > now {
-                break;
-            }
+        while let Some(&(_, token)) = self.pausing.first().filter(|(until, _)| *until <= now) {
             self.pausing.pop_first();
-            if let Some(entry) = self.entries.get_mut(&token) {
-                entry.paused_until = None;
-            }
             self.due.insert(token);
         }
     }
 
-    /// When [`Queue::pass`] has something to do.
-    pub(super) fn next_timer(&self) -> Option<Duration> {
-        let pause = self.pausing.first().map(|(until, _)| *until);
-        let oldest = self.entries.values().find(|entry| !entry.running).map(|entry| entry.deadline);
-        let waits = !self.fresh.is_empty() && self.fresh_running < self.parallel;
-        let stagger = self.pause_until().filter(|_| waits);
-        [pause, oldest, stagger].into_iter().flatten().min()
+    /// The entry with the earliest deadline. Running attempts are checked when they end.
+    fn oldest_idle(&self) -> Option<(&u64, &Entry)> {
+        self.entries.iter().find(|(_, entry)| entry.started.is_none())
     }
 
-    pub(super) fn cancel(&mut self, key: u128, finished: &mut VecDeque<Finished>) -> bool {
+    /// When [`Queue::handle_timeout`] has work to do.
+    pub(super) fn next_timer(&self) -> Option<Duration> {
+        let pause = self.pausing.first().map(|(until, _)| *until);
+        let deadline = self.oldest_idle().map(|(_, entry)| entry.deadline);
+        let is_waiting = !self.fresh.is_empty() && self.pacing.running < self.parallel;
+        [pause, deadline, self.stagger_end().filter(|_| is_waiting)].into_iter().flatten().min()
+    }
+
+    pub(super) fn cancel(&mut self, key: u128, s: &mut Shared) -> bool {
         let Some(&token) = self.by_key.get(&key) else { return false };
         let entry = self.entries.get_mut(&token).expect("keys belong to entries");
-        if entry.running {
-            entry.cancelled = true;
-        } else {
-            self.end(token, End::Cancelled, finished);
+        entry.cancelled = true;
+        if entry.started.is_none() {
+            self.end(token, End::Cancelled, s);
         }
         true
     }
 
-    pub(super) fn cancel_all(&mut self, finished: &mut VecDeque<Finished>) {
-        for token in self.entries.keys().copied().collect::<Vec<_>>() {
-            self.end(token, End::Cancelled, finished);
+    pub(super) fn cancel_all(&mut self, s: &mut Shared) {
+        while let Some(&token) = self.entries.keys().next() {
+            self.end(token, End::Cancelled, s);
         }
     }
 
-    pub(super) fn take_pending(&mut self, pending: &mut Vec<(HandlerName, u128, Arc<Event>)>) {
-        for entry in std::mem::take(&mut self.entries).into_values() {
-            pending.push((self.name.clone(), entry.key, entry.event));
-        }
-        self.by_key.clear();
-        self.lines.clear();
-        self.fresh.clear();
-        self.due.clear();
-        self.pausing.clear();
-        (self.fresh_running, self.retries_running, self.credits) = (0, 0, 0);
-        self.counters.bytes = 0;
+    pub(super) fn counters(&self) -> DeliveryCounters {
+        let (pending, running) = (self.entries.len(), self.pacing.running + self.retries_running);
+        DeliveryCounters { pending, running, ..self.counters.clone() }
     }
 
-    pub(super) fn counters(&self) -> Counters {
-        Counters {
-            pending: self.entries.len(),
-            running: self.fresh_running + self.retries_running,
-            ..self.counters.clone()
-        }
-    }
-
-    /// Takes an entry out, lets the next of its id come forward, counts and reports the end.
-    fn end(&mut self, token: u64, end: End, finished: &mut VecDeque<Finished>) {
-        let entry = self.entries.remove(&token).expect("ended once");
-        self.by_key.remove(&entry.key);
+    /// Removes an entry and reports its end. If it was a head, the next event of its id follows.
+    fn end(&mut self, token: u64, end: End, s: &mut Shared) {
+        let Entry { key, event, attempts, paused, .. } =
+            self.entries.remove(&token).expect("an entry ends once");
+        self.by_key.remove(&key);
         self.fresh.remove(&token);
         self.due.remove(&token);
-        if let Some(until) = entry.paused_until {
+        if let Some((until, _)) = paused {
             self.pausing.remove(&(until, token));
         }
-        self.leave_line(&entry.event.body.id, token);
-        self.counters.bytes -= entry.weight;
+        let same_id = self.by_id.get_mut(&event.body.id).expect("entries are listed by id");
+        match same_id.pop_front_if(|head| *head == token) {
+            Some(_) => self.fresh.extend(same_id.front()),
+            None => same_id.retain(|other| *other != token),
+        }
+        if same_id.is_empty() {
+            self.by_id.remove(&event.body.id);
+        }
         match &end {
             End::Delivered => self.counters.delivered += 1,
             End::Refused(_) => self.counters.refused += 1,
             End::GivenUp(_) => self.counters.given_up += 1,
             End::Cancelled => self.counters.cancelled += 1,
         }
-        finished.push_back(Finished {
-            handler: self.name.clone(),
-            key: entry.key,
-            event: entry.event,
-            end,
-            attempts: entry.attempts,
-        });
-    }
-
-    fn leave_line(&mut self, id: &Str, token: u64) {
-        let line = self.lines.get_mut(id).expect("each entry stands in a line");
-        if line.head != token {
-            line.waiting.retain(|waiting| *waiting != token);
-            return;
-        }
-        match line.waiting.pop_front() {
-            Some(next) => {
-                line.head = next;
-                self.fresh.insert(next);
-            }
-            None => {
-                self.lines.remove(id);
-            }
-        }
+        s.finished.push_back(Finished { handler: self.name.clone(), key, event, end, attempts });
     }
 }

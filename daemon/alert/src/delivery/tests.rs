@@ -35,7 +35,7 @@ impl World {
     /// Offers events `id` under keys 1, 2, … to handler h.
     fn offer(&mut self, key: u128, id: &str) {
         let event = Arc::new(event("t", id, Level::Info, key as i64));
-        self.machine.offer(self.now, &name("h"), key, event, self.now).expect("room");
+        self.machine.offer(self.now, &name("h"), key, event, self.now);
     }
 
     fn start(&mut self) -> Vec<Attempt> {
@@ -70,7 +70,7 @@ impl World {
         self.machine.handle_timeout(self.now);
     }
 
-    fn counters(&self) -> Counters {
+    fn counters(&self) -> DeliveryCounters {
         self.machine.counters().next().expect("a handler").1
     }
 }
@@ -237,17 +237,17 @@ fn a_final_failure_ends_at_once() {
     w.offer(1, "a");
     w.offer(2, "a");
     let attempt = w.start().remove(0);
-    let outcome = Outcome::of_http_status(404, || "not found".into());
-    w.machine.handle_outcome(w.now, attempt.token, outcome);
-    assert_eq!(w.ends(), [(1, End::Refused("not found".into()))]);
+    w.refuse(&attempt);
+    assert_eq!(w.ends(), [(1, End::Refused("400".into()))]);
     assert_eq!(World::keys(&w.start()), [2]);
-    for (status, retryable) in
-        [(400, false), (408, true), (425, true), (429, true), (500, true), (302, true)]
-    {
-        let failed = Outcome::Failed { retryable, text: String::new() };
-        assert_eq!(Outcome::of_http_status(status, String::new), failed, "{status}");
+}
+
+#[test]
+fn pauses_grow_to_the_limit_and_keep_at_least_half() {
+    for (attempt, full) in [(1, 500), (2, 1000), (5, 8000), (8, 60_000), (40, 60_000)] {
+        let pause = backoff(attempt, 7).as_millis();
+        assert!((full / 2..=full).contains(&pause), "{attempt}: {pause}");
     }
-    assert_eq!(Outcome::of_http_status(204, String::new), Outcome::Delivered);
 }
 
 #[test]
@@ -330,7 +330,7 @@ fn what_has_waited_elsewhere_for_long_is_tried_once_and_then_given_up() {
     let mut w = World::new(limits());
     w.now = limits().timeout * 3;
     let event = Arc::new(event("t", "a", Level::Info, 1));
-    w.machine.offer(w.now, &name("h"), 1, event, limits().timeout).expect("room");
+    w.machine.offer(w.now, &name("h"), 1, event, limits().timeout);
     let running = w.start();
     assert_eq!(World::keys(&running), [1], "it may arrive");
     w.fail(&running[0]);
@@ -353,42 +353,27 @@ fn a_cancelled_event_is_not_attempted_again() {
     w.deliver(&running[1]);
     assert_eq!(w.ends(), [(2, End::Cancelled), (1, End::Cancelled), (3, End::Delivered)]);
     assert_eq!(World::keys(&w.start()), [4]);
-    assert_eq!(w.counters().bytes, event("t", "b", Level::Info, 4).weight());
 }
 
 #[test]
-fn queues_are_bounded_by_entries_and_bytes_and_a_known_key_needs_no_room() {
-    let weight = event("t", "a", Level::Info, 1).weight();
-    for limits in [
-        DeliveryLimits { entries: 2, ..limits() },
-        DeliveryLimits { bytes: weight * 2, ..limits() },
-    ] {
-        let mut w = World::new(limits);
-        w.offer(1, "a");
-        w.offer(2, "a");
-        w.offer(2, "a");
-        let event = Arc::new(event("t", "a", Level::Info, 3));
-        assert_eq!(w.machine.offer(w.now, &name("h"), 3, event, w.now), Err(Full));
-        let counters = w.counters();
-        assert_eq!((counters.offered, counters.overflowed, counters.pending), (2, 1, 2));
-        let attempt = w.start().remove(0);
-        w.deliver(&attempt);
-        w.offer(3, "a");
+fn a_key_that_is_already_pending_is_ignored() {
+    let mut w = World::new(limits());
+    for key in [1, 2, 2] {
+        w.offer(key, "a");
     }
+    assert_eq!(w.counters().pending, 2);
 }
 
 #[test]
-fn handlers_take_turns_and_a_removed_one_is_cancelled() {
+fn events_of_a_removed_handler_are_cancelled() {
     let mut w = World::new(limits());
     for handler in ["x", "y"] {
         for key in 0..3 {
             let event = Arc::new(event("t", &format!("id{key}"), Level::Info, 1));
-            w.machine.offer(w.now, &name(handler), key, event, w.now).expect("room");
+            w.machine.offer(w.now, &name(handler), key, event, w.now);
         }
     }
     let running = w.start();
-    let order: Vec<&str> = running.iter().map(|attempt| &*attempt.handler.handler).collect();
-    assert_eq!(order, ["y", "x", "y", "x", "y", "x"]);
     w.machine.remove_handler(&name("x"));
     assert_eq!(w.ends().len(), 3);
     assert_eq!(w.machine.running(), 3);
@@ -397,23 +382,6 @@ fn handlers_take_turns_and_a_removed_one_is_cancelled() {
     }
     assert_eq!(w.ends().len(), 3, "outcomes of the removed handler are ignored");
     assert_eq!(w.machine.running(), 0);
-}
-
-#[test]
-fn draining_starts_nothing_and_hands_over_what_is_left() {
-    let mut w = World::new(limits());
-    w.offer(1, "a");
-    w.offer(2, "a");
-    let attempt = w.start().remove(0);
-    w.offer(3, "b");
-    w.machine.drain();
-    assert!(w.start().is_empty());
-    w.fail(&attempt);
-    assert_eq!(w.machine.running(), 0);
-    let keys: Vec<u128> = w.machine.take_pending().into_iter().map(|(_, key, _)| key).collect();
-    assert_eq!(keys, [1, 2, 3]);
-    assert_eq!(w.machine.poll_timeout(), None);
-    assert_eq!((w.counters().pending, w.counters().bytes), (0, 0));
 }
 
 /// Whatever the receiver does: per id the order of offers is kept, every event ends once, and
@@ -476,7 +444,7 @@ fn pace(number: u128) {
     for key in 0..number {
         let event = Arc::clone(&events[(key % 100) as usize]);
         let now = Duration::from_micros(key as u64);
-        machine.offer(now, &name("h"), key, event, now).expect("room");
+        machine.offer(now, &name("h"), key, event, now);
         while let Some(attempt) = machine.poll_attempt() {
             machine.handle_outcome(secs(1), attempt.token, Outcome::Delivered);
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Str, Value};
 
 use super::Event;
-use crate::{Row, Series};
+use crate::{Series, SeriesRow};
 
 /// Most bytes of an event, as [`Event::weight`] counts them.
 pub const MAX_EVENT_BYTES: usize = 4 << 20;
@@ -43,7 +43,7 @@ impl Event {
     }
 }
 
-impl Row {
+impl SeriesRow {
     /// The row with as many of its lines as there is room for; nothing when not even its head fits.
     fn cut(&self, room: &mut usize) -> Option<Self> {
         if !fits(room, self.head_weight()) {
@@ -88,10 +88,10 @@ mod tests {
         "ü".repeat(n).into()
     }
 
-    fn row(name: &str, lines: i64, text: &Str) -> Row {
+    fn row(name: &str, lines: i64, text: &Str) -> SeriesRow {
         let line = |at| RowValues { time: Time(at), cells: vec![Value::Str(text.clone())] };
         let (columns, values) = (Arc::new(["v".into()]), (0..lines).map(line).collect());
-        Row { name: name.into(), tags: Tags::empty(), columns, values }
+        SeriesRow { name: name.into(), tags: Tags::empty(), columns, values }
     }
 
     fn grow(body: &mut Body, what: &str) {

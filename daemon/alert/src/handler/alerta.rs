@@ -4,10 +4,9 @@ use serde_json::json;
 
 use super::parameter::{duration, option, template, templates, text, values};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Http, Kind, Request, Script, Section, Work};
-use crate::Level;
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script};
 
-pub(super) static ALERTA: Kind = Kind {
+pub(super) static ALERTA: HandlerKind = HandlerKind {
     script: Some(Script::plain("alerta", "AlertaHandler")),
     options: &[
         text("token", "token"),
@@ -23,11 +22,21 @@ pub(super) static ALERTA: Kind = Kind {
         values("attributes", "attribute"),
         duration("timeout", "timeout"),
     ],
-    section: Some(Section {
-        name: "alerta",
-        chosen_by: None,
-        check: |element| element.need_url("url", "must specify url"),
-    }),
+    section: Some(ConfigSection::table("alerta", "Alerts to Alerta.").with(keys! {
+        [ENABLED, INSECURE_SKIP_VERIFY]
+        /// API endpoint.
+        "url" = Text(""), RequiredUrl("must specify url");
+        /// Authentication token.
+        "token" = Secret("");
+        /// Scheme in the Authorization header. Empty: Bearer.
+        "token-prefix" = Text("");
+        /// Default environment.
+        "environment" = Text("");
+        /// Default origin.
+        "origin" = Text("");
+        /// Time after which Alerta expires an alert that is not repeated. 0s means 24h.
+        "timeout" = Duration("0s");
+    })),
     test: &[
         sample("resource", "testResource", Sets::Option("resource")),
         sample("event", "testEvent", Sets::Option("event")),
@@ -46,13 +55,13 @@ pub(super) static ALERTA: Kind = Kind {
         ),
         sample("timeout", "24h0m0s", Sets::Nothing),
     ],
-    ..Kind::new("alerta", Work::Send(render))
+    ..HandlerKind::sender("alerta", render)
 };
 
 /// How long an alert lives unless it comes again, in seconds.
 const TIMEOUT: i64 = 24 * 3600;
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = &c.body().data;
     let or = |name: &str, default: &str| match c.text(name) {
         "" => c.render(name, default),
@@ -66,12 +75,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
     if resource.is_empty() || event.is_empty() {
         return Err("Resource and Event are required to send an alert".to_owned());
     }
-    let severity = match c.body().level {
-        Level::Ok => "ok",
-        Level::Info => "informational",
-        Level::Warning => "warning",
-        Level::Critical => "critical",
-    };
+    let severity = c.by_level(["ok", "informational", "warning", "critical"]);
     let timeout = [c.options, c.section].map(|from| from.duration("timeout").0 / 1_000_000_000);
     let timeout = timeout.into_iter().find(|seconds| *seconds > 0).unwrap_or(TIMEOUT);
     let tags: Vec<String> = data.tags.iter().map(|(key, tag)| format!("{key}={tag}")).collect();

@@ -4,10 +4,10 @@ use serde_json::{Map, Value};
 
 use super::parameter::{option, template, text, values};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Form, Http, Kind, Request, Script, Section, Work, fit};
-use crate::{Level, json};
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
+use crate::json;
 
-pub(super) static BIGPANDA: Kind = Kind {
+pub(super) static BIGPANDA: HandlerKind = HandlerKind {
     script: Some(Script::plain("bigPanda", "BigPandaHandler")),
     options: &[
         text("app-key", "appKey"),
@@ -17,15 +17,18 @@ pub(super) static BIGPANDA: Kind = Kind {
         text("secondary-property", "secondaryProperty"),
         values("attributes", "attribute"),
     ],
-    section: Some(Section {
-        name: "bigpanda",
-        chosen_by: None,
-        check: |element| {
-            element.need_url("url", "must specify the BigPanda webhook URL")?;
-            element.need("app-key", "must specify BigPanda app-key")?;
-            element.need("token", "must specify BigPanda token")
-        },
-    }),
+    section: Some(ConfigSection::table("bigpanda", "Alerts to BigPanda.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY, INSECURE_SKIP_VERIFY]
+        /// API endpoint.
+        "url" = Text("https://api.bigpanda.io/data/v2/alerts"),
+            RequiredUrl("must specify the BigPanda webhook URL");
+        /// Application key.
+        "app-key" = Text(""), Required("must specify BigPanda app-key");
+        /// Authentication token.
+        "token" = Secret(""), Required("must specify BigPanda token");
+        /// Data to send as attributes: tags, fields or both.
+        "auto-attributes" = Text("tags,fields");
+    })),
     test: &[
         sample("app_key", "012345", Sets::Option("app-key")),
         sample("message", "test bigpanda message", Sets::Message),
@@ -40,16 +43,12 @@ pub(super) static BIGPANDA: Kind = Kind {
         empty("primary_property", "primary-property"),
         empty("secondary_property", "secondary-property"),
     ],
-    ..Kind::new("bigpanda", Work::Send(render))
+    ..HandlerKind::sender("bigpanda", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = &c.body().data;
-    let status = match c.body().level {
-        Level::Critical => "critical",
-        Level::Warning => "warning",
-        Level::Ok | Level::Info => "ok",
-    };
+    let status = c.by_level(["ok", "ok", "warning", "critical"]);
     let automatic = c.section.text("auto-attributes");
     let mut alert = Map::new();
     if automatic.contains("tags") {

@@ -7,7 +7,8 @@ use serde_json::{Map, Value as Json};
 use template::{Mode, Object, Template, Value};
 
 use super::Options;
-use crate::{AlertData, Body, Event, json, template_value};
+use crate::data::template_tags;
+use crate::{AlertData, Body, Event, template_value};
 
 /// An event on its way to one handler. Names read the handler's option and, where that is not set, the key of the
 /// same name of the section of `kapacitor.conf`.
@@ -24,12 +25,12 @@ pub struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// What happened.
-    pub fn body(&self) -> &'a Body {
+    pub(super) fn body(&self) -> &'a Body {
         &self.event.body
     }
 
     /// A text.
-    pub fn text(&self, name: &str) -> &'a str {
+    pub(super) fn text(&self, name: &str) -> &'a str {
         match self.options.text(name) {
             "" => self.section.text(name),
             text => text,
@@ -38,50 +39,48 @@ impl<'a> Context<'a> {
 
     /// The address to send `secret` to. That of the section goes to the section's own host only: whoever defines
     /// a handler may name another one, and need not know the secret.
-    pub fn url_for(&self, secret: &str) -> Result<&'a str, String> {
+    pub(super) fn url_for(&self, secret: &str) -> Result<&'a str, String> {
         let (url, own) = (self.text("url"), self.section.text("url"));
-        let is_theirs =
+        let is_configured =
             self.options.text(secret).is_empty() && !self.section.text(secret).is_empty();
-        if is_theirs && origin(url) != origin(own) {
+        if is_configured && origin(url) != origin(own) {
             let own = origin(own);
-            return Err(format!(
-                "the {secret} of the configuration is for {own} and not sent to {url}"
-            ));
+            return Err(format!("the configured {secret} is for {own} and is not sent to {url}"));
         }
         Ok(url)
     }
 
     /// A list of texts.
-    pub fn texts(&self, name: &str) -> Vec<&'a str> {
+    pub(super) fn texts(&self, name: &str) -> Vec<&'a str> {
         self.texts_or(name, name)
     }
 
     /// A list of texts whose key of the section has another name.
-    pub fn texts_or(&self, name: &str, key: &str) -> Vec<&'a str> {
+    pub(super) fn texts_or(&self, name: &str, key: &str) -> Vec<&'a str> {
         let texts = self.options.texts(name);
         if texts.is_empty() { self.section.texts(key) } else { texts }
     }
 
     /// A truth value: set here or there.
-    pub fn flag(&self, name: &str) -> bool {
+    pub(super) fn flag(&self, name: &str) -> bool {
         self.options.flag(name) || self.section.flag(name)
     }
 
     /// What the template of that name gives.
-    pub fn rendered(&self, name: &str) -> Result<String, String> {
+    pub(super) fn rendered(&self, name: &str) -> Result<String, String> {
         self.render(name, self.text(name))
     }
 
     /// What a template over the event gives.
-    pub fn render(&self, name: &str, template: &str) -> Result<String, String> {
+    pub(super) fn render(&self, name: &str, template: &str) -> Result<String, String> {
         if !template.contains("{{") {
             return Ok(template.to_owned());
         }
-        Template::parse(name, template, Mode::Text)?.render(&Facts(self.event))
+        Template::parse(name, template, Mode::Text)?.render(&HandlerData(self.event))
     }
 
     /// The values of a map; texts are templates.
-    pub fn values(&self, name: &str) -> Result<Map<String, Json>, String> {
+    pub(super) fn values(&self, name: &str) -> Result<Map<String, Json>, String> {
         let value = |(key, value): (&String, &Json)| {
             let value = match value.as_str() {
                 Some(text) => self.render(key, text)?.into(),
@@ -92,34 +91,25 @@ impl<'a> Context<'a> {
         self.options.map(name).map(value).collect()
     }
 
-    /// When it happened, in RFC 3339.
-    pub fn time(&self) -> String {
-        let mut text = String::new();
-        json::write_time(&mut text, self.body().time);
-        text.trim_matches('"').to_owned()
-    }
-
-    /// The same with all nine decimals.
-    pub fn nine_decimals(&self) -> String {
-        let time = self.time();
-        let (seconds, _) = time.split_once(['.', 'Z']).unwrap_or((&time, ""));
-        format!("{seconds}.{:09}Z", self.body().time.0.rem_euclid(1_000_000_000))
+    /// Picks the value for the event's level from those for OK, INFO, WARNING and CRITICAL.
+    pub(super) fn by_level<T: Copy>(&self, values: [T; 4]) -> T {
+        values[self.body().level as usize]
     }
 
     /// The same in seconds since 1970.
-    pub fn seconds(&self) -> i64 {
+    pub(super) fn seconds(&self) -> i64 {
         self.body().time.0.div_euclid(1_000_000_000)
     }
 
     /// The rows behind the event, as JSON text.
-    pub fn result_text(&self) -> String {
+    pub(super) fn result_text(&self) -> String {
         let mut out = String::new();
         self.event.write_result(&mut out);
         out
     }
 
     /// The rows behind the event.
-    pub fn result(&self) -> Json {
+    pub(super) fn result(&self) -> Json {
         serde_json::from_str(&self.result_text()).unwrap_or_default()
     }
 }
@@ -134,13 +124,13 @@ fn origin(url: &str) -> &str {
 /// What is wrong with a template of a handler.
 pub(super) fn check_template(name: &str, text: &str) -> Result<(), String> {
     let template = Template::parse(name, text, Mode::Text)?;
-    Event::samples().try_for_each(|event| template.check(&Facts(&event)))
+    Event::samples().try_for_each(|event| template.check(&HandlerData(&event)))
 }
 
 /// What the templates of handlers see.
-struct Facts<'a>(&'a Arc<Event>);
+struct HandlerData<'a>(&'a Arc<Event>);
 
-impl Object for Facts<'_> {
+impl Object for HandlerData<'_> {
     fn fields(&self) -> &'static [&'static str] {
         &[
             "ID",
@@ -168,19 +158,14 @@ impl Object for Facts<'_> {
             "Category" => Value::Str(data.category.clone()),
             // Empty for data without groups, where the message has `nil`: receivers go by that.
             "Group" => Value::Str(data.group.clone()),
-            "Tags" => {
-                let tags = data.tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
-                Value::Tags(Arc::new(tags.collect::<BTreeMap<_, _>>()))
-            }
+            "Tags" => template_tags(&data.tags),
             "Fields" => {
                 let fields = data.fields.iter().map(|(k, v)| (k.to_string(), template_value(v)));
                 Value::Map(Arc::new(fields.collect::<BTreeMap<_, _>>()))
             }
             "Result" => return AlertData(Arc::clone(self.0)).field("Data"),
-            "ID" | "Message" | "Level" | "Time" | "Duration" | "Details" | "Recoverable" => {
-                return AlertData(Arc::clone(self.0)).field(name);
-            }
-            _ => return None,
+            "Data" | "PreviousLevel" => return None,
+            _ => return AlertData(Arc::clone(self.0)).field(name),
         })
     }
 }

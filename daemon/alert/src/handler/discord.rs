@@ -4,10 +4,9 @@ use serde_json::json;
 
 use super::parameter::{template, text};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
 
-pub(super) static DISCORD: Kind = Kind {
+pub(super) static DISCORD: HandlerKind = HandlerKind {
     script: Some(Script::plain("discord", "DiscordHandler")),
     options: &[
         text("workspace", "workspace"),
@@ -15,10 +14,27 @@ pub(super) static DISCORD: Kind = Kind {
         text("avatar-url", "avatarURL"),
         template("embed-title", "embedTitle"),
     ],
-    section: Some(Section {
-        name: "discord",
-        chosen_by: Some(("workspace", "workspace")),
-        check: |element| element.need("url", "Must specify the Discord channel webhook URL"),
+    section: Some(ConfigSection {
+        may_be_table: true,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(true);
+            /// Name of this element, used in scripts and handlers.
+            "workspace" = Text("");
+            /// Webhook URL.
+            "url" = Secret(""), Required("Must specify the Discord channel webhook URL");
+            /// Add the event time to the message.
+            "timestamp" = Bool(false);
+            /// Sender name.
+            "username" = Text("");
+            /// URL of the sender's picture.
+            "avatar-url" = Text("");
+            /// Default title of the embed.
+            "embed-title" = Text("");
+        },
+        ..ConfigSection::list("discord", "workspace", "Alerts to Discord.")
     }),
     test: &[
         empty("workspace", "workspace"),
@@ -29,20 +45,16 @@ pub(super) static DISCORD: Kind = Kind {
         sample("embed-title", "Kapacitor Alert", Sets::Option("embed-title")),
         sample("time-val", "1970-01-01T00:00:01Z", Sets::Nothing),
     ],
-    ..Kind::new("discord", Work::Send(render))
+    ..HandlerKind::sender("discord", render)
 };
 
 /// The picture of a test's sender, as the original has it.
 const AVATAR: &str =
     "https://influxdata.github.io/branding/img/downloads/influxdata-logo--symbol--pool-alpha.png";
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let color = match c.body().level {
-        Level::Critical => 0xF9_5F53,
-        Level::Warning => 0xF4_8D38,
-        Level::Ok | Level::Info => 0x7A_65F2,
-    };
-    let time = if c.section.flag("timestamp") { c.time() } else { String::new() };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let color = c.by_level([0x7A_65F2, 0x7A_65F2, 0xF4_8D38, 0xF9_5F53]);
+    let time = if c.section.flag("timestamp") { c.body().time.to_string() } else { String::new() };
     // discord.com/developers/docs/resources/message#embed-object-embed-limits
     let embed = json!({
         "color": color,

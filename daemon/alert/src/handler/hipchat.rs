@@ -4,31 +4,30 @@ use serde_json::json;
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
-pub(super) static HIPCHAT: Kind = Kind {
+pub(super) static HIPCHAT: HandlerKind = HandlerKind {
     script: Some(Script::plain("hipChat", "HipChatHandler")),
     options: &[text("room", "room"), text("token", "token")],
-    section: Some(Section {
-        name: "hipchat",
-        chosen_by: None,
-        check: |element| element.need_url("url", "must specify url"),
-    }),
+    section: Some(ConfigSection::table("hipchat", "Alerts to HipChat.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+        /// API endpoint.
+        "url" = Text(""), RequiredUrl("must specify url");
+        /// Authentication token.
+        "token" = Secret("");
+        /// Default room.
+        "room" = Text("");
+    })),
     test: &[
         empty("room", "room"),
         sample("message", "test hipchat message", Sets::Message),
         sample("level", "CRITICAL", Sets::Level),
     ],
-    ..Kind::new("hipchat", Work::Send(render))
+    ..HandlerKind::sender("hipchat", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let color = match c.body().level {
-        Level::Critical => "red",
-        Level::Warning => "yellow",
-        Level::Ok | Level::Info => "green",
-    };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let color = c.by_level(["green", "green", "yellow", "red"]);
     let message = &*c.body().message;
     let body = json!({"from": "kapacitor", "color": color, "message": message, "notify": true});
     let url = c.section.text("url").trim_end_matches('/');

@@ -1,13 +1,14 @@
 //! `kafka`: the alert, or what a template makes of it, as a record of a Kafka topic, with the event's id as its key.
 
+use crc32fast::hash as crc32;
 use template::{Mode, Template};
 
 use super::parameter::{flag, text};
 use super::sample::{Sets, sample};
-use super::{Context, Kind, Options, Record, Request, Script, Section, Work};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, KafkaRecord, Options, Script};
 use crate::AlertData;
 
-pub(super) static KAFKA: Kind = Kind {
+pub(super) static KAFKA: HandlerKind = HandlerKind {
     script: Some(Script::plain("kafka", "KafkaHandler")),
     options: &[
         text("cluster", "cluster"),
@@ -17,10 +18,36 @@ pub(super) static KAFKA: Kind = Kind {
         text("partitionAlgorithm", "partitionHashAlgorithm"),
     ],
     check: |options| AlertData::check_template("template", options.text("template"), Mode::Text),
-    section: Some(Section {
-        name: "kafka",
-        chosen_by: Some(("cluster", "id")),
+    section: Some(ConfigSection {
+        selector: "cluster",
         check: check_cluster,
+        keys: keys! {
+            [ENABLED, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Name of this cluster, used in scripts and handlers.
+            "id" = Text("default"), Required("id must not be empty");
+            /// Broker addresses, host:port.
+            "brokers" = List(&[]);
+            /// Timeout of one attempt, at most 30s. 0s means 10s.
+            "timeout" = Duration("0s");
+            /// Has no effect: alerts are sent immediately.
+            "batch-size" = Int(0);
+            /// Has no effect: alerts are sent immediately.
+            "batch-timeout" = Duration("0s");
+            /// Connect with TLS.
+            "use-ssl" = Bool(false);
+            /// SASL user name.
+            "sasl-username" = Text("");
+            /// SASL password.
+            "sasl-password" = Secret("");
+            /// SASL extensions for OAUTHBEARER.
+            "sasl_extensions" = Map;
+            /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Empty: PLAIN if sasl-username is
+            /// set.
+            "sasl-mechanism" = Text("");
+            /// Access token for OAUTHBEARER.
+            "sasl-access-token" = Secret("");
+        },
+        ..ConfigSection::list("kafka", "id", "Alerts to Kafka.")
     }),
     test: &[
         sample("cluster", "example", Sets::Option("cluster")),
@@ -28,30 +55,29 @@ pub(super) static KAFKA: Kind = Kind {
         sample("key", "key", Sets::Id),
         sample("message", "test kafka message", Sets::Option("template")),
     ],
-    ..Kind::new("kafka", Work::Send(render))
+    ..HandlerKind::sender("kafka", render)
 };
 
 /// Mechanisms of SASL that can be spoken.
 const MECHANISMS: &[&str] = &["", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
 fn check_cluster(element: &Options) -> Result<(), String> {
-    element.need("id", "id must not be empty")?;
     if element.texts("brokers").is_empty() {
         return Err("no brokers specified, must provide at least one broker URL".to_owned());
     }
     let mechanism = element.text("sasl-mechanism");
     if !MECHANISMS.contains(&mechanism) {
         let known = MECHANISMS[1..].join(", ");
-        return Err(format!("sasl-mechanism {mechanism:?} is not built; there are {known}"));
+        return Err(format!("unsupported sasl-mechanism {mechanism:?}: expected one of {known}"));
     }
     if mechanism == "OAUTHBEARER" {
-        let text = "OAUTHBEARER needs sasl-access-token: fetching tokens is not built";
+        let text = "OAUTHBEARER requires sasl-access-token: fetching tokens is not supported";
         element.need("sasl-access-token", text)?;
     }
     Ok(())
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     c.options.need("topic", "topic must not be empty")?;
     let value = match c.options.text("template") {
         "" => c.event.alert_data(),
@@ -63,7 +89,12 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
     let key = c.body().id.to_string();
     let is_by_id = !c.options.flag("disablePartitionById");
     let hash = is_by_id.then(|| hash(c.options.text("partitionAlgorithm"), key.as_bytes()));
-    Ok(Request::Kafka(Record { topic: c.options.text("topic").to_owned(), key, value, hash }))
+    Ok(HandlerRequest::Kafka(KafkaRecord {
+        topic: c.options.text("topic").to_owned(),
+        key,
+        value,
+        hash,
+    }))
 }
 
 /// What is left of it after division by the number of partitions is the partition of a key.
@@ -74,15 +105,6 @@ fn hash(algorithm: &str, key: &[u8]) -> u32 {
         "fnv-1a" => (fnv_1a(key) as i32).unsigned_abs(),
         _ => crc32(key),
     }
-}
-
-/// That of Ethernet and zip.
-fn crc32(bytes: &[u8]) -> u32 {
-    !bytes.iter().fold(u32::MAX, |crc, byte| {
-        (0..8).fold(crc ^ u32::from(*byte), |crc, _| {
-            if crc & 1 == 1 { crc >> 1 ^ 0xedb8_8320 } else { crc >> 1 }
-        })
-    })
 }
 
 fn fnv_1a(bytes: &[u8]) -> u32 {

@@ -2,11 +2,11 @@
 
 use tick::Signature;
 
-use super::{Context, Options, Parameter, Request, Sample, Section};
+use super::{ConfigSection, Context, HandlerRequest, Options, Parameter, Sample};
 
-/// A kind of handler. Begin with [`Kind::new`].
+/// A kind of handler. Begin with [`HandlerKind::new`].
 #[derive(Debug)]
-pub struct Kind {
+pub struct HandlerKind {
     /// Its name in topic handlers, `-disable-handlers` and `service-tests`.
     pub name: &'static str,
     /// How scripts call it; `None`: only topic handlers have it.
@@ -16,9 +16,9 @@ pub struct Kind {
     /// What is wrong with options that have the right types.
     pub check: fn(&Options) -> Result<(), String>,
     /// Its section of `kapacitor.conf`, if it has one.
-    pub section: Option<Section>,
+    pub section: Option<ConfigSection>,
     /// Options of its service's test, in the original's words; the test is named like the section.
-    pub test: &'static [Sample],
+    pub(super) test: &'static [Sample],
     /// What it does with an event.
     pub work: Work,
 }
@@ -38,14 +38,20 @@ pub struct Script {
 #[derive(Clone, Copy, Debug)]
 pub enum Work {
     /// It is handed over by the request that this makes of it. An error is for good.
-    Send(fn(&Context<'_>) -> Result<Request, String>),
+    Send(Render),
     /// It is collected under other topics.
     Collect,
 }
 
-impl Kind {
+type Render = fn(&Context<'_>) -> Result<HandlerRequest, String>;
+
+impl HandlerKind {
+    pub(super) const fn sender(name: &'static str, render: Render) -> Self {
+        Self::new(name, Work::Send(render))
+    }
+
     /// A kind that only topic handlers have, without options and section.
-    pub const fn new(name: &'static str, work: Work) -> Self {
+    pub(super) const fn new(name: &'static str, work: Work) -> Self {
         Self { name, script: None, options: &[], check: |_| Ok(()), section: None, test: &[], work }
     }
 }

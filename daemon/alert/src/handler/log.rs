@@ -3,12 +3,12 @@
 use tick::{ArgType, Signature};
 
 use super::parameter::{int, text};
-use super::{Context, Kind, Options, Request, Script, Work};
+use super::{Context, HandlerKind, HandlerRequest, Options, Script};
 
 /// Mode of a file that the handler creates, when none is given.
 const DEFAULT_MODE: u32 = 0o600;
 
-pub(super) static LOG: Kind = Kind {
+pub(super) static LOG: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::method("log", &[ArgType::String]),
         arguments: &["path"],
@@ -16,7 +16,7 @@ pub(super) static LOG: Kind = Kind {
     }),
     options: &[text("path", "filePath"), int("mode", "mode")],
     check,
-    ..Kind::new("log", Work::Send(render))
+    ..HandlerKind::sender("log", render)
 };
 
 fn check(options: &Options) -> Result<(), String> {
@@ -44,7 +44,7 @@ fn show_mode(mode: i64) -> String {
     std::iter::once('-').chain(shown).collect()
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (path, text) = (c.text("path").to_owned(), c.event.alert_data());
-    Ok(Request::File { path, mode: mode(c.options)?, text })
+    Ok(HandlerRequest::File { path, mode: mode(c.options)?, text })
 }

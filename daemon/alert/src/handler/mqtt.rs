@@ -4,12 +4,14 @@ use tick::{ArgType, Signature};
 
 use super::parameter::{option, template, text};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Form, Kind, Options, Publication, Request, Script, Section, Work};
+use super::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, MqttMessage, Options, Script,
+};
 
 /// Names of the qualities of service by number; the last is how the original spells the third.
 const QUALITIES: &[&str] = &["at-most-once", "at-least-once", "exactly-once", "exactly-one"];
 
-pub(super) static MQTT: Kind = Kind {
+pub(super) static MQTT: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::method("mqtt", &[ArgType::String]),
         arguments: &["topic"],
@@ -22,10 +24,28 @@ pub(super) static MQTT: Kind = Kind {
         option("retained", Form::Bool).called(Signature::field("retained", ArgType::Bool)),
     ],
     check: |options| options.need("topic", "missing MQTT topic"),
-    section: Some(Section {
-        name: "mqtt",
-        chosen_by: Some(("broker-name", "name")),
+    section: Some(ConfigSection {
+        selector: "broker-name",
+        may_be_table: true,
         check: |element| address(element).map(drop),
+        keys: keys! {
+            [ENABLED, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Name of this broker, used in scripts and handlers.
+            "name" = Text("default");
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(false);
+            /// Broker URL: tcp://host:1883 or ssl://host:8883.
+            "url" = Text(""), Required("must specify url");
+            /// MQTT client ID. Empty: the name. Use a different ID on each member of a cluster, because
+            /// a broker closes a connection when another one uses the same ID.
+            "client-id" = Text("");
+            /// User name.
+            "username" = Text("");
+            /// Password.
+            "password" = Secret("");
+        },
+        ..ConfigSection::list("mqtt", "name", "Alerts to MQTT brokers.")
     }),
     test: &[
         // Empty is the default broker, whatever its name.
@@ -35,7 +55,7 @@ pub(super) static MQTT: Kind = Kind {
         sample("qos", "at-most-once", Sets::Option("qos")),
         sample("retained", "false", Sets::Option("retained")),
     ],
-    ..Kind::new("mqtt", Work::Send(render))
+    ..HandlerKind::sender("mqtt", render)
 };
 
 /// Ports of brokers, plain and encrypted.
@@ -43,13 +63,12 @@ const PORTS: [u16; 2] = [1883, 8883];
 
 /// Host, port, and whether it is encrypted.
 fn address(section: &Options) -> Result<(String, u16, bool), String> {
-    section.need("url", "must specify url")?;
     let url = section.text("url");
     // Not repeated: there may be a password in it.
     if url.contains('@') {
-        return Err("url must not hold a login: write username and password".to_owned());
+        return Err("url must not contain credentials: use username and password".to_owned());
     }
-    let wrong = || format!("invalid url {url:?}: write tcp://host:1883 or ssl://host:8883");
+    let wrong = || format!("invalid url {url:?}: expected tcp://host:1883 or ssl://host:8883");
     let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
     let is_encrypted = match scheme {
         "tcp" | "mqtt" => false,
@@ -65,11 +84,11 @@ fn address(section: &Options) -> Result<(String, u16, bool), String> {
     if host.is_empty() { Err(wrong()) } else { Ok((host.to_owned(), port, is_encrypted)) }
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (host, port, is_encrypted) = address(c.section)?;
     let [client, name, user, password] =
         ["client-id", "name", "username", "password"].map(|key| c.section.text(key));
-    Ok(Request::Mqtt(Publication {
+    Ok(HandlerRequest::Mqtt(MqttMessage {
         host,
         port,
         is_encrypted,
@@ -78,7 +97,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
         topic: c.rendered("topic")?,
         quality: c.options.int("qos").min(2) as u8,
         is_retained: c.options.flag("retained"),
-        message: c.body().message.to_string(),
+        payload: c.body().message.to_string(),
     }))
 }
 

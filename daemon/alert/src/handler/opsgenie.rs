@@ -4,20 +4,28 @@ use serde_json::json;
 
 use super::parameter::texts;
 use super::sample::{Sets, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 use crate::Level;
 
-pub(super) static OPSGENIE: Kind = Kind {
+pub(super) static OPSGENIE: HandlerKind = HandlerKind {
     script: Some(Script::plain("opsGenie", "OpsGenieHandler")),
     options: &[texts("teams-list", "teams"), texts("recipients-list", "recipients")],
-    section: Some(Section {
-        name: "opsgenie",
-        chosen_by: None,
-        check: |element| {
-            element.need_url("url", "url cannot be empty")?;
-            element.need_url("recovery_url", "recovery_url cannot be empty")?;
-            element.need("api-key", "api-key cannot be empty")
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API endpoint.
+            "url" = Text("https://api.opsgenie.com/v1/json/alert"), RequiredUrl("url cannot be empty");
+            /// API endpoint for recoveries.
+            "recovery_url" = Text("https://api.opsgenie.com/v1/json/alert/note"),
+                RequiredUrl("recovery_url cannot be empty");
+            /// API key.
+            "api-key" = Secret(""), Required("api-key cannot be empty");
+            /// Default teams.
+            "teams" = List(&[]);
+            /// Default recipients.
+            "recipients" = List(&[]);
         },
+        ..ConfigSection::table("opsgenie", "Alerts to Opsgenie (API v1).")
     }),
     test: &[
         sample("teams", "null", Sets::Option("teams-list")),
@@ -26,10 +34,10 @@ pub(super) static OPSGENIE: Kind = Kind {
         sample("message", "test opsgenie message", Sets::Message),
         sample("entity-id", "testEntityID", Sets::Id),
     ],
-    ..Kind::new("opsgenie", Work::Send(render))
+    ..HandlerKind::sender("opsgenie", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (id, message) = (&*c.body().id, &*c.body().message);
     let (url, level, note) = match c.body().level {
         Level::Ok => ("recovery_url", "RECOVERY", message),

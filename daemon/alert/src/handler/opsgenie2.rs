@@ -2,15 +2,17 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tick::{ArgType, Signature};
 
 use super::parameter::{flag, option, texts};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Http, Kind, Request, Script, Section, Work, fit, fit_key, request};
+use super::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit, fit_key, request,
+};
 use crate::Level;
 
-pub(super) static OPSGENIE2: Kind = Kind {
+pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
     script: Some(Script::plain("opsGenie2", "OpsGenie2Handler")),
     options: &[
         texts("teams-list", "teams"),
@@ -19,14 +21,23 @@ pub(super) static OPSGENIE2: Kind = Kind {
             .called(Signature::method("recoveryAction", &[ArgType::String])),
         flag("details", "details"),
     ],
-    section: Some(Section {
-        name: "opsgenie2",
-        chosen_by: None,
-        check: |element| {
-            element.need_url("url", "url cannot be empty")?;
-            element.need("recovery_action", "recovery_action cannot be empty")?;
-            element.need("api-key", "api-key cannot be empty")
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API endpoint.
+            "url" = Text("https://api.opsgenie.com/v2/alerts"), RequiredUrl("url cannot be empty");
+            /// Action on recovery: notes or close.
+            "recovery_action" = Text("notes"), Required("recovery_action cannot be empty");
+            /// API key.
+            "api-key" = Secret(""), Required("api-key cannot be empty");
+            /// Default teams.
+            "teams" = List(&[]);
+            /// Default recipients.
+            "recipients" = List(&[]);
+            /// Use the alert's details as the description, instead of its data.
+            "details" = Bool(false);
         },
+        ..ConfigSection::table("opsgenie2", "Alerts to Opsgenie (API v2).")
     }),
     test: &[
         sample("teams", "null", Sets::Option("teams-list")),
@@ -36,10 +47,10 @@ pub(super) static OPSGENIE2: Kind = Kind {
         sample("message", "test opsgenie message", Sets::Message),
         sample("entity-id", "testEntityID", Sets::Id),
     ],
-    ..Kind::new("opsgenie2", Work::Send(render))
+    ..HandlerKind::sender("opsgenie2", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (id, message) = (&*c.body().id, &*c.body().message);
     // Limits: docs.opsgenie.com/docs/alert-api
     let alias = URL_SAFE.encode(id);
@@ -58,21 +69,14 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
 
 fn alert(c: &Context<'_>, alias: &str, id: &str, message: &str) -> Value {
     let data = &c.body().data;
-    let priority = match c.body().level {
-        Level::Critical => "P1",
-        Level::Warning => "P3",
-        Level::Ok | Level::Info => "P5",
-    };
-    let mut details: Map<String, Value> = [
-        ("Level", c.body().level.name()),
-        ("Monitoring Tool", "Kapacitor"),
-        ("Kapacitor Task Name", &*data.name),
-    ]
-    .into_iter()
-    .map(|(name, text)| (name.to_owned(), text.into()))
-    .collect();
-    for row in c.body().rows().iter() {
-        details.extend(row.tags.iter().map(|(key, tag)| (key.to_string(), Value::from(&**tag))));
+    let priority = c.by_level(["P5", "P5", "P3", "P1"]);
+    let mut details = json!({
+        "Level": c.body().level.name(),
+        "Monitoring Tool": "Kapacitor",
+        "Kapacitor Task Name": &*data.name,
+    });
+    for (key, tag) in c.body().rows().iter().flat_map(|row| row.tags.iter()) {
+        details[&**key] = Value::from(&**tag);
     }
     let teams = c.texts_or("teams-list", "teams").into_iter();
     let users = c.texts_or("recipients-list", "recipients").into_iter();

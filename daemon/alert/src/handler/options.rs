@@ -2,31 +2,32 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::LazyLock;
 
 use model::Duration;
 use serde_json::{Map, Value};
 
-use super::{Kind, KindError};
+use super::{HandlerKind, KindError};
 
 /// Values by name. What is absent reads as empty, false or 0.
 #[derive(Clone, Default, PartialEq)]
-pub struct Options(BTreeMap<&'static str, Value>);
+pub struct Options(pub Map<String, Value>);
 
 impl Options {
     /// Nothing is set.
     pub fn none() -> &'static Self {
-        static NONE: Options = Options(BTreeMap::new());
+        static NONE: LazyLock<Options> = LazyLock::new(Options::default);
         &NONE
     }
 
     /// Options of a handler: unknown names, wrong types and broken templates are refused. Names are found
     /// in any case, as upstream.
     pub(super) fn of_handler(
-        kind: &'static Kind,
+        kind: &'static HandlerKind,
         given: &Map<String, Value>,
     ) -> Result<Self, KindError> {
         let refuse = |text| KindError::Options { kind: kind.name, text };
-        let mut options = BTreeMap::new();
+        let mut options = Map::new();
         for (name, value) in given {
             let known = kind.options.iter().find(|known| known.name.eq_ignore_ascii_case(name));
             let parameter = known.ok_or_else(|| {
@@ -37,7 +38,7 @@ impl Options {
             if !value.is_null() {
                 let value = parameter.read(value).map_err(refuse)?;
                 parameter.check_templates(&value).map_err(KindError::Value)?;
-                options.insert(parameter.name, value);
+                options.insert(parameter.name.to_owned(), value);
             }
         }
         Ok(Self(options))
@@ -45,7 +46,7 @@ impl Options {
 
     /// The keys of an element of a section, which its schema has checked. Durations are nanoseconds.
     pub fn of_section(keys: BTreeMap<&'static str, Value>) -> Self {
-        Self(keys)
+        Self(keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
     }
 
     /// The value as it was given.
@@ -59,17 +60,17 @@ impl Options {
     }
 
     /// An error with this text where a text is empty.
-    pub fn need(&self, name: &str, otherwise: &str) -> Result<(), String> {
+    pub(super) fn need(&self, name: &str, otherwise: &str) -> Result<(), String> {
         if self.text(name).is_empty() { Err(otherwise.to_owned()) } else { Ok(()) }
     }
 
     /// An error with this text where an address is empty, or one that says what it lacks. Not for secrets.
-    pub fn need_url(&self, name: &str, otherwise: &str) -> Result<(), String> {
+    pub(super) fn need_url(&self, name: &str, otherwise: &str) -> Result<(), String> {
         self.need(name, otherwise)?;
         let url = self.text(name);
         match url.split_once("://") {
             Some(("http" | "https", rest)) if !rest.is_empty() => Ok(()),
-            Some(_) => Err(format!("invalid URL {url:?}: it must begin with http:// or https://")),
+            Some(_) => Err(format!("invalid URL {url:?}: must start with http:// or https://")),
             None => Err(format!("invalid URL {url:?}: parse {url:?}: missing protocol scheme")),
         }
     }

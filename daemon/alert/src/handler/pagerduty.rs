@@ -4,16 +4,22 @@ use serde_json::json;
 
 use super::parameter::text;
 use super::sample::{Sets, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit, fit_key};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
 use crate::Level;
 
-pub(super) static PAGERDUTY: Kind = Kind {
+pub(super) static PAGERDUTY: HandlerKind = HandlerKind {
     script: Some(Script::plain("pagerDuty", "PagerDutyHandler")),
     options: &[text("service-key", "serviceKey")],
-    section: Some(Section {
-        name: "pagerduty",
-        chosen_by: None,
-        check: |element| element.need_url("url", "url cannot be empty"),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API endpoint.
+            "url" = Text("https://events.pagerduty.com/generic/2010-04-15/create_event.json"),
+                RequiredUrl("url cannot be empty");
+            /// Default service key.
+            "service-key" = Secret("");
+        },
+        ..ConfigSection::table("pagerduty", "Alerts to PagerDuty (API v1).")
     }),
     test: &[
         sample("incident-key", "testIncidentKey", Sets::Id),
@@ -21,19 +27,14 @@ pub(super) static PAGERDUTY: Kind = Kind {
         sample("details", "", Sets::Details),
         sample("level", "CRITICAL", Sets::Level),
     ],
-    ..Kind::new("pagerduty", Work::Send(render))
+    ..HandlerKind::sender("pagerduty", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let event = match c.body().level {
-        Level::Critical | Level::Warning => "trigger",
-        Level::Info => {
-            return Err(
-                "AlertLevel 'info' is currently ignored by the PagerDuty service".to_owned()
-            );
-        }
-        Level::Ok => "resolve",
-    };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    if c.body().level == Level::Info {
+        return Err("AlertLevel 'info' is currently ignored by the PagerDuty service".to_owned());
+    }
+    let event = if c.body().level == Level::Ok { "resolve" } else { "trigger" };
     // Limits: v2.developer.pagerduty.com/docs/trigger-events
     let body = json!({
         "service_key": c.text("service-key"),

@@ -5,26 +5,29 @@ use tick::{ArgType, Signature};
 
 use super::parameter::{option, text};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Http, Kind, Request, Script, Section, Work, fit, fit_key, request};
-use crate::Level;
+use super::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit, fit_key, request,
+};
 
 const S: ArgType = ArgType::String;
+const LINKS: Form = Form::Records(&["href", "text"]);
 
-pub(super) static PAGERDUTY2: Kind = Kind {
+pub(super) static PAGERDUTY2: HandlerKind = HandlerKind {
     script: Some(Script::plain("pagerDuty2", "PagerDuty2Handler")),
     options: &[
         text("routing-key", "routingKey"),
         option("routing-key", Form::Text).called(Signature::method("serviceKey", &[S])),
-        option("links", Form::Records(&["href", "text"])).called(Signature::variadic(
-            "link",
-            &[S],
-            S,
-        )),
+        option("links", LINKS).called(Signature::variadic("link", &[S], S)),
     ],
-    section: Some(Section {
-        name: "pagerduty2",
-        chosen_by: None,
-        check: |element| element.need_url("url", "url cannot be empty"),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API endpoint.
+            "url" = Text("https://events.pagerduty.com/v2/enqueue"), RequiredUrl("url cannot be empty");
+            /// Default routing key.
+            "routing-key" = Secret("");
+        },
+        ..ConfigSection::table("pagerduty2", "Alerts to PagerDuty (API v2).")
     }),
     test: &[
         sample("alert_id", "testAlertID", Sets::Id),
@@ -42,17 +45,14 @@ pub(super) static PAGERDUTY2: Kind = Kind {
             Sets::Option("links"),
         ),
     ],
-    ..Kind::new("pagerduty2", Work::Send(render))
+    ..HandlerKind::sender("pagerduty2", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = &c.body().data;
-    let (action, severity) = match c.body().level {
-        Level::Critical => ("trigger", "critical"),
-        Level::Warning => ("trigger", "warning"),
-        Level::Info => ("trigger", "info"),
-        Level::Ok => ("resolve", "info"),
-    };
+    let action = c.by_level(["resolve", "trigger", "trigger", "trigger"]);
+    let severity = c.by_level(["info", "info", "warning", "critical"]);
+    let nanos = i128::from(c.body().time.0);
     let links = c.options.get("links").and_then(Value::as_array).into_iter().flatten();
     let links = links.map(|link| {
         let text = |member: &str| c.render("link", link[member].as_str().unwrap_or_default());
@@ -71,7 +71,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
             "summary": fit(&c.body().message, 1024),
             "source": data.tags.get("host").map_or("unknown", |host| &**host),
             "severity": severity,
-            "timestamp": c.nine_decimals(),
+            "timestamp": format!("{:.9}", jiff::Timestamp::from_nanosecond(nanos).unwrap_or_default()),
             "class": &*data.task,
             "component": "",
             "group": "",

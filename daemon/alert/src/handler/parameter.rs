@@ -129,7 +129,7 @@ impl Parameter {
     /// The value, an integer as such; an error if it does not fit.
     pub(super) fn read(&self, value: &Value) -> Result<Value, String> {
         if let Form::Choice(words) = self.form {
-            let number = whole(value).and_then(|n| usize::try_from(n).ok());
+            let number = whole_number(value).and_then(|n| usize::try_from(n).ok());
             let number = number.or_else(|| words.iter().position(|word| value == word));
             return match number.filter(|number| *number < words.len()) {
                 Some(number) => Ok(number.into()),
@@ -140,7 +140,7 @@ impl Parameter {
             Form::Text | Form::Template => value.is_string(),
             Form::Texts | Form::Templates => is_list(value, Value::is_string),
             Form::Bool => value.is_boolean(),
-            Form::Int | Form::Duration | Form::Choice(_) => whole(value).is_some(),
+            Form::Int | Form::Duration | Form::Choice(_) => whole_number(value).is_some(),
             Form::TextMap => is_map(value, |_, value| value.is_string()),
             Form::Values | Form::Data => value.is_object(),
             Form::Records(members) => {
@@ -153,7 +153,7 @@ impl Parameter {
             let (name, expected, got) = (self.name, self.form.expected(), shape(value));
             return Err(format!("{name:?} expected type {expected}, got {got}"));
         }
-        Ok(whole(value).map_or_else(|| value.clone(), Value::from))
+        Ok(whole_number(value).map_or_else(|| value.clone(), Value::from))
     }
 
     /// What is wrong with the templates in a value that fits.
@@ -191,7 +191,7 @@ fn check_texts(name: &str, value: &Value) -> Result<(), String> {
 }
 
 /// An integer, also written as `5.0`.
-fn whole(value: &Value) -> Option<i64> {
+pub fn whole_number(value: &Value) -> Option<i64> {
     let whole = |f: f64| (f.trunc() == f && f.abs() < 9e18).then_some(f as i64);
     value.as_i64().or_else(|| value.as_f64().and_then(whole))
 }

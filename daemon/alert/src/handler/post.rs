@@ -6,14 +6,14 @@ use jiff::tz::TimeZone;
 use template::{Mode, Template};
 use tick::{ArgType, Signature};
 
-use super::parameter::{duration, flag, text};
+use super::parameter::{duration, flag, option, text};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Http, Kind, Options, Parameter, Request, Script, Section, Work};
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Options, Script};
 use crate::{AlertData, RowTemplate};
 
 const S: ArgType = ArgType::String;
 
-pub(super) static POST: Kind = Kind {
+pub(super) static POST: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::variadic("post", &[], S),
         arguments: &["url"],
@@ -22,20 +22,38 @@ pub(super) static POST: Kind = Kind {
     options: &[
         text("url", "uRL"),
         text("endpoint", "endpoint"),
-        Parameter {
-            name: "headers",
-            form: Form::TextMap,
-            script: Some(Signature::method("header", &[S, S])),
-        },
+        option("headers", Form::TextMap).called(Signature::method("header", &[S, S])),
         flag("capture-response", "captureResponse"),
         duration("timeout", "timeout"),
         flag("skip-ssl-verification", "skipSSLVerification"),
     ],
     check,
-    section: Some(Section {
-        name: "httppost",
-        chosen_by: Some(("endpoint", "endpoint")),
+    section: Some(ConfigSection {
         check: check_endpoint,
+        keys: keys! {
+            /// Unique name, used in scripts and handlers. Repeat the section for more endpoints.
+            "endpoint" = Text("example"), Required("must specify endpoint name");
+            /// URL to post to; a template.
+            "url" = Text("http://example.com");
+            /// HTTP headers to send.
+            "headers" = Map;
+            /// Template of the request body for alerts. Empty: the event as JSON.
+            "alert-template" = Text("");
+            /// File that contains alert-template.
+            "alert-template-file" = Text("");
+            /// Template of the request body for httpPost nodes. Empty: the data as JSON.
+            "row-template" = Text("");
+            /// File that contains row-template.
+            "row-template-file" = Text("");
+            /// HTTP basic authentication.
+            "basic-auth" = Table(keys! {
+                /// User name.
+                "username" = Text("");
+                /// Password.
+                "password" = Secret("");
+            });
+        },
+        ..ConfigSection::list("httppost", "endpoint", "Named endpoints for httpPost and post.")
     }),
     test: &[
         sample("endpoint", "example", Sets::Option("endpoint")),
@@ -43,7 +61,7 @@ pub(super) static POST: Kind = Kind {
         sample("headers", r#"{"Auth":"secret"}"#, Sets::Option("headers")),
         sample("timeout", "0", Sets::Option("timeout")),
     ],
-    ..Kind::new("post", Work::Send(render))
+    ..HandlerKind::sender("post", render)
 };
 
 fn check(options: &Options) -> Result<(), String> {
@@ -66,7 +84,6 @@ fn is_url(checked: Result<(), String>) -> Result<(), String> {
 }
 
 fn check_endpoint(element: &Options) -> Result<(), String> {
-    element.need("endpoint", "must specify endpoint name")?;
     if !element.text("url").starts_with("{{") {
         element.need_url("url", "must specify url")?;
     }
@@ -88,7 +105,7 @@ fn check_endpoint(element: &Options) -> Result<(), String> {
     RowTemplate::parse("row-template", row, &TimeZone::UTC).map(drop)
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = AlertData(Arc::clone(c.event));
     // What comes with an endpoint is for its address. A handler may name another one, too.
     let url = [c.section, c.options].map(|from| from.text("url"));

@@ -1,12 +1,12 @@
 //! `publish`: collects the same event under other topics, in order.
 
 use super::parameter::option;
-use super::{Form, Kind, Options, Work};
+use super::{Form, HandlerKind, Options, Work};
 
-pub(super) static PUBLISH: Kind = Kind {
+pub(super) static PUBLISH: HandlerKind = HandlerKind {
     options: &[option("topics", Form::Texts)],
     check,
-    ..Kind::new("publish", Work::Collect)
+    ..HandlerKind::new("publish", Work::Collect)
 };
 
 fn check(options: &Options) -> Result<(), String> {

@@ -2,10 +2,9 @@
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
 
-pub(super) static PUSHOVER: Kind = Kind {
+pub(super) static PUSHOVER: HandlerKind = HandlerKind {
     script: Some(Script::plain("pushover", "PushoverHandler")),
     options: &[
         text("user-key", "userKey"),
@@ -15,15 +14,15 @@ pub(super) static PUSHOVER: Kind = Kind {
         text("url-title", "uRLTitle"),
         text("sound", "sound"),
     ],
-    section: Some(Section {
-        name: "pushover",
-        chosen_by: None,
-        check: |element| {
-            element.need("token", "must specify token")?;
-            element.need("user-key", "must specify user key")?;
-            element.need_url("url", "must specify url")
-        },
-    }),
+    section: Some(ConfigSection::table("pushover", "Alerts to Pushover.").with(keys! {
+        [ENABLED]
+        /// Application token.
+        "token" = Secret(""), Required("must specify token");
+        /// Default user or group key.
+        "user-key" = Secret(""), Required("must specify user key");
+        /// API endpoint.
+        "url" = Text("https://api.pushover.net/1/messages.json"), RequiredUrl("must specify url");
+    })),
     test: &[
         empty("user-key", "user-key"),
         sample("message", "test pushover message", Sets::Message),
@@ -34,16 +33,11 @@ pub(super) static PUSHOVER: Kind = Kind {
         empty("sound", "sound"),
         sample("level", "CRITICAL", Sets::Level),
     ],
-    ..Kind::new("pushover", Work::Send(render))
+    ..HandlerKind::sender("pushover", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let priority = match c.body().level {
-        Level::Ok => "-2",
-        Level::Info => "-1",
-        Level::Warning => "0",
-        Level::Critical => "1",
-    };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let priority = c.by_level(["-2", "-1", "0", "1"]);
     let message = fit(&c.body().message, 1024); // pushover.net/api#limits
     // The section has a `url` of its own: that of the service.
     let mut fields = vec![

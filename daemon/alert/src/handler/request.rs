@@ -1,12 +1,10 @@
 //! What the process is asked to do to hand an event over.
 
-use std::fmt;
-
 use model::Duration;
 use serde_json::Value;
 
-/// One way out of the process. Addresses and texts may hold secrets: `Debug` shows none.
-pub enum Request {
+/// A request that delivers an event. It may contain secrets, so it does not implement `Debug`.
+pub enum HandlerRequest {
     /// A POST.
     Http(Http),
     /// Bytes over a fresh connection to `host:port`.
@@ -26,9 +24,9 @@ pub enum Request {
         packet: Vec<u8>,
     },
     /// A message for an MQTT broker.
-    Mqtt(Publication),
+    Mqtt(MqttMessage),
     /// A record for the Kafka cluster of the section.
-    Kafka(Record),
+    Kafka(KafkaRecord),
     /// A run of a program.
     Exec {
         /// The program.
@@ -52,7 +50,7 @@ pub enum Request {
 }
 
 /// A message and the MQTT broker that takes it.
-pub struct Publication {
+pub struct MqttMessage {
     /// Name or address of the broker.
     pub host: String,
     /// Its port.
@@ -70,11 +68,11 @@ pub struct Publication {
     /// Whether the broker keeps it for those who subscribe later.
     pub is_retained: bool,
     /// The text.
-    pub message: String,
+    pub payload: String,
 }
 
 /// A record of a Kafka topic.
-pub struct Record {
+pub struct KafkaRecord {
     /// The topic.
     pub topic: String,
     /// The key.
@@ -180,32 +178,13 @@ impl Http {
 pub(super) fn refusal(service: &str, status: u16, body: &str) -> String {
     let answer: Value = serde_json::from_str(body).unwrap_or_default();
     let text = ["error", "message"].iter().find_map(|name| answer.get(name)?.as_str());
-    text.map_or_else(
-        || {
-            let body = body.trim();
-            format!("failed to understand {service} response. code: {status} content: {body}")
-        },
-        str::to_owned,
-    )
+    let body = body.trim();
+    let raw = || format!("failed to understand {service} response. code: {status} content: {body}");
+    text.map_or_else(raw, str::to_owned)
 }
 
-impl From<Http> for Request {
+impl From<Http> for HandlerRequest {
     fn from(http: Http) -> Self {
         Self::Http(http)
-    }
-}
-
-impl fmt::Debug for Request {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Http(http) => return f.debug_tuple("Http").field(&http.service).finish(),
-            Self::Mail(_) => "Mail",
-            Self::Tcp { .. } => "Tcp",
-            Self::Udp { .. } => "Udp",
-            Self::Mqtt(_) => "Mqtt",
-            Self::Kafka(_) => "Kafka",
-            Self::Exec { .. } => "Exec",
-            Self::File { .. } => "File",
-        })
     }
 }

@@ -5,23 +5,23 @@ use std::sync::Arc;
 use model::{Duration, Fields, Tags, Time};
 use serde_json::{Map, Value};
 
-use super::{Kind, KindError, Options};
-use crate::{Body, Data, Details, Event, Level, Position, Series, Source};
+use super::{HandlerKind, KindError, Options};
+use crate::{Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
 
 /// One option of a test.
 #[derive(Debug)]
-pub struct Sample {
+pub(super) struct Sample {
     /// Its name.
-    pub name: &'static str,
+    name: &'static str,
     /// JSON, or else a text.
-    pub default: &'static str,
+    default: &'static str,
     /// What it is of the test's event and handler.
-    pub sets: Sets,
+    sets: Sets,
 }
 
 /// What an option of a test sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sets {
+pub(super) enum Sets {
     /// Id of the event.
     Id,
     /// Its message.
@@ -48,12 +48,12 @@ pub(super) const fn sample(name: &'static str, default: &'static str, sets: Sets
 
 impl Sample {
     /// The default.
-    pub fn value(&self) -> Value {
+    fn value(&self) -> Value {
         serde_json::from_str(self.default).unwrap_or_else(|_| self.default.into())
     }
 }
 
-impl Kind {
+impl HandlerKind {
     /// The options of its test with their defaults.
     pub fn samples(&self) -> Map<String, Value> {
         self.test.iter().map(|sample| (sample.name.to_owned(), sample.value())).collect()
@@ -66,22 +66,20 @@ impl Kind {
         now: Time,
     ) -> Result<(Arc<Event>, Options), String> {
         let mut options = Map::new();
-        let mut body = body(self.name, now);
+        let mut body = Body::of_rows("test", "test", now, Vec::new());
+        body.message = format!("test {} message", self.name).into();
+        body.source = Source("service-tests".into());
         for sample in self.test {
             let value = given.get(sample.name).cloned().unwrap_or_else(|| sample.value());
             let text = || match &value {
                 Value::String(text) => Ok(text.as_str()),
-                _ => Err(format!("{:?} must be a text", sample.name)),
+                _ => Err(format!("{:?} must be a string", sample.name)),
             };
             match sample.sets {
                 Sets::Id => body.id = text()?.into(),
                 Sets::Message => body.message = text()?.into(),
                 Sets::Details => body.details = Details::of_text(text()?.into()),
-                Sets::Level => {
-                    let text = text()?;
-                    let unknown = |_| format!("unknown alert level '{text}'");
-                    body.level = text.parse::<Level>().map_err(unknown)?;
-                }
+                Sets::Level => body.level = text()?.parse().map_err(|e| format!("{e}"))?,
                 Sets::Option(name) => {
                     options.insert(name.to_owned(), value);
                 }
@@ -96,22 +94,6 @@ impl Kind {
     }
 }
 
-/// What a service's test tells.
-fn body(kind: &str, now: Time) -> Body {
-    let sample = Body::sample("test", now);
-    Body {
-        message: format!("test {kind} message").into(),
-        data: Data {
-            name: "test".into(),
-            task: "test".into(),
-            series: Series::Rows(Arc::new([])),
-            ..sample.data
-        },
-        source: Source("service-tests".into()),
-        ..sample
-    }
-}
-
 impl Event {
     /// An event about nothing of each level, to try templates with.
     pub(crate) fn samples() -> impl Iterator<Item = Arc<Self>> {
@@ -123,6 +105,12 @@ impl Event {
 }
 
 impl Body {
+    /// An event that no task raised. `name` is used as its measurement and task.
+    pub(crate) fn of_rows(id: &str, name: &str, time: Time, rows: Vec<SeriesRow>) -> Self {
+        let (body, series) = (Self::sample(id, time), Series::Rows(rows.into()));
+        Self { data: Data { name: name.into(), task: name.into(), series, ..body.data }, ..body }
+    }
+
     /// An event about nothing, as the node `alert2` of a task `t` would raise it: for tests and simulations, which
     /// change what matters to them.
     pub fn sample(id: &str, time: Time) -> Self {

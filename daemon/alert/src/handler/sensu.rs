@@ -5,10 +5,9 @@ use tick::{ArgType, Signature};
 
 use super::parameter::{option, template, texts};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Kind, Request, Script, Section, Work};
-use crate::Level;
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Script};
 
-pub(super) static SENSU: Kind = Kind {
+pub(super) static SENSU: HandlerKind = HandlerKind {
     script: Some(Script::plain("sensu", "SensuHandler")),
     options: &[
         template("source", "source"),
@@ -16,11 +15,15 @@ pub(super) static SENSU: Kind = Kind {
         option("metadata", Form::Data)
             .called(Signature::method("metadata", &[ArgType::String, ArgType::Any])),
     ],
-    section: Some(Section {
-        name: "sensu",
-        chosen_by: None,
-        check: |element| element.need("addr", "must specify client address"),
-    }),
+    section: Some(ConfigSection::table("sensu", "Alerts to Sensu.").with(keys! {
+        [ENABLED]
+        /// Address of the Sensu client, host:port.
+        "addr" = Text(""), Required("must specify client address");
+        /// Default source of check results.
+        "source" = Text("Kapacitor");
+        /// Default Sensu handlers.
+        "handlers" = List(&[]);
+    })),
     test: &[
         sample("name", "testName", Sets::Id),
         sample("source", "Kapacitor", Sets::Option("source")),
@@ -29,20 +32,16 @@ pub(super) static SENSU: Kind = Kind {
         sample("metadata", "{}", Sets::Option("metadata")),
         sample("level", "CRITICAL", Sets::Level),
     ],
-    ..Kind::new("sensu", Work::Send(render))
+    ..HandlerKind::sender("sensu", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let name = &*c.body().id;
     let fits = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
     if name.is_empty() || !name.chars().all(fits) {
         return Err(format!("invalid name {name:?} for sensu alert. Must match ^[\\w\\.-]+$"));
     }
-    let status = match c.body().level {
-        Level::Ok | Level::Info => 0,
-        Level::Warning => 1,
-        Level::Critical => 2,
-    };
+    let status = c.by_level([0, 0, 1, 2]);
     let handlers = c.texts("handlers");
     let handlers = if handlers.is_empty() { Value::Null } else { handlers.into() };
     let own = json!({
@@ -56,7 +55,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
     // What the check says of itself comes last: metadata replace none of it.
     let mut check: Map<String, Value> = metadata.collect();
     check.extend(own.as_object().cloned().unwrap_or_default());
-    Ok(Request::Tcp {
+    Ok(HandlerRequest::Tcp {
         address: c.section.text("addr").to_owned(),
         data: Value::from(check).to_string() + "\n",
         answer: Some("ok"),

@@ -7,10 +7,9 @@ use serde_json::{Value, json};
 use super::bigpanda::text_of;
 use super::parameter::{template, text, values};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit, fit_key};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, fit_key};
 
-pub(super) static SERVICENOW: Kind = Kind {
+pub(super) static SERVICENOW: HandlerKind = HandlerKind {
     script: Some(Script::plain("serviceNow", "ServiceNowHandler")),
     options: &[
         text("url", "uRL"),
@@ -24,10 +23,20 @@ pub(super) static SERVICENOW: Kind = Kind {
         template("messageKey", "messageKey"),
         values("additional_info", "additionalInfo"),
     ],
-    section: Some(Section {
-        name: "servicenow",
-        chosen_by: None,
-        check: |element| element.need_url("url", "must specify events URL"),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+            /// API endpoint.
+            "url" = Text("https://instance.service-now.com/api/global/em/jsonv2"),
+                RequiredUrl("must specify events URL");
+            /// Default source of events.
+            "source" = Text("");
+            /// User name.
+            "username" = Text("");
+            /// Password.
+            "password" = Secret("");
+        },
+        ..ConfigSection::table("servicenow", "Alerts to ServiceNow.")
     }),
     test: &[
         sample("alert_id", "\"1001\"", Sets::Id),
@@ -41,18 +50,14 @@ pub(super) static SERVICENOW: Kind = Kind {
         empty("message_key", "messageKey"),
         sample("additional_info", "{}", Sets::Option("additional_info")),
     ],
-    ..Kind::new("servicenow", Work::Send(render))
+    ..HandlerKind::sender("servicenow", render)
 };
 
 /// Longest text of most fields: servicenow.com/docs, "Event field format for event collection".
 const TEXT: usize = 100;
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let severity = match c.body().level {
-        Level::Critical => "1",
-        Level::Warning => "4",
-        Level::Ok | Level::Info => "5",
-    };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let severity = c.by_level(["5", "5", "4", "1"]);
     let mut record = json!({
         "source": fit(c.text("source"), TEXT),
         "severity": severity,

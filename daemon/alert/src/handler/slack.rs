@@ -4,10 +4,9 @@ use serde_json::json;
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
 
-pub(super) static SLACK: Kind = Kind {
+pub(super) static SLACK: HandlerKind = HandlerKind {
     script: Some(Script::plain("slack", "SlackHandler")),
     options: &[
         text("workspace", "workspace"),
@@ -15,10 +14,27 @@ pub(super) static SLACK: Kind = Kind {
         text("username", "username"),
         text("icon-emoji", "iconEmoji"),
     ],
-    section: Some(Section {
-        name: "slack",
-        chosen_by: Some(("workspace", "workspace")),
-        check: |element| element.need("url", "must specify url"),
+    section: Some(ConfigSection {
+        may_be_table: true,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(true);
+            /// Name of this element, used in scripts and handlers.
+            "workspace" = Text("");
+            /// Webhook URL.
+            "url" = Secret(""), Required("must specify url");
+            /// Authentication token.
+            "token" = Secret("");
+            /// Default channel.
+            "channel" = Text("");
+            /// Sender name.
+            "username" = Text("kapacitor");
+            /// Emoji to use as the sender's picture.
+            "icon-emoji" = Text("");
+        },
+        ..ConfigSection::list("slack", "workspace", "Alerts to Slack.")
     }),
     test: &[
         empty("workspace", "workspace"),
@@ -28,17 +44,13 @@ pub(super) static SLACK: Kind = Kind {
         empty("username", "username"),
         empty("icon-emoji", "icon-emoji"),
     ],
-    ..Kind::new("slack", Work::Send(render))
+    ..HandlerKind::sender("slack", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
     let message = fit(&c.body().message, 40_000);
-    let color = match c.body().level {
-        Level::Critical => "danger",
-        Level::Warning => "warning",
-        Level::Ok | Level::Info => "good",
-    };
+    let color = c.by_level(["good", "good", "warning", "danger"]);
     let attachment =
         json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]});
     let body = json!({

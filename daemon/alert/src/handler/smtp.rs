@@ -5,9 +5,9 @@ use tick::{ArgType, Signature};
 
 use super::parameter::{option, templates, texts};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Kind, Mail, Options, Request, Script, Section, Work};
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Mail, Options, Script};
 
-pub(super) static SMTP: Kind = Kind {
+pub(super) static SMTP: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::variadic("email", &[], ArgType::String),
         arguments: &["to"],
@@ -19,14 +19,38 @@ pub(super) static SMTP: Kind = Kind {
         // What the original calls it.
         option("to-field", Form::Templates),
     ],
-    section: Some(Section { name: "smtp", chosen_by: None, check: check_server }),
+    section: Some(ConfigSection {
+        check: check_server,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+            /// Host of the SMTP server.
+            "host" = Text("localhost"), Required("host cannot be empty");
+            /// Port of the SMTP server.
+            "port" = Int(25);
+            /// User name.
+            "username" = Text("");
+            /// Password.
+            "password" = Secret("");
+            /// Do not verify the server's certificate.
+            "no-verify" = Bool(false);
+            /// Sender address.
+            "from" = Text(""), Required("must provide a 'from' address");
+            /// Default recipients.
+            "to" = List(&[]);
+            /// Default recipients, as templates.
+            "toTemplates" = List(&[]);
+            /// Has no effect: each email uses a new connection.
+            "idle-timeout" = Duration("30s");
+        },
+        ..ConfigSection::table("smtp", "Alerts by email.")
+    }),
     test: &[
         sample("to", "null", Sets::Option("to")),
         sample("subject", "test subject", Sets::Message),
         sample("body", "test body", Sets::Details),
     ],
-    check: check_receivers,
-    ..Kind::new("smtp", Work::Send(render))
+    check: check_recipients,
+    ..HandlerKind::sender("smtp", render)
 };
 
 /// The addresses of a text. Commas stand between them, but for those in quotes.
@@ -39,7 +63,7 @@ fn addresses(text: &str) -> impl Iterator<Item = &str> {
     parts.map(str::trim).filter(|address| !address.is_empty())
 }
 
-fn check_receivers(options: &Options) -> Result<(), String> {
+fn check_recipients(options: &Options) -> Result<(), String> {
     let is_wrong = |address: &&str| {
         let parts = address.split_once('@');
         parts.is_none_or(|(user, host)| user.is_empty() || host.is_empty())
@@ -51,35 +75,31 @@ fn check_receivers(options: &Options) -> Result<(), String> {
 }
 
 fn check_server(element: &Options) -> Result<(), String> {
-    element.need("host", "host cannot be empty")?;
     if !(1..=65535).contains(&element.int("port")) {
         return Err(format!("invalid port {}", element.int("port")));
     }
     if element.duration("idle-timeout").0 <= 0 {
         return Err("idle timeout must be positive".to_owned());
     }
-    element.need("from", "must provide a 'from' address")?;
     if !element.text("from").contains('@') {
         return Err(format!("invalid from email address: {:?}", element.text("from")));
     }
-    check_receivers(element)?;
-    let templates = element.texts("toTemplates").into_iter();
-    templates
-        .map(|text| Template::parse("toTemplates", text, Mode::Text))
-        .try_for_each(|it| it.map(drop))
+    check_recipients(element)?;
+    let parse = |text| Template::parse("toTemplates", text, Mode::Text).map(drop);
+    element.texts("toTemplates").into_iter().try_for_each(parse)
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let mut to = receivers(c, c.options, &["to-templates", "to-field"])?;
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let mut to = recipients(c, c.options, &["to-templates", "to-field"])?;
     if to.is_empty() {
-        to = receivers(c, c.section, &["toTemplates"])?;
+        to = recipients(c, c.section, &["toTemplates"])?;
     }
     if to.is_empty() {
         return Err("not sending email, no recipients defined".to_owned());
     }
     let server = c.section;
     let (user, password) = (server.text("username"), server.text("password"));
-    Ok(Request::Mail(Mail {
+    Ok(HandlerRequest::Mail(Mail {
         host: server.text("host").to_owned(),
         port: u16::try_from(server.int("port")).unwrap_or_default(),
         login: (!user.is_empty()).then(|| (user.to_owned(), password.to_owned())),
@@ -92,7 +112,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
 }
 
 /// The addresses that are given, then those that templates make.
-fn receivers(c: &Context<'_>, from: &Options, templates: &[&str]) -> Result<Vec<String>, String> {
+fn recipients(c: &Context<'_>, from: &Options, templates: &[&str]) -> Result<Vec<String>, String> {
     let given = from.texts("to").into_iter().map(|address| Ok(address.to_owned()));
     let templates = templates.iter().flat_map(|name| from.texts(name));
     let made = templates.map(|text| c.render("to", text));

@@ -5,11 +5,11 @@ use tick::{ArgType, Signature};
 
 use super::parameter::{option, text};
 use super::sample::{Sets, sample};
-use super::{Context, Form, Kind, Options, Request, Script, Section, Work};
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Options, Script};
 
 const S: ArgType = ArgType::String;
 
-pub(super) static SNMPTRAP: Kind = Kind {
+pub(super) static SNMPTRAP: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::method("snmpTrap", &[S]),
         arguments: &["trap-oid"],
@@ -20,11 +20,19 @@ pub(super) static SNMPTRAP: Kind = Kind {
         option("data-list", Form::Records(&["oid", "type", "value"]))
             .called(Signature::method("data", &[S, S, S])),
     ],
-    check,
-    section: Some(Section {
-        name: "snmptrap",
-        chosen_by: None,
-        check: |element| element.need("addr", "must specify addr"),
+    check: |o| check(o).map_err(|e| format!("invalid SNMP trap {:?}: {e}", o.text("trap-oid"))),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED]
+            /// Address of the trap receiver, host:port.
+            "addr" = Text("localhost:162"), Required("must specify addr");
+            /// SNMP community.
+            "community" = Secret("kapacitor");
+            /// Has no effect: traps are not acknowledged. A trap that cannot be sent is retried like
+            /// any other alert.
+            "retries" = Int(1);
+        },
+        ..ConfigSection::table("snmptrap", "Alerts as SNMP traps.")
     }),
     test: &[
         sample("trap-oid", "1.1.1.1", Sets::Option("trap-oid")),
@@ -34,7 +42,7 @@ pub(super) static SNMPTRAP: Kind = Kind {
             Sets::Option("data-list"),
         ),
     ],
-    ..Kind::new("snmptrap", Work::Send(render))
+    ..HandlerKind::sender("snmptrap", render)
 };
 
 /// Tags of ASN.1 and of SNMP.
@@ -57,20 +65,12 @@ const TRAP_OID: &str = "1.3.6.1.6.3.1.1.4.1.0";
 const VERSION: i128 = 1;
 
 fn check(options: &Options) -> Result<(), String> {
-    let trap = options.text("trap-oid");
-    let refuse = |text: String| Err(format!("invalid SNMP trap {trap:?}: {text}"));
-    if trap.is_empty() {
-        return refuse("you must supply a trap Oid".to_owned());
-    }
-    if let Err(text) = identifier(trap) {
-        return refuse(text);
-    }
+    options.need("trap-oid", "you must supply a trap Oid")?;
+    identifier(options.text("trap-oid"))?;
     for [oid, kind, _] in data(options) {
-        if let Err(text) = identifier(oid) {
-            return refuse(text);
-        }
+        identifier(oid)?;
         if !["c", "i", "n", "s", "t"].contains(&kind) {
-            return refuse(format!("unsupported data type {kind:?} for data entry {oid:?}"));
+            return Err(format!("unsupported data type {kind:?} for data entry {oid:?}"));
         }
     }
     Ok(())
@@ -87,7 +87,7 @@ fn text_of<'a>(entry: &'a Value, name: &str) -> &'a str {
     entry[name].as_str().unwrap_or_default()
 }
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let ticks = element(tag::TIME_TICKS, &integer(UP_TIME.1));
     let mut values =
         vec![binding(UP_TIME.0, ticks)?, binding(TRAP_OID, identifier(c.text("trap-oid"))?)?];
@@ -110,7 +110,7 @@ fn render(c: &Context<'_>) -> Result<Request, String> {
         element(tag::TRAP, &pdu.concat()),
     ];
     let packet = element(tag::SEQUENCE, &message.concat());
-    Ok(Request::Udp { address: c.section.text("addr").to_owned(), packet })
+    Ok(HandlerRequest::Udp { address: c.section.text("addr").to_owned(), packet })
 }
 
 fn binding(oid: &str, value: Vec<u8>) -> Result<Vec<u8>, String> {
@@ -121,7 +121,7 @@ fn binding(oid: &str, value: Vec<u8>) -> Result<Vec<u8>, String> {
 fn typed(kind: &str, text: &str) -> Result<Vec<u8>, String> {
     let number = |tag, least: i128, most: i128| {
         let number = text.trim().parse().ok().filter(|n| (least..=most).contains(n));
-        let number = number.ok_or_else(|| format!("is no number from {least} to {most}"))?;
+        let number = number.ok_or_else(|| format!("is not a number from {least} to {most}"))?;
         Ok(element(tag, &integer(number)))
     };
     match kind {
@@ -159,7 +159,7 @@ fn integer(number: i128) -> Vec<u8> {
 
 /// An object identifier such as `1.3.6.1`.
 fn identifier(text: &str) -> Result<Vec<u8>, String> {
-    let wrong = || format!("{text:?} is no object identifier: write numbers and dots, as 1.3.6.1");
+    let wrong = || format!("invalid OID {text:?}: expected numbers and dots, such as 1.3.6.1");
     let parts = text.trim_start_matches('.').split('.').map(str::parse::<u32>);
     let parts = parts.collect::<Result<Vec<_>, _>>().map_err(|_| wrong())?;
     let [first @ 0..=2, second, rest @ ..] = &parts[..] else { return Err(wrong()) };
@@ -218,7 +218,7 @@ mod tests {
         assert!(packet.contains("02010104047175617"), "{packet}");
         let error = data("i", "{{ .Level }}");
         assert!(
-            error.starts_with("error: 1.3: \"CRITICAL\" is no number from -2147483648"),
+            error.starts_with("error: 1.3: \"CRITICAL\" is not a number from -2147483648"),
             "{error}"
         );
     }
@@ -228,8 +228,8 @@ mod tests {
         let entry = |oid: &str, kind: &str| json!([{"oid": oid, "type": kind, "value": ""}]);
         for (trap, data, expected) in [
             ("", json!([]), r#"invalid SNMP trap "": you must supply a trap Oid"#),
-            ("1.x", json!([]), r#"invalid SNMP trap "1.x": "1.x" is no object identifier"#),
-            ("1.3", entry("1", "s"), r#"invalid SNMP trap "1.3": "1" is no object identifier"#),
+            ("1.x", json!([]), r#"invalid SNMP trap "1.x": invalid OID "1.x""#),
+            ("1.3", entry("1", "s"), r#"invalid SNMP trap "1.3": invalid OID "1""#),
             ("1.3", entry("1.3", "x"), r#"unsupported data type "x" for data entry "1.3""#),
         ] {
             let error = parse("snmptrap", json!({"trap-oid": trap, "data-list": data}));

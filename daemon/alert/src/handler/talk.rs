@@ -3,23 +3,25 @@
 use serde_json::json;
 
 use super::sample::{Sets, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
 
-pub(super) static TALK: Kind = Kind {
+pub(super) static TALK: HandlerKind = HandlerKind {
     script: Some(Script::plain("talk", "TalkHandler")),
-    section: Some(Section {
-        name: "talk",
-        chosen_by: None,
-        check: |element| element.need("url", "must specify url"),
-    }),
+    section: Some(ConfigSection::table("talk", "Alerts to Talk.").with(keys! {
+        [ENABLED]
+        /// Webhook URL.
+        "url" = Secret(""), Required("must specify url");
+        /// Sender name.
+        "author_name" = Text("");
+    })),
     test: &[
         sample("title", "testTitle", Sets::Id),
         sample("text", "test talk text", Sets::Message),
     ],
-    ..Kind::new("talk", Work::Send(render))
+    ..HandlerKind::sender("talk", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let body = json!({
         "title": &*c.body().id,
         "text": &*c.body().message,

@@ -3,25 +3,21 @@
 use tick::{ArgType, Signature};
 
 use super::parameter::text;
-use super::{Context, Kind, Options, Request, Script, Work};
+use super::{Context, HandlerKind, HandlerRequest, Script};
 
-pub(super) static TCP: Kind = Kind {
+pub(super) static TCP: HandlerKind = HandlerKind {
     script: Some(Script {
         method: Signature::method("tcp", &[ArgType::String]),
         arguments: &["address"],
         go_type: "TcpHandler",
     }),
     options: &[text("address", "address")],
-    check,
-    ..Kind::new("tcp", Work::Send(render))
+    // As in the original, an invalid address only fails when it is used.
+    check: |options| options.need("address", "tcp address must not be empty"),
+    ..HandlerKind::sender("tcp", render)
 };
 
-/// A wrong address is an error of each attempt, as upstream.
-fn check(options: &Options) -> Result<(), String> {
-    options.need("address", "tcp address must not be empty")
-}
-
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let (address, data) = (c.text("address").to_owned(), c.event.alert_data() + "\n");
-    Ok(Request::Tcp { address, data, answer: None })
+    Ok(HandlerRequest::Tcp { address, data, answer: None })
 }

@@ -5,16 +5,18 @@ use serde_json::{Value, json};
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit, head};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, head};
 
-pub(super) static TEAMS: Kind = Kind {
+pub(super) static TEAMS: HandlerKind = HandlerKind {
     script: Some(Script::plain("teams", "TeamsHandler")),
     options: &[text("channel-url", "channelURL")],
-    section: Some(Section {
-        name: "teams",
-        chosen_by: None,
-        check: |element| element.need("channel-url", "must specify Teams channel webhook URL"),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+            /// Webhook URL of the default channel.
+            "channel-url" = Secret(""), Required("must specify Teams channel webhook URL");
+        },
+        ..ConfigSection::table("teams", "Alerts to Microsoft Teams.")
     }),
     test: &[
         empty("channel_url", "channel-url"),
@@ -23,7 +25,7 @@ pub(super) static TEAMS: Kind = Kind {
         sample("message", "test teams message", Sets::Message),
         sample("level", "CRITICAL", Sets::Level),
     ],
-    ..Kind::new("teams", Work::Send(render))
+    ..HandlerKind::sender("teams", render)
 };
 
 /// Hosts of Workflows end so.
@@ -33,7 +35,7 @@ const WORKFLOWS: [&str; 3] = [".logic.azure.com", ".powerplatform.com", ".powera
 /// learn.microsoft.com/microsoftteams/limits-specifications-teams.
 const TEXT: usize = 6000;
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = c.text("channel-url");
     let title = format!("{}: [{}]", c.body().level, fit(&c.body().id, 500));
     let body =
@@ -48,11 +50,7 @@ fn takes_adaptive_cards(url: &str) -> bool {
 
 fn message_card(c: &Context<'_>, title: &str) -> Value {
     let message = fit(&c.body().message, TEXT);
-    let color = match c.body().level {
-        Level::Critical => "CC4A31",
-        Level::Warning => "FFA533",
-        Level::Ok | Level::Info => "34CC25",
-    };
+    let color = c.by_level(["34CC25", "34CC25", "FFA533", "CC4A31"]);
     let summary = format!("{title} - {message}");
     json!({
         "@type": "MessageCard",
@@ -65,11 +63,7 @@ fn message_card(c: &Context<'_>, title: &str) -> Value {
 }
 
 fn adaptive(c: &Context<'_>, title: &str) -> Value {
-    let color = match c.body().level {
-        Level::Critical => "attention",
-        Level::Warning => "warning",
-        Level::Ok | Level::Info => "good",
-    };
+    let color = c.by_level(["good", "good", "warning", "attention"]);
     let heading = json!({"type": "TextBlock", "text": title, "weight": "bolder", "color": color, "wrap": true});
     let text = json!({"type": "TextBlock", "text": fit(&c.body().message, TEXT), "wrap": true});
     let card = json!({

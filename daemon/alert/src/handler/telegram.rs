@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::parameter::{flag, text};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit, request};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, request};
 
-pub(super) static TELEGRAM: Kind = Kind {
+pub(super) static TELEGRAM: HandlerKind = HandlerKind {
     script: Some(Script::plain("telegram", "TelegramHandler")),
     options: &[
         text("chat-id", "chatId"),
@@ -14,14 +14,21 @@ pub(super) static TELEGRAM: Kind = Kind {
         flag("disable-web-page-preview", "disableWebPagePreview"),
         flag("disable-notification", "disableNotification"),
     ],
-    section: Some(Section {
-        name: "telegram",
-        chosen_by: None,
-        check: |element| {
-            element.need_url("url", "must specify url")?;
-            element.need("token", "must specify token")
-        },
-    }),
+    section: Some(ConfigSection::table("telegram", "Alerts to Telegram.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+        /// API endpoint.
+        "url" = Text("https://api.telegram.org/bot"), RequiredUrl("must specify url");
+        /// Bot token.
+        "token" = Secret(""), Required("must specify token");
+        /// Default chat.
+        "chat-id" = Text("");
+        /// Message format: Markdown, MarkdownV2 or HTML. Empty: plain text.
+        "parse-mode" = Text("");
+        /// Do not show previews of links.
+        "disable-web-page-preview" = Bool(false);
+        /// Send messages silently.
+        "disable-notification" = Bool(false);
+    })),
     test: &[
         empty("chat-id", "chat-id"),
         empty("parse-mode", "parse-mode"),
@@ -29,10 +36,10 @@ pub(super) static TELEGRAM: Kind = Kind {
         sample("disable-web-page-preview", "false", Sets::Option("disable-web-page-preview")),
         sample("disable-notification", "false", Sets::Option("disable-notification")),
     ],
-    ..Kind::new("telegram", Work::Send(render))
+    ..HandlerKind::sender("telegram", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // core.telegram.org/bots/api#sendmessage
     let mut body = json!({"chat_id": c.text("chat-id"), "text": fit(&c.body().message, 4096)});
     for (option, member) in [

@@ -17,9 +17,7 @@ pub(super) fn parse(kind: &str, options: Value) -> Result<Action, String> {
 
 /// Options of an element of a section.
 pub(super) fn element(keys: &Value) -> Options {
-    let keys = keys.as_object().expect("object").iter();
-    let leak = |name: &String| -> &'static str { Box::leak(name.clone().into_boxed_str()) };
-    Options::of_section(keys.map(|(name, value)| (leak(name), value.clone())).collect())
+    Options(keys.as_object().expect("object").clone())
 }
 
 /// What a handler makes of an event (of [`body`], at this level): for HTTP address, headers and body.
@@ -53,9 +51,9 @@ fn sent_of(kind: &str, options: Value, section: &Value, body: Body) -> String {
     }
 }
 
-fn shown(request: Request) -> String {
+fn shown(request: HandlerRequest) -> String {
     match request {
-        Request::Http(http) => {
+        HandlerRequest::Http(http) => {
             let mut text = http.url;
             if let Some((user, password)) = http.login {
                 text = format!("{text}\n{user}:{password}");
@@ -69,30 +67,32 @@ fn shown(request: Request) -> String {
                 None => text,
             }
         }
-        Request::Tcp { address, data, .. } => format!("{address}\n{data}"),
-        Request::Udp { address, packet } => {
+        HandlerRequest::Tcp { address, data, .. } => format!("{address}\n{data}"),
+        HandlerRequest::Udp { address, packet } => {
             let hex = packet.iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
             format!("{address}\n{hex}")
         }
-        Request::Mqtt(to) => {
+        HandlerRequest::Mqtt(to) => {
             let (user, password) = to.login.unwrap_or_default();
             let how = if to.is_encrypted { " encrypted" } else { "" };
             let broker = format!("{user}:{password}@{}:{}{how} as {}", to.host, to.port, to.client);
             let how = if to.is_retained { " retained" } else { "" };
-            format!("{broker}\n{} {}{how}\n{}", to.topic, to.quality, to.message)
+            format!("{broker}\n{} {}{how}\n{}", to.topic, to.quality, to.payload)
         }
-        Request::Kafka(record) => {
+        HandlerRequest::Kafka(record) => {
             let hash = record.hash.map(|hash| format!(" {hash}")).unwrap_or_default();
             format!("{}{hash}\n{}\n{}", record.topic, record.key, record.value)
         }
-        Request::Mail(mail) => {
+        HandlerRequest::Mail(mail) => {
             let (user, password) = mail.login.unwrap_or_default();
             let server = format!("{user}:{password}@{}:{}", mail.host, mail.port);
             let head = format!("{} -> {}\n{}", mail.from, mail.to.join(", "), mail.subject);
             format!("{server}\n{head}\n{}", mail.html)
         }
-        Request::Exec { program, arguments, input } => format!("{program} {arguments:?}\n{input}"),
-        Request::File { path, mode, text } => format!("{path} {mode:o}\n{text}"),
+        HandlerRequest::Exec { program, arguments, input } => {
+            format!("{program} {arguments:?}\n{input}")
+        }
+        HandlerRequest::File { path, mode, text } => format!("{path} {mode:o}\n{text}"),
     }
 }
 
@@ -100,7 +100,7 @@ fn shown(request: Request) -> String {
 fn every_kind_is_documented() {
     let page = include_str!("../../../../docs/tickscript.md");
     let (_, page) = page.split_once("\n### Handlers\n").expect("the part about handlers");
-    let named = |kind: &&&Kind| !page.contains(&format!("`{}`", kind.name));
+    let named = |kind: &&&HandlerKind| !page.contains(&format!("`{}`", kind.name));
     let missing: Vec<_> = KINDS.iter().filter(named).map(|kind| kind.name).collect();
     assert!(missing.is_empty(), "docs/tickscript.md, ### Handlers: {missing:?} are missing");
 }
@@ -207,7 +207,7 @@ fn secrets_of_a_section_go_to_its_own_host_only() {
         ("servicenow", json!({"url": "https://else", "username": "me", "password": "mine"}), true),
     ] {
         let request = sent(kind, options.clone(), &section, Level::Critical);
-        let refused = request.contains("is for https://own:1 and not sent to");
+        let refused = request.contains("is for https://own:1 and is not sent to");
         assert_eq!(refused, !is_sent, "{options}: {request}");
     }
 }
@@ -333,14 +333,14 @@ fn sections_say_which_element_is_meant_and_what_is_wrong() {
     assert_eq!(choose(&two, "c"), Err("no [[slack]] has workspace = \"c\"".to_owned()));
     let off = sections(&[json!({"enabled": false, "default": true})]);
     assert_eq!(choose(&off, ""), Err("service is not enabled".to_owned()));
-    let mistakes = |elements: &[Value]| {
-        let mistakes = sections(elements).mistakes();
-        mistakes.into_iter().map(|(_, at, text)| format!("{at}: {text}")).collect::<Vec<_>>()
+    let errors = |elements: &[Value]| {
+        let errors = sections(elements).errors();
+        errors.into_iter().map(|(_, at, text)| format!("{at}: {text}")).collect::<Vec<_>>()
     };
-    assert_eq!(mistakes(&[on("a", true), on("b", false)]), Vec::<String>::new());
+    assert_eq!(errors(&[on("a", true), on("b", false)]), Vec::<String>::new());
     assert_eq!(choose(&sections(&[on("a", false)]), ""), Ok("a".to_owned()), "the only one");
     let none = sections(&[on("a", false), on("b", false)]);
-    assert_eq!(choose(&none, ""), Err("no [[slack]] is the default one".to_owned()));
-    assert_eq!(mistakes(&[on("a", true), on("a", false)]), ["1: duplicate workspace \"a\""]);
-    assert_eq!(mistakes(&[json!({"enabled": true, "default": true})]), ["0: must specify url"]);
+    assert_eq!(choose(&none, ""), Err("no [[slack]] is marked as the default".to_owned()));
+    assert_eq!(errors(&[on("a", true), on("a", false)]), ["1: duplicate workspace \"a\""]);
+    assert_eq!(errors(&[json!({"enabled": true, "default": true})]), ["0: must specify url"]);
 }

@@ -4,16 +4,26 @@ use serde_json::json;
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit};
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
 use crate::Level;
 
-pub(super) static VICTOROPS: Kind = Kind {
+pub(super) static VICTOROPS: HandlerKind = HandlerKind {
     script: Some(Script::plain("victorOps", "VictorOpsHandler")),
     options: &[text("routing-key", "routingKey")],
-    section: Some(Section {
-        name: "victorops",
-        chosen_by: None,
-        check: |element| element.need_url("url", "url cannot be empty"),
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API key.
+            "api-key" = Secret("");
+            /// Default routing key.
+            "routing-key" = Text("");
+            /// API endpoint.
+            "url" = Text("https://alert.victorops.com/integrations/generic/20131114/alert"),
+                RequiredUrl("url cannot be empty");
+            /// Send the alert's data as JSON instead of a string.
+            "json-data" = Bool(false);
+        },
+        ..ConfigSection::table("victorops", "Alerts to Splunk On-Call.")
     }),
     test: &[
         empty("routingKey", "routing-key"),
@@ -21,10 +31,10 @@ pub(super) static VICTOROPS: Kind = Kind {
         sample("message", "test victorops message", Sets::Message),
         sample("entityID", "testEntityID", Sets::Id),
     ],
-    ..Kind::new("victorops", Work::Send(render))
+    ..HandlerKind::sender("victorops", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let level = match c.body().level {
         Level::Ok => "RECOVERY",
         level => level.name(),

@@ -4,10 +4,9 @@ use serde_json::{Value, json};
 
 use super::parameter::{int, template, text, values};
 use super::sample::{Sets, empty, sample};
-use super::{Context, Http, Kind, Request, Script, Section, Work, fit};
-use crate::Level;
+use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
 
-pub(super) static ZENOSS: Kind = Kind {
+pub(super) static ZENOSS: HandlerKind = HandlerKind {
     script: Some(Script::plain("zenoss", "ZenossHandler")),
     options: &[
         text("action", "action"),
@@ -23,11 +22,37 @@ pub(super) static ZENOSS: Kind = Kind {
         template("message", "message"),
         values("customField", "customField"),
     ],
-    section: Some(Section {
-        name: "zenoss",
-        chosen_by: None,
-        check: |element| element.need_url("url", "must specify events URL"),
-    }),
+    section: Some(ConfigSection::table("zenoss", "Alerts to Zenoss.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+        /// API endpoint.
+        "url" = Text("https://tenant.zenoss.io:8080/zport/dmd/evconsole_router"),
+            RequiredUrl("must specify events URL");
+        /// User name.
+        "username" = Text("");
+        /// Password.
+        "password" = Secret("");
+        /// Router to call.
+        "action" = Text("EventsRouter");
+        /// Router method to call.
+        "method" = Text("add_event");
+        /// HandlerRequest type.
+        "type" = Text("rpc");
+        /// Transaction ID.
+        "tid" = Int(1);
+        /// Default collector of events.
+        "collector" = Text("Kapacitor");
+        /// Zenoss severity for each alert level.
+        "severity-map" = Table(keys! {
+            /// Severity of OK.
+            "ok" = Loose("Clear");
+            /// Severity of INFO.
+            "info" = Loose("Info");
+            /// Severity of WARNING.
+            "warning" = Loose("Warning");
+            /// Severity of CRITICAL.
+            "critical" = Loose("Critical");
+        });
+    })),
     test: &[
         sample("alert_id", "\"1001\"", Sets::Id),
         sample("level", "CRITICAL", Sets::Level),
@@ -44,16 +69,11 @@ pub(super) static ZENOSS: Kind = Kind {
         sample("collector", "Kapacitor", Sets::Option("collector")),
         sample("custom_fields", "{}", Sets::Option("customField")),
     ],
-    ..Kind::new("zenoss", Work::Send(render))
+    ..HandlerKind::sender("zenoss", render)
 };
 
-fn render(c: &Context<'_>) -> Result<Request, String> {
-    let level = match c.body().level {
-        Level::Ok => "ok",
-        Level::Info => "info",
-        Level::Warning => "warning",
-        Level::Critical => "critical",
-    };
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let level = c.by_level(["ok", "info", "warning", "critical"]);
     let severity = c.section.get("severity-map").and_then(|map| map.get(level));
     let summary = c.rendered("summary")?;
     let summary = if summary.is_empty() { &*c.body().message } else { &summary };

@@ -118,7 +118,7 @@ struct HttpPostNode {
 impl HttpPostNode {
     fn request(
         &self,
-        row: impl Fn() -> alert::Row,
+        row: impl Fn() -> alert::SeriesRow,
         data: &dyn Document,
     ) -> Result<HttpPost, String> {
         let body = match &self.body {
@@ -181,13 +181,13 @@ impl HttpPostNode {
 impl Run for HttpPostNode {
     fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
         self.groups.entry(&point.group, || ());
-        let request = self.request(|| alert::Row::of_point(&point.point), &*point.point);
+        let request = self.request(|| alert::SeriesRow::of_point(&point.point), &*point.point);
         self.send(request, Pending::Point(point.clone()), out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
         self.groups.entry(&batch.group, || ());
-        let request = self.request(|| alert::Row::of_batch(batch), batch);
+        let request = self.request(|| alert::SeriesRow::of_batch(batch), batch);
         self.send(request, Pending::Batch(batch.clone()), out);
     }
 

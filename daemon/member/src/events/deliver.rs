@@ -23,7 +23,7 @@ impl Events {
                     let name = HandlerName { topic: event.topic.clone(), handler };
                     if self.handlers.has(&name) {
                         // One event of a queue at a time: its name is enough. There is no limit that it could exceed.
-                        let _ = self.delivery.offer(self.now.elapsed, &name, queue.0, event, since);
+                        self.delivery.offer(self.now.elapsed, &name, queue.0, event, since);
                     } else {
                         self.dedup.ended(self.now.elapsed, queue, true, &self.lines);
                     }

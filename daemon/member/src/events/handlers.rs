@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::handler::aggregate::Aggregate as AggregateOptions;
 use alert::{Aggregate, Handler, HandlerName, HandlerSpec};
 use model::{Str, Time};
 
@@ -100,7 +99,7 @@ impl Handlers {
         let id = |h: &Handler| h.spec().id.clone();
         if handler.action().is_internal() {
             let at = topic.internal.partition_point(|i| id(&i.handler) < id(&handler));
-            topic.internal.insert(at, Internal::new(&name, handler));
+            topic.internal.insert(at, Internal::new(handler));
         } else {
             let at = topic.external.partition_point(|h| id(h) < id(&handler));
             topic.external.insert(at, handler);
@@ -151,9 +150,8 @@ impl Handlers {
 }
 
 impl Internal {
-    fn new(name: &HandlerName, handler: Arc<Handler>) -> Self {
-        let aggregate = AggregateOptions::of(handler.action())
-            .map(|options| Aggregate::new(&name.topic, &name.handler, options));
+    fn new(handler: Arc<Handler>) -> Self {
+        let aggregate = Aggregate::of(&handler);
         let targets = match aggregate {
             Some(_) => Vec::new(),
             None => handler.action().targets().into_iter().map(Str::from).collect(),

@@ -163,7 +163,7 @@ impl Member {
     }
 
     /// Pending events and what became of others, per handler.
-    pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, alert::Counters)> {
+    pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, alert::DeliveryCounters)> {
         self.events.delivery.counters()
     }
 

@@ -1,11 +1,14 @@
-//! Whoever may change the configuration need not know the secrets in it: they are sent to no new address.
+//! Protects secrets from users who may change the configuration: an existing secret is never sent to
+//! a new address.
 
+use alert::handler::Options;
+use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use serde_json::{Map, Value as Json};
 
-use crate::config::schema::{Key, Kind, Section};
-use crate::config::settings::Element;
+use crate::config::schema::api_name;
+use crate::config::values::is_empty;
 
-/// Options that decide who gets the secrets and data of a section: where they go, and who can read them on the way.
+/// Options that determine where the secrets and data of a section go, or who can read them in transit.
 const ADDRESSES: [&str; 17] = [
     "addr",
     "api-servers",
@@ -26,60 +29,56 @@ const ADDRESSES: [&str; 17] = [
     "use-ssl",
 ];
 
-/// An error if these options give the section a new address and leave it a secret that it has.
-pub(super) fn stay(
-    section: &'static Section,
+/// Fails if `options` change an address of the element but keep one of its secrets.
+pub(super) fn check(
+    section: &ConfigSection,
     options: &Map<String, Json>,
-    was: &Element,
+    current: &Options,
 ) -> Result<(), String> {
-    let given = |key: &Key| options.get(section.api_name(key.name));
-    let is_same = |key: &Key, new: &Json| {
-        let mut value = was[key.name].clone();
-        // A value that does not fit is refused later, with the reason.
-        super::set(&mut value, key, new).is_err() || value.is_empty() || value == was[key.name]
+    let given = |key: &ConfigKey| options.get(api_name(key));
+    let is_changed = |key: &&ConfigKey| {
+        let (old, mut new) = (&current.0[key.name], current.0[key.name].clone());
+        // An invalid value is rejected later, with the reason.
+        let is_set = given(key).is_some_and(|given| super::set(&mut new, key, given).is_ok());
+        is_set && !is_empty(key, &new) && new != *old
     };
-    let is_new = |key: &&Key| is_address(key) && given(key).is_some_and(|new| !is_same(key, new));
-    let Some(address) = section.keys.iter().find(is_new) else { return Ok(()) };
-    let is_left =
-        |key: &&Key| !was[key.name].is_empty() && !given(key).is_some_and(|new| replaces(key, new));
-    match section.keys.iter().filter(|key| is_secret(key)).find(is_left) {
-        None => Ok(()),
-        Some(secret) => {
-            let (address, secret) = (address.name, secret.name);
-            Err(format!(
-                "a new value of {address} needs one of {secret}: the old one is not sent there"
-            ))
-        }
-    }
+    let is_kept = |key: &&ConfigKey| {
+        !is_empty(key, &current.0[key.name]) && !given(key).is_some_and(|new| replaces(key, new))
+    };
+    let address = section.keys.iter().filter(|key| is_address(key)).find(is_changed);
+    let secret = section.keys.iter().filter(|key| is_secret(key)).find(is_kept);
+    let Some((address, secret)) = address.zip(secret).map(|(a, s)| (a.name, s.name)) else {
+        return Ok(());
+    };
+    Err(format!("changing {address} requires setting {secret} again"))
 }
 
-fn is_address(key: &Key) -> bool {
+fn is_address(key: &ConfigKey) -> bool {
     ADDRESSES.contains(&key.name)
 }
 
-/// Headers may hold tokens.
-fn is_secret(key: &Key) -> bool {
-    key.kind.is_secret() || matches!(key.kind, Kind::Map)
+/// Headers may contain tokens.
+fn is_secret(key: &ConfigKey) -> bool {
+    key.is_secret() || matches!(key.kind, KeyType::Map)
 }
 
-/// Whether nothing is left of a secret once it is set so: a table keeps what is not named.
-fn replaces(key: &Key, new: &Json) -> bool {
-    let Kind::Table(keys) = key.kind else { return true };
-    let names = |key: &Key| {
-        new.as_object().is_some_and(|it| it.keys().any(|name| key.name.eq_ignore_ascii_case(name)))
-    };
-    keys.iter().filter(|key| key.kind.is_secret()).all(names)
+/// True if `new` replaces the whole secret. A nested table keeps the options that are not given.
+fn replaces(key: &ConfigKey, new: &Json) -> bool {
+    let KeyType::Table(keys) = key.kind else { return true };
+    let given = || new.as_object().into_iter().flat_map(Map::keys);
+    let is_given = |key: &ConfigKey| given().any(|name| key.name.eq_ignore_ascii_case(name));
+    keys.iter().filter(|key| key.is_secret()).all(is_given)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::schema::SECTIONS;
+    use crate::config::schema::{is_overridable, sections};
 
     #[test]
     fn each_section_with_a_secret_says_where_it_goes() {
-        for section in SECTIONS.iter().filter(|it| it.overridable) {
-            let has = |what: fn(&Key) -> bool| section.keys.iter().any(what);
+        for section in sections().filter(|it| is_overridable(it)) {
+            let has = |what: fn(&ConfigKey) -> bool| section.keys.iter().any(what);
             assert!(
                 !has(is_secret) || has(is_address),
                 "[{}]: add its address to ADDRESSES",

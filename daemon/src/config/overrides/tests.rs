@@ -57,7 +57,7 @@ fn wrong_updates_are_refused_with_the_words_of_the_original() {
         (
             "slack/w",
             json!({"add": {"workspace": "v"}}),
-            "invalid update action: add and remove are of a section, not of one element",
+            "invalid update action: add and remove apply to a section, not to an element",
         ),
         ("nosuch/", json!({"set": {"a": 1}}), "nosuch/: unknown section nosuch"),
         ("http/", json!({"set": {"auth-enabled": false}}), "http/: unknown section http"),
@@ -76,7 +76,7 @@ fn wrong_updates_are_refused_with_the_words_of_the_original() {
         (
             "influxdb",
             json!({"add": {"name": "main"}}),
-            "influxdb/main stands in the configuration, set its options instead",
+            "influxdb/main already exists in the configuration file; use \"set\"",
         ),
         (
             "telegram/",
@@ -116,7 +116,7 @@ fn wrong_updates_are_refused_with_the_words_of_the_original() {
         (
             "httppost/example",
             json!({"set": {"row-template-file": "/etc/passwd"}}),
-            "httppost/example: cannot set option row-template-file: send the text itself as row-template",
+            "httppost/example: cannot set option row-template-file: set row-template instead",
         ),
         (
             "influxdb/main",
@@ -236,7 +236,7 @@ fn secrets_are_sent_to_no_new_address() {
         ("httppost/open", json!({"url": elsewhere}), ""),
     ] {
         let refused = change(&base, &Overrides::new(), path, &json!({"set": options})).err();
-        let wanted = format!("needs one of {lacks}: the old one is not sent there");
+        let wanted = format!("requires setting {lacks} again");
         match refused {
             None => assert_eq!(lacks, "", "{path} {options}"),
             Some(text) => {
@@ -248,12 +248,12 @@ fn secrets_are_sent_to_no_new_address() {
     let own = json!({"set": {"urls": ["http://b"], "password": "q"}});
     let (kept, _) = change(&base, &Overrides::new(), "influxdb/main", &own).expect("taken");
     let again = change(&base, &kept, "influxdb/main", &json!({"set": {"urls": ["http://c"]}}));
-    assert!(again.err().is_some_and(|text| text.contains("one of password")));
+    assert!(again.err().is_some_and(|text| text.contains("setting password")));
     let same = json!({"set": {"urls": ["http://b"], "timeout": "5s"}});
     assert!(change(&base, &kept, "influxdb/main", &same).is_ok());
     // Nor is what comes back when the caller's own is deleted.
     let bare = change(&base, &kept, "influxdb/main", &json!({"delete": ["password"]}));
-    assert!(bare.err().is_some_and(|text| text.contains("one of password")));
+    assert!(bare.err().is_some_and(|text| text.contains("setting password")));
 }
 
 #[test]
@@ -270,15 +270,11 @@ fn elements_are_added_and_removed() {
     let add = json!({"add": {"workspace": "w", "channel": "#a"}});
     let (_, config) = change(&base, &kept, "slack", &add).expect("taken");
     let added = config.settings.elements("slack").last().expect("one");
-    let text = |key: &str| added[key].clone();
-    assert_eq!(
-        (text("channel"), text("username")),
-        (Value::Text("#a".into()), Value::Text(String::new()))
-    );
+    assert_eq!((added.text("channel"), added.text("username")), ("#a", ""));
 }
 
 #[test]
-fn what_does_not_fit_a_changed_file_is_left_out_and_told() {
+fn overrides_that_conflict_with_a_changed_file_are_skipped_and_reported() {
     let base = file(FILE);
     let set = json!({"set": {"disable-subscriptions": true}});
     let (kept, _) = change(&base, &Overrides::new(), "influxdb/main", &set).expect("taken");
@@ -288,11 +284,7 @@ fn what_does_not_fit_a_changed_file_is_left_out_and_told() {
         unfit["influxdb/main"],
         "unknown options [disable-subscriptions] in section influxdb"
     );
-    assert_eq!(
-        config.settings.table("smtp")["host"],
-        Value::Text("b".into()),
-        "the rest has effect"
-    );
+    assert_eq!(config.settings.elements("smtp")[0].text("host"), "b", "the others still apply");
     let rows = serde_json::to_string(&kept).expect("it is kept as JSON");
     assert!(serde_json::from_str::<Overrides>(&rows).expect("and read") == kept);
 }

@@ -1,110 +1,95 @@
-//! Sections that make a cluster: `[cluster]`, `[rpc]`, `[alert]`.
+//! Sections that configure a cluster: `[cluster]`, `[rpc]`, `[alert]`.
 
-use super::Kind::{Bool, Duration, Int, List, Secrets, Text};
-use super::Section;
+use alert::keys;
+use alert::schema::ConfigSection;
 
-pub(super) static CLUSTER: Section = Section::table(
-    "cluster",
-    "Membership: who is there, told by gossip over UDP and TCP. A member that was never added to a cluster is a cluster of one.",
-    keys! {
-        /// Gossip listener, host:port, UDP and TCP. With a port only it listens on all interfaces.
-        /// Other members must reach it, nobody else needs to.
+pub(super) static SECTIONS: &[ConfigSection] = &[
+    ConfigSection::table("cluster", "Membership. A new member is a cluster of one.").with(keys! {
+        /// Listen address for gossip (UDP and TCP), host:port. With only a port, it listens on all
+        /// interfaces. Only other members need to reach it.
         "bind-address" = Text(":9090");
-        /// Gossip address told to the other members, host:port. Empty: the bind address, with
-        /// `hostname` for a missing host.
+        /// Gossip address for other members, host:port. Empty: the bind address, with `hostname` if
+        /// it has no host.
         "advertise-address" = Text("");
-        /// Roles of this member. Only "worker" exists.
+        /// Roles of this member. The only role is "worker".
         "roles" = List(&["worker"]);
-        /// Members that each gossip message goes to; 0 means 3. More converges faster and costs
-        /// bandwidth; at most 100.
-        "gossip-members" = Int(0);
-        /// Time between gossip messages; 0s means 200ms. Shorter converges faster and costs
-        /// bandwidth and CPU; longer finds failures later. 20ms to 1m.
-        "gossip-interval" = Duration("0s");
-        /// Time between full exchanges of state with one other member over TCP; 0s means 30s.
-        /// Shorter costs bandwidth, longer lets two members differ for longer. 1s to 1h.
-        "gossip-sync-interval" = Duration("0s");
-        /// Keys that members prove to each other and that seal what they say, each base64 of 32
-        /// bytes (kapacitorctl keys generate). The first seals, all open. Empty: the cluster makes
-        /// its own.
-        "keys" = Secrets(&[]);
-        /// File with one key per line, after those of `keys`. Read again when it changes, so that
-        /// keys are rolled without a restart.
+        /// Number of members that each gossip message is sent to, at most 100; 0 means 3. More
+        /// converges faster and costs bandwidth.
+        "gossip-members" = Int(0), Between(0, 100);
+        /// Interval between gossip messages, 20ms to 1m; 0s means 200ms. Shorter detects failures
+        /// sooner and costs bandwidth and CPU.
+        "gossip-interval" = Duration("0s"), ZeroOrWithin("20ms", "1m");
+        /// Interval between full state exchanges with another member over TCP, 1s to 1h; 0s means
+        /// 30s. Shorter repairs differences sooner and costs bandwidth.
+        "gossip-sync-interval" = Duration("0s"), ZeroOrWithin("1s", "1h");
+        /// Keys that authenticate members and encrypt their traffic, each 32 bytes in base64
+        /// (kapacitorctl keys generate). The first key encrypts, all keys decrypt. Empty: the
+        /// cluster generates a key.
+        "keys" = Secrets;
+        /// File with one key per line; they follow those of `keys`. It is reloaded when it changes,
+        /// so keys can be rotated without a restart.
         "keys-file" = Text("");
-        /// RPC addresses host:port, the same on all members, as those advertise them. A member
-        /// without a cluster asks them to add it. If none of them has a cluster, the first one
-        /// makes it. Needs `keys`. Empty: `kapacitorctl member add` forms the cluster.
+        /// Advertised RPC addresses (host:port) of the initial members, the same list on all
+        /// members. A member without a cluster asks them to add it. If none of them is in a
+        /// cluster, the first one creates it. Requires `keys`. Empty: form the cluster with
+        /// `kapacitorctl member add`.
         "seeds" = List(&[]);
-        /// In a cluster, anchor windows and batch schedules that have no alignment of their own to
-        /// multiples of their period. Without it members compute different times and alerts are
-        /// delivered twice.
+        /// In a cluster, align unaligned windows and batch schedules to multiples of their period.
+        /// Otherwise members compute different times and alerts are delivered twice.
         "align-windows" = Bool(true);
-        /// Tasks and templates that are defined on one member over the API are on all members that
-        /// have this set, on new ones too. Those of a load directory stay with their member.
+        /// Share tasks and templates that are defined through the API with all members that have
+        /// this option, including new ones. Definitions from a load directory are never shared.
         "share-definitions" = Bool(true);
-        /// Ed25519 public keys, base64 of 32 bytes, whose tokens may add and remove members (the
-        /// Kubernetes operator).
+        /// Ed25519 public keys (32 bytes in base64) whose tokens may add and remove members. The
+        /// Kubernetes operator uses one.
         "admin-keys" = List(&[]);
-        /// File with further admin keys, one per line or as PEM. Read again when it changes.
+        /// File with more admin keys, one per line or as PEM. It is reloaded when it changes.
         "admin-keys-file" = Text("");
-        /// Let everyone who reaches the HTTP API add and remove members, as the original did.
+        /// Allow anyone who can reach the HTTP API to add and remove members, as the original does.
         "allow-unauthenticated-changes" = Bool(false);
-    },
-)
-.ours();
-
-pub(super) static RPC: Section = Section::table(
-    "rpc",
-    "What members say to each other beside gossip: events, handlers, joining.",
-    keys! {
-        /// RPC listener, host:port, TCP. With a port only it listens on all interfaces.
+    }),
+    ConfigSection::table("rpc", "Calls between members: events, handlers, joining.").with(keys! {
+        /// Listen address for RPC (TCP), host:port. With only a port, it listens on all interfaces.
         "bind-address" = Text(":9091");
-        /// RPC address told to the other members, host:port. Empty: the bind address, with
-        /// `hostname` for a missing host.
+        /// RPC address for other members, host:port. Empty: the bind address, with `hostname` if it
+        /// has no host.
         "advertise-address" = Text("");
-        /// Log every RPC message at level debug. The name is the original's; there is no gRPC in
-        /// here.
+        /// Has no effect.
         "enable-grpc-logging" = Bool(false);
-    },
-)
-.ours();
-
-pub(super) static ALERT: Section = Section::table(
-    "alert",
-    "Topics, and who delivers their events when several members run the same task.",
-    keys! {
-        /// Keep the state of topics on disk, so that a restart neither forgets nor repeats an
+    }),
+    ConfigSection::table("alert", "Topics, and the delivery of alerts in a cluster.").with(keys! {
+        /// Store the state of topics on disk, so that a restart neither forgets nor repeats an
         /// alert.
         "persist-topics" = Bool(true);
-        /// Has no effect: a member keeps up to 200000 events that wait, whatever their topic.
+        /// Has no effect: a member holds up to 200000 waiting events across all topics.
         "topic-buffer-length" = Int(5000);
-        /// Members to which an event is offered that they have not raised themselves; 0 means every
-        /// member. Fewer saves traffic where members do not get the same points.
-        "redundancy" = Int(0);
-        /// Time a member gets to deliver an event before the next in line does. Shorter: later
-        /// alerts only shortly after a crash, more duplicates when members are slow. 100ms to 1h.
-        "delay-per-member" = Duration("10s");
-        /// Time between full comparisons of topic state with the other members: the longest time
-        /// two members may differ. Shorter costs bandwidth. 1s to 24h.
-        "full-sync-interval" = Duration("5m0s");
-        /// How long a delivery that keeps failing is tried before it is given up, counted and
-        /// logged. Shorter loses alerts in an outage of the receiver, longer delivers stale ones.
-        /// At least 1s.
-        "delivery-timeout" = Duration("1h0m0s");
-        /// De-duplicate handlers written in TICKscripts as well. The original did so only for
-        /// handlers of topics.
+        /// Number of members that get a copy of an event they did not raise themselves; 0 means
+        /// all. Fewer saves traffic if members receive different points.
+        "redundancy" = Int(0), Between(0, 1000);
+        /// Time that a member has to deliver an event before the next member takes over, 100ms to
+        /// 1h. Shorter delays alerts less after a crash, but causes more duplicates when members
+        /// are slow.
+        "delay-per-member" = Duration("10s"), Within("100ms", "1h");
+        /// Interval between full comparisons of topic state with the other members, 1s to 24h. This
+        /// is the longest time that two members can differ. Shorter costs bandwidth.
+        "full-sync-interval" = Duration("5m0s"), Within("1s", "24h");
+        /// How long a failing delivery is retried before it is given up and logged; at least 1s.
+        /// Shorter loses alerts when a receiver is down, longer delivers stale ones.
+        "delivery-timeout" = Duration("1h0m0s"), Within("1s", "8760h");
+        /// Also deduplicate handlers that are defined in TICKscripts. The original only
+        /// deduplicates topic handlers.
         "deduplicate-inline" = Bool(true);
-        /// How long `kapacitor history` knows what became of each alert. 1h to 10 years.
-        "history-time" = Duration("720h0m0s");
-        /// Most MiB that this takes in data_dir, of which the oldest are forgotten first. 0: no
-        /// history.
-        "history-size" = Int(64);
+        /// How long alerts are kept for `kapacitor history`, 1h to 10 years.
+        "history-time" = Duration("720h0m0s"), Within("1h", "87600h");
+        /// Maximum size of the history in data_dir, in MiB. The oldest records are deleted first. 0
+        /// disables the history.
+        "history-size" = Int(64), Between(0, 1 << 20);
         /// Also write every alert to the measurement `alerts` of the database `chronograf` in the
         /// default InfluxDB, where Chronograf's alert history reads it.
         "history-influxdb" = Bool(false);
-        /// Let everybody who may define tasks and handlers define such as run programs (exec) or
-        /// write to any file (log) of the member's host. Without it that takes a login with the
-        /// permission `exec`, or the member's admin.token.
+        /// Allow anyone who may define tasks and handlers to run programs (exec) and write to any
+        /// file (log) on the member's host. Otherwise this requires a login with the permission
+        /// `exec`, or the member's admin.token.
         "allow-exec" = Bool(false);
-    },
-);
+    }),
+];

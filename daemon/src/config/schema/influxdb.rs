@@ -1,91 +1,94 @@
-//! Where points come from: `[[influxdb]]` and `[[udp]]`.
+//! Sections of the systems that tasks work with: `[[influxdb]]`, `[[udp]]`, `[[kubernetes]]`.
 
-use super::Kind::{Bool, Choice, Duration, Int, List, Lists, Secret, Text};
-use super::{ENABLED, INSECURE_SKIP_VERIFY, SSL_CA, SSL_CERT, SSL_KEY, Section};
+use alert::keys;
+use alert::schema::ConfigSection;
 
-pub(super) static INFLUXDB: Section = Section::list(
-    "influxdb",
-    "name",
-    "An InfluxDB to read from, to write to and to be fed by. Repeat the section for more.",
-    keys! {
+pub(super) static SECTIONS: &[ConfigSection] = &[
+    ConfigSection::list("influxdb", "name", "InfluxDB servers, one section each.").with(keys! {
         [SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
-        /// Whether this InfluxDB is used. Without any [[influxdb]] there is one at
-        /// http://localhost:8086.
+        /// Use this InfluxDB. Without any [[influxdb]] section, the one at http://localhost:8086 is
+        /// used.
         "enabled" = Bool(true);
-        /// Name used in scripts. Unique.
+        /// Unique name, used in scripts.
         "name" = Text("default");
-        /// The InfluxDB that scripts mean when they name none. Needed if several are enabled.
+        /// Use this InfluxDB when a script does not name one. Required if several are enabled.
         "default" = Bool(false);
-        /// Addresses, used in turn.
+        /// URLs of the server, used in turn.
         "urls" = List(&["http://localhost:8086"]);
-        /// User to sign in with.
+        /// User name.
         "username" = Text("");
-        /// Password of the user.
+        /// Password.
         "password" = Secret("");
-        /// Token to sign in with, in place of user and password.
+        /// Authentication token, instead of user name and password.
         "token" = Secret("");
-        /// Must be false: signing in with a JWT is not supported. Use username and password, or
-        /// token.
+        /// Must be false: JWT authentication is not supported. Use username and password, or token.
         "http-shared-secret" = Bool(false);
-        /// Longest time of one request; 0s = 30s, and 5m for batch queries. Too short cuts long
-        /// queries.
-        "timeout" = Duration("0s");
-        /// Create no subscriptions, and drop those of this member.
+        /// Timeout of one request. 0s means 30s, or 5m for batch queries. A short timeout aborts
+        /// long queries.
+        "timeout" = Duration("0s"), Within("0s", "24h");
+        /// Create no subscriptions, and drop the existing ones of this member.
         "disable-subscriptions" = Bool(false);
-        /// How InfluxDB sends points: http, https or udp. Where this is not set, it is https with
-        /// [http] https-enabled.
+        /// Protocol by which InfluxDB sends points: http, https or udp. If it is not set, it
+        /// follows [http] https-enabled.
         "subscription-protocol" = Text("http");
-        /// Whose id names the subscription: that of the cluster or of the member (server). Once
-        /// there are other members, cluster works like server: each member has its own, and so
-        /// receives every write.
-        "subscription-mode" = Choice("cluster", &["cluster", "server"]);
+        /// Name subscriptions after the cluster ID (cluster) or the member ID (server). With more
+        /// than one member, cluster works like server, so that every member receives every write.
+        "subscription-mode" = Choice(&["cluster", "server"]);
         /// Databases and their retention policies to subscribe to. Empty: all.
         "subscriptions" = Lists(&[]);
         /// Databases and their retention policies never to subscribe to.
         "excluded-subscriptions" = Lists(&[("_kapacitor", &["autogen"])]);
-        /// Host that InfluxDB sends to. Empty: hostname.
+        /// Host that InfluxDB sends points to. Empty: hostname.
         "kapacitor-hostname" = Text("");
-        /// Port that InfluxDB sends to; 0 = the port of [http].
-        "http-port" = Int(0);
+        /// Port that InfluxDB sends points to; 0 means the port of [http].
+        "http-port" = Int(0), Between(0, 65_535);
         /// Host to listen on for UDP subscriptions. Empty: all interfaces.
         "udp-bind" = Text("");
-        /// Packets that may wait per UDP subscription. Too small drops packets in a burst, too
-        /// large costs up to 64 KiB each.
-        "udp-buffer" = Int(1000);
-        /// Bytes of the socket buffer; 0 = as the system has it. Too small loses packets in a
-        /// burst.
-        "udp-read-buffer" = Int(0);
-        /// How long start-up calls InfluxDB late but not broken. The member serves and keeps trying
-        /// before and after.
+        /// Number of packets to queue per UDP subscription. Too few drops packets in bursts; each
+        /// one takes up to 64 KiB of memory.
+        "udp-buffer" = Int(1000), Between(0, 1_000_000);
+        /// Size of the socket buffer in bytes; 0 means the system default. A small buffer loses
+        /// packets in bursts.
+        "udp-read-buffer" = Int(0), Between(0, 1 << 30);
+        /// Has no effect: the member starts without InfluxDB and keeps trying to connect.
         "startup-timeout" = Duration("5m0s");
-        /// Time between comparisons of subscriptions with databases; 0s counts as 1m. Shorter sees
-        /// new databases sooner and costs queries; at least 1s.
-        "subscriptions-sync-interval" = Duration("1m0s");
-        /// Path put before /write in the subscription, for a proxy in between.
+        /// Interval between checks for new databases to subscribe to, 100ms to 24h; 0s means 1m.
+        /// Shorter finds them sooner and costs queries.
+        "subscriptions-sync-interval" = Duration("1m0s"), ZeroOrWithin("100ms", "24h");
+        /// Path prefix before /write in the subscription URL, for use behind a proxy.
         "subscription-path" = Text("");
         /// Compression of writes: gzip or none.
         "compression" = Text("gzip");
-    },
-)
-.filled()
-.overridable();
-
-pub(super) static UDP: Section = Section::list(
-    "udp",
-    "bind-address",
-    "Line protocol over UDP.",
-    keys! {
+    }),
+    ConfigSection::list("udp", "bind-address", "Line protocol over UDP.").with(keys! {
         [ENABLED]
-        /// Listener, host:port.
+        /// Listen address, host:port.
         "bind-address" = Text("");
-        /// Bytes of the socket buffer; 0 = as the system has it. Too small loses packets in a
-        /// burst.
-        "read-buffer" = Int(0);
-        /// Packets that may wait. Larger costs memory, smaller drops packets in a burst.
-        "buffer" = Int(1000);
-        /// Database that received points belong to.
+        /// Size of the socket buffer in bytes; 0 means the system default. A small buffer loses
+        /// packets in bursts.
+        "read-buffer" = Int(0), Between(0, 1 << 30);
+        /// Number of packets to queue. More costs memory, fewer drops packets in bursts.
+        "buffer" = Int(1000), Between(0, 1_000_000);
+        /// Database of the received points.
         "database" = Text("");
-        /// Retention policy that received points belong to. Empty: default-retention-policy.
+        /// Retention policy of the received points. Empty: default-retention-policy.
         "retention-policy" = Text("");
+    }),
+    ConfigSection {
+        may_be_table: true,
+        keys: keys! {
+            [ENABLED]
+            /// Name of this cluster, used in scripts.
+            "id" = Text("");
+            /// Use the cluster that this member runs in, with the service account of its pod.
+            "in-cluster" = Bool(false);
+            /// URLs of the cluster's API servers. The first one that responds is used.
+            "api-servers" = List(&[]);
+            /// Authentication token for api-servers.
+            "token" = Secret("");
+            /// PEM file with the CA certificate of the API servers.
+            "ca-path" = Text("");
+        },
+        ..ConfigSection::list("kubernetes", "id", "Kubernetes clusters for k8sAutoscale nodes.")
     },
-);
+];

@@ -57,3 +57,9 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
         assert_eq!(std::mem::take(&mut *heard.lock().unwrap()), arrived);
     }
 }
+
+#[test]
+fn most_client_errors_are_not_retried() {
+    assert_eq!([400, 404].map(is_retryable), [false; 2]);
+    assert_eq!([302, 408, 425, 429, 500].map(is_retryable), [true; 5]);
+}

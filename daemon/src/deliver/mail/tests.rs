@@ -128,7 +128,7 @@ async fn a_server_without_logins_gets_none() {
 async fn a_server_that_never_ends_its_line_is_given_up() {
     let (outcome, _) = send(true, ENDLESS).await;
     let Outcome::Failed { retryable: true, text } = outcome else { panic!("{outcome:?}") };
-    assert!(text.ends_with("it said more than 65536 bytes"), "{text}");
+    assert!(text.ends_with("the server sent more than 65536 bytes"), "{text}");
 }
 
 #[tokio::test]

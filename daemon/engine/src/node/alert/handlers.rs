@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use alert::HandlerSpec;
-use alert::handler::{Action, KINDS, Kind, Parameter, post};
+use alert::handler::{Action, HandlerKind, KINDS, Parameter, post};
 use model::Str;
 use serde_json::{Map, Value};
 use tick::Signature;
@@ -40,7 +40,8 @@ const COUNT: usize = {
 /// What a script may call on a handler, by the name of its kind: its own properties, then the node's.
 static DESCRIBED: LazyLock<BTreeMap<&str, [&[Signature]; 4]>> = LazyLock::new(|| {
     static OWN: LazyLock<BTreeMap<&str, Vec<Signature>>> = LazyLock::new(|| {
-        let own = |kind: &Kind| kind.options.iter().filter_map(|option| option.script).collect();
+        let own =
+            |kind: &HandlerKind| kind.options.iter().filter_map(|option| option.script).collect();
         KINDS.iter().map(|kind| (kind.name, own(kind))).collect()
     });
     OWN.iter().map(|(name, own)| (*name, [&**own, PROPERTIES, &METHODS, QUIET])).collect()
@@ -49,14 +50,15 @@ static DESCRIBED: LazyLock<BTreeMap<&str, [&[Signature]; 4]>> = LazyLock::new(||
 /// One handler of a script.
 #[derive(Clone, Debug)]
 pub(super) struct Inline {
-    kind: &'static Kind,
+    kind: &'static HandlerKind,
     options: Map<String, Value>,
 }
 
 impl Inline {
     /// The handler that `.name(args)` adds.
     pub(super) fn new(name: &str, args: &Args<'_>) -> Result<Self, String> {
-        let called = |kind: &&Kind| kind.script.as_ref().is_some_and(|s| s.method.name == name);
+        let called =
+            |kind: &&HandlerKind| kind.script.as_ref().is_some_and(|s| s.method.name == name);
         let kind = KINDS.iter().copied().find(called);
         let kind = kind.ok_or_else(|| format!("no handler {name:?}"))?;
         let mut handler = Self::of(kind);
@@ -75,7 +77,7 @@ impl Inline {
     }
 
     /// A handler with nothing set.
-    pub(super) fn of(kind: &'static Kind) -> Self {
+    pub(super) fn of(kind: &'static HandlerKind) -> Self {
         Self { kind, options: Map::new() }
     }
 
@@ -127,7 +129,7 @@ pub(super) fn specs(
 ) -> Result<Vec<HandlerSpec>, String> {
     let mut numbers: BTreeMap<&str, usize> = BTreeMap::new();
     let mut specs = Vec::with_capacity(handlers.len());
-    let named = |kind: &Kind| handlers.iter().any(|handler| handler.kind.name == kind.name);
+    let named = |kind: &HandlerKind| handlers.iter().any(|handler| handler.kind.name == kind.name);
     let global = settings.sections.global().filter(|kind| !named(kind)).map(Inline::of);
     for Inline { kind, options } in handlers.iter().cloned().chain(global) {
         let number = numbers.entry(kind.name).or_default();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, HandlerSpec, Inhibitor, Inhibitors, Level, Position, Positions, Row, Series,
+    Body, Data, HandlerSpec, Inhibitor, Inhibitors, Level, Position, Positions, Series, SeriesRow,
     ServerInfo, Source,
 };
 use model::{Batch, Duration, Fields, Group, Str, Tags, Time};
@@ -226,7 +226,7 @@ impl Run for Alerter {
             subject.time = worst.time;
         }
         let step = state.history.step(&node.rules, out.reached(subject.time), level);
-        let series = || Series::Rows(Arc::new([Row::of_batch(batch)]));
+        let series = || Series::Rows(Arc::new([SeriesRow::of_batch(batch)]));
         let fires = step.fires_on_batch();
         if let Some(fired) = node.follow(state, step, fires, &subject, series, out) {
             if node.adds.is_empty() {

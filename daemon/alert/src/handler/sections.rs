@@ -1,25 +1,9 @@
 //! Sections of `kapacitor.conf` that hold what a service needs, as far as their rules are the same for all.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use super::{KINDS, Kind, Options};
-
-/// The section of a kind.
-pub struct Section {
-    /// Its name.
-    pub name: &'static str,
-    /// Of a section with several elements: the option that names one of them, and the key it names.
-    pub chosen_by: Option<(&'static str, &'static str)>,
-    /// What is wrong with an element that is switched on.
-    pub check: fn(&Options) -> Result<(), String>,
-}
-
-impl fmt::Debug for Section {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name)
-    }
-}
+use super::{HandlerKind, KINDS, Options};
+use crate::schema::{ConfigSection, KeyRule};
 
 /// All elements of the sections of handlers, by section.
 #[derive(Clone, Debug, Default)]
@@ -35,21 +19,21 @@ const GLOBAL: &str = "global";
 const CHANGES: &str = "state-changes-only";
 
 impl Sections {
-    fn elements(&self, section: &Section) -> &[Options] {
+    fn elements(&self, section: &ConfigSection) -> &[Options] {
         self.0.get(section.name).map_or(&[], Vec::as_slice)
     }
 
     /// The element that a handler with these options works with.
-    pub fn element(&self, kind: &Kind, options: &Options) -> Result<&Options, String> {
+    pub fn element(&self, kind: &HandlerKind, options: &Options) -> Result<&Options, String> {
         let Some(section) = &kind.section else { return Ok(Options::none()) };
         let elements = self.elements(section);
-        let found = match section.chosen_by {
+        let found = match section.id_key {
             None => elements.first(),
-            Some((option, key)) => match options.text(option) {
+            Some(key) => match options.text(section.selector) {
                 "" => default_of(elements),
                 name => {
                     let found = elements.iter().find(|element| element.text(key) == name);
-                    let unknown = || format!("no [[{}]] has {key} = {name:?}", section.name);
+                    let unknown = || format!("no {section} has {key} = {name:?}");
                     Some(found.ok_or_else(unknown)?)
                 }
             },
@@ -60,7 +44,7 @@ impl Sections {
                 Ok(Options::none())
             }
             None if elements.iter().any(is_on) => {
-                Err(format!("no [[{}]] is the default one", section.name))
+                Err(format!("no {section} is marked as the default"))
             }
             _ => Err("service is not enabled".to_owned()),
         }
@@ -72,8 +56,8 @@ impl Sections {
     }
 
     /// The kinds that every alert has that names none of them.
-    pub fn global(&self) -> impl Iterator<Item = &'static Kind> {
-        let is_global = |kind: &&Kind| self.any(kind, |element| element.flag(GLOBAL));
+    pub fn global(&self) -> impl Iterator<Item = &'static HandlerKind> {
+        let is_global = |kind: &&HandlerKind| self.any(kind, |element| element.flag(GLOBAL));
         KINDS.iter().copied().filter(is_global)
     }
 
@@ -83,27 +67,21 @@ impl Sections {
         KINDS.iter().any(|kind| self.any(kind, asked))
     }
 
-    fn any(&self, kind: &Kind, asked: impl Fn(&Options) -> bool) -> bool {
+    fn any(&self, kind: &HandlerKind, asked: impl Fn(&Options) -> bool) -> bool {
         let Some(section) = &kind.section else { return false };
         self.elements(section).iter().any(|element| is_on(element) && asked(element))
     }
 
-    /// What is wrong: section, number of the element, text.
-    pub fn mistakes(&self) -> Vec<(&'static str, usize, String)> {
-        let mut mistakes = Vec::new();
-        for section in KINDS.iter().filter_map(|kind| kind.section.as_ref()) {
+    /// Validates all enabled elements. Returns section name, element index and message of each error.
+    pub fn errors(&self) -> Vec<(&'static str, usize, String)> {
+        let mut errors = Vec::new();
+        for section in super::sections() {
             let elements = self.elements(section);
-            for (at, element) in elements.iter().enumerate().filter(|(_, element)| is_on(element)) {
-                let shared = match section.chosen_by {
-                    Some((_, key)) => check_among(elements, at, key),
-                    None => Ok(()),
-                };
-                if let Err(text) = (section.check)(element).and(shared) {
-                    mistakes.push((section.name, at, text));
-                }
+            for at in (0..elements.len()).filter(|at| is_on(&elements[*at])) {
+                errors.extend(check(section, elements, at).err().map(|e| (section.name, at, e)));
             }
         }
-        mistakes
+        errors
     }
 }
 
@@ -119,9 +97,18 @@ fn default_of(elements: &[Options]) -> Option<&Options> {
     named.or_else(|| all.next().filter(|_| all.next().is_none()))
 }
 
-/// The rules between elements of a section.
-fn check_among(elements: &[Options], at: usize, key: &str) -> Result<(), String> {
+/// Validates one element, by itself and against the others of its list.
+fn check(section: &ConfigSection, elements: &[Options], at: usize) -> Result<(), String> {
     let element = &elements[at];
+    for key in section.keys {
+        match key.rule {
+            Some(KeyRule::Required(error)) => element.need(key.name, error)?,
+            Some(KeyRule::RequiredUrl(error)) => element.need_url(key.name, error)?,
+            _ => {}
+        }
+    }
+    (section.check)(element)?;
+    let Some(key) = section.id_key else { return Ok(()) };
     if elements[..at].iter().any(|other| other.text(key) == element.text(key)) {
         return Err(format!("duplicate {key} {:?}", element.text(key)));
     }
@@ -134,9 +121,9 @@ fn check_among(elements: &[Options], at: usize, key: &str) -> Result<(), String>
         return Err("only the default config may be assigned as global".to_owned());
     }
     if element.flag(CHANGES) && !element.flag(GLOBAL) {
-        return Err("stateChangesOnly may only be assigned when the config is both default and \
-                    global"
-            .to_owned());
+        let text =
+            "stateChangesOnly may only be assigned when the config is both default and global";
+        return Err(text.to_owned());
     }
     Ok(())
 }
