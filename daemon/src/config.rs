@@ -42,13 +42,13 @@ pub use typed::{
 
 use draft::Draft;
 
-/// Largest file that is read.
+/// Maximum size of the file, in bytes.
 const FILE_LIMIT: u64 = 4 * 1024 * 1024;
 
-/// The variable that names the file.
+/// The environment variable with the path of the file.
 const PATH_VARIABLE: &str = "KAPACITOR_CONFIG_PATH";
 
-/// What the flags of the command line say.
+/// The command-line flags.
 #[derive(Clone, Debug, Default)]
 pub struct Flags {
     pub config: Option<PathBuf>,
@@ -56,25 +56,23 @@ pub struct Flags {
     pub hostname: Option<String>,
     pub log_file: Option<String>,
     pub log_level: Option<String>,
-    /// Kinds, separated by commas.
+    /// Handler kinds, separated by commas.
     pub disable_handlers: Option<String>,
     /// Networks, separated by commas; see [`connect::Guard::parse`].
     pub blacklist_cidrs: Option<String>,
 }
 
-/// What the process was given beside its flags.
+/// The process environment.
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
     pub vars: BTreeMap<String, String>,
-    /// Files that are looked for when neither flag nor variable names one; the first that has
-    /// content is used.
+    /// Default locations of the file. The first one that is not empty is used.
     pub places: Vec<PathBuf>,
-    /// Home of everything when there is no file at all.
+    /// The base directory if there is no file.
     pub home: Option<PathBuf>,
 }
 
 impl Environment {
-    /// That of this process.
     pub fn of_process() -> Self {
         let vars: BTreeMap<String, String> = std::env::vars_os()
             .filter_map(|(k, v)| Some((k.into_string().ok()?, v.into_string().ok()?)))

@@ -1,5 +1,5 @@
-//! Single attempts of alert handlers and of `httpPost` nodes. What is tried when, and how often, is
-//! decided by the delivery machine of `alert`; here one attempt is made and its outcome reported.
+//! Makes single delivery attempts for alert handlers and `httpPost` nodes, and reports their
+//! outcomes. `alert::Delivery` decides when to attempt and retry.
 
 pub(crate) mod crash_guard;
 mod exec;
@@ -28,7 +28,7 @@ use crate::member_handle::MemberHandle;
 use crash_guard::CrashGuard;
 use services::Services;
 
-/// An attempt that takes longer has failed; the handler's own timeout, if any, is shorter.
+/// The default timeout of an attempt.
 pub(crate) const ATTEMPT_LIMIT: Duration = Duration::from_secs(30);
 
 /// Makes attempts and reports their outcomes to the member.
@@ -36,12 +36,11 @@ pub(crate) struct Deliverer {
     pub(crate) runtime: Handle,
     pub(crate) member: MemberHandle,
     pub(crate) services: Arc<Services>,
-    /// Kinds that are switched off by `-disable-handlers`.
+    /// The kinds in `-disable-handlers`.
     pub(crate) disabled: BTreeSet<String>,
 }
 
 impl Deliverer {
-    /// Starts one attempt.
     pub(crate) fn attempt(&self, attempt: Attempt, handler: Arc<Handler>) {
         let (member, services) = (self.member.clone(), self.services.clone());
         let disabled = self.disabled.contains(&handler.spec().kind);
@@ -62,7 +61,7 @@ impl Deliverer {
             };
             let outcome = match tried {
                 Ok(outcome) => outcome,
-                // Another member may have the service, as the API changes the configuration of one, or may not crash.
+                // Leave it to the next member, which may have the section or may not crash.
                 Err(text) => {
                     let event = Arc::clone(&attempt.event);
                     let is_last = move |member: &Member| member.is_last_in_line(&event);
@@ -97,14 +96,14 @@ impl Deliverer {
     }
 }
 
-/// The name of a delivery, the same after a restart.
+/// An id of the delivery that is stable across restarts.
 fn name_of(attempt: &Attempt) -> u128 {
     let Position { time, number } = attempt.event.body.position;
-    // The key is a hash over all but the position.
+    // The key is a hash of everything except the position.
     attempt.key.wrapping_add(time.0 as u128).wrapping_add(u128::from(number) << 64)
 }
 
-/// Tells people of a delivery that this member does not try any more, and gives the reason.
+/// Logs and reports a delivery that is set aside. Returns the reason.
 fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
     let why = "this member crashed twice while delivering the event and will not try again";
     let (handler, body) = (&attempt.handler, &attempt.event.body);
@@ -120,7 +119,7 @@ fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
     why.to_owned()
 }
 
-/// What the history learns when the first attempt fails.
+/// The history record for a failed first attempt.
 fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     let Attempt { handler, event, .. } = attempt;
     let (state, now) = (DeliveryState::Failing, clock::now());
@@ -129,17 +128,15 @@ fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     AlertUpdate { body: Arc::clone(&event.body), is_raised: false, deliveries }
 }
 
-/// Failed, but a later attempt may succeed.
 fn retryable(text: impl Into<String>) -> Outcome {
     Outcome::Failed { retryable: true, text: text.into() }
 }
 
-/// Failed, and trying again cannot help.
 fn permanent(text: impl Into<String>) -> Outcome {
     Outcome::Failed { retryable: false, text: text.into() }
 }
 
-/// Ends an attempt after `limit`.
+/// Runs an attempt with a timeout.
 async fn within(limit: Duration, attempt: impl Future<Output = Result<(), Outcome>>) -> Outcome {
     match tokio::time::timeout(limit, attempt).await {
         Ok(Ok(())) => Outcome::Delivered,

@@ -1,7 +1,8 @@
-//! Changes of the configuration over the HTTP API: checked, stored, in effect at once, and at each start.
+//! Configuration changes through the HTTP API: validated, stored, and applied immediately and at
+//! every start.
 //!
-//! What is changed of receivers holds for all members of a cluster: it is stored in the map that they share. All other
-//! changes are about this host, and are stored in its store.
+//! Changes to handler sections apply to all members, and are stored in the map that they share. All
+//! other changes are specific to this host, and are kept in its local store.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -21,34 +22,34 @@ use crate::tls::UNUSABLE;
 
 const OVERRIDES: Table<Override> = Table::new("overrides");
 
-/// How long a change waits for the subscriptions it is about.
+/// How long a change waits for the affected subscriptions to be updated.
 const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Why a change is refused; nothing has changed.
+/// A rejected change. It has had no effect.
 #[derive(Debug)]
-pub(crate) enum Refused {
-    /// The request is wrong.
+pub(crate) enum OverrideError {
+    /// The request is invalid.
     Request(String),
-    /// The request is right, but the service or the disk does not take it.
+    /// The request is valid, but could not be applied or stored.
     Failed(String),
 }
 
-/// The configuration of file, environment and flags, and what was changed of it.
+/// The base configuration and its overrides.
 pub(crate) struct Overrides {
     base: Arc<Config>,
     store: Arc<Store>,
-    /// One change at a time.
+    /// Serializes changes.
     change_lock: tokio::sync::Mutex<()>,
     applied: RwLock<Arc<Applied>>,
-    /// The shared map has something else.
+    /// Notified when an override in the shared map changes.
     shared_changed: Notify,
 }
 
 struct Applied {
     stored: rules::Overrides,
-    /// With all of them that fit.
+    /// The configuration with all valid overrides.
     config: Arc<Config>,
-    /// The others, and why.
+    /// The reason for each invalid override.
     invalid: BTreeMap<String, String>,
 }
 
@@ -58,7 +59,7 @@ impl Applied {
         Arc::new(Self { stored, config: Arc::new(config), invalid })
     }
 
-    /// Logs what does not fit, but did before.
+    /// Logs the overrides that have become invalid.
     fn warn(&self, before: &BTreeMap<String, String>) {
         for (element, why) in self.invalid.iter().filter(|(it, _)| !before.contains_key(*it)) {
             tracing::warn!(
@@ -72,7 +73,7 @@ impl Applied {
 }
 
 impl Overrides {
-    /// Reads what was changed; what does not fit the configuration any more is stored and told.
+    /// Loads the overrides. Those that conflict with the configuration are kept, and logged.
     pub(crate) fn open(
         base: Arc<Config>,
         store: Arc<Store>,
@@ -85,12 +86,12 @@ impl Overrides {
         Ok(Self { base, store, change_lock, applied: RwLock::new(applied), shared_changed })
     }
 
-    /// The map that members share has another change.
+    /// Signals that an override in the shared map has changed.
     pub(crate) fn hear_of_change(&self) {
         self.shared_changed.notify_one();
     }
 
-    /// Follows what other members change.
+    /// Applies the changes that other members make.
     pub(crate) async fn follow(self: Arc<Self>, member: MemberHandle) {
         loop {
             self.shared_changed.notified().await;
@@ -99,7 +100,7 @@ impl Overrides {
         }
     }
 
-    /// Has the shared changes as the map has them.
+    /// Replaces the shared overrides with those in the map.
     async fn load_shared(&self, member: &MemberHandle) {
         let Ok(shared) = member.look(shared).await else { return };
         let mut stored = self.applied().stored.clone();
@@ -117,17 +118,18 @@ impl Overrides {
         self.applied.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// With everything that was changed.
+    /// The configuration with all overrides, as the API shows it.
     pub(crate) fn shown(&self) -> Arc<Config> {
         self.applied().config.clone()
     }
 
-    /// What the services work with.
+    /// The configuration that the services use.
     pub(crate) fn in_effect(&self) -> Arc<Config> {
         if self.has_effect() { self.shown() } else { self.base.clone() }
     }
 
-    /// What nobody may see or take back has none.
+    /// Overrides are also ignored if the API is disabled, because users could neither see nor undo
+    /// them.
     fn has_effect(&self) -> bool {
         self.base.config_override && !self.base.skip_config_overrides
     }
@@ -139,21 +141,22 @@ impl Overrides {
         subscription_syncs: &SubscriptionSyncs,
         path: &str,
         update: Update,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), OverrideError> {
         let _change_lock = self.change_lock.lock().await;
         let old = self.applied();
         let (stored, given) = rules::update(&old.stored, &self.base.settings, path, update)
-            .map_err(|why| Refused::Request(format!("failed to apply update: {why}")))?;
+            .map_err(|why| OverrideError::Request(format!("failed to apply update: {why}")))?;
         let new = Applied::of(&self.base, stored);
         let is_new = |element: &String| {
             given.as_ref() == Some(element) || !old.invalid.contains_key(element)
         };
         if let Some((element, why)) = new.invalid.iter().find(|(element, _)| is_new(element)) {
             let text = format!("failed to override configuration {element}: {why}");
-            return Err(Refused::Request(text));
+            return Err(OverrideError::Request(text));
         }
-        let failed =
-            |why: String| Refused::Failed(format!("failed to update configuration {path}: {why}"));
+        let failed = |why: String| {
+            OverrideError::Failed(format!("failed to update configuration {path}: {why}"))
+        };
         let changes = difference(&old.stored, &new.stored);
         if rules::is_shared(path) {
             let text = |it| serde_json::to_string(it).expect("an override has text keys").into();
@@ -181,7 +184,7 @@ impl Overrides {
     }
 }
 
-/// What the members of a cluster share.
+/// The overrides that the members of a cluster share.
 fn shared(member: &Member) -> Vec<(String, Override)> {
     let read = |(key, state): (&SpecKey, &rpc::SpecState)| {
         let SpecKey::Override { path } = key else { return None };
@@ -192,7 +195,7 @@ fn shared(member: &Member) -> Vec<(String, Override)> {
     member.specs().iter().filter_map(read).collect()
 }
 
-/// What turns `old` into `new`; `None` where nothing is left of a change.
+/// The changes from `old` to `new`; `None` for a removed override.
 fn difference<'a>(
     old: &'a rules::Overrides,
     new: &'a rules::Overrides,

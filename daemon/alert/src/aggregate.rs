@@ -1,4 +1,4 @@
-//! The state of an `aggregate` handler: events of a window become one summary.
+//! The state of an `aggregate` handler, which turns the events of each window into one summary.
 
 use std::sync::Arc;
 
@@ -9,18 +9,18 @@ use crate::{Body, Details, Event, Handler, Level, Positions, SeriesRow, Source};
 
 const DEFAULT_MESSAGE: &str = "Received {{ .Count }} events in the last {{.Interval}}.";
 
-/// Most rows a summary carries; events beyond are counted and their messages and rows left out.
+/// Maximum number of rows in a summary. Further events are counted, but their messages and rows are
+/// omitted.
 const MAX_SUMMARY_ROWS: usize = 10_000;
 
-/// Most bytes of messages a summary's details carry.
+/// Maximum size of the messages in a summary's details, in bytes.
 const MAX_SUMMARY_DETAILS: usize = 1 << 20;
 
-/// One aggregate handler. Windows are aligned to multiples of the interval (wall clock), so that
-/// every member that got the same events makes the same summary. What is in an open window is lost
-/// on a restart, as upstream.
+/// Windows are aligned to multiples of the interval (wall clock), so all members that receive the
+/// same events produce the same summary. As in the original, a restart loses the open window.
 ///
-/// Inputs: [`Aggregate::collect`], [`Aggregate::handle_timeout`]; ask [`Aggregate::poll_timeout`]
-/// after each.
+/// Inputs: [`Aggregate::collect`] and [`Aggregate::handle_timeout`]. Call
+/// [`Aggregate::poll_timeout`] after each.
 pub struct Aggregate {
     /// Event id of the summaries.
     id: Str,
@@ -35,7 +35,6 @@ pub struct Aggregate {
     omitted: u64,
 }
 
-/// The open window.
 struct Window {
     end: Time,
     count: u64,
@@ -65,8 +64,8 @@ impl Aggregate {
         })
     }
 
-    /// Takes an event into the window of `now` (wall clock). Returns the summary of an older window
-    /// that this closes.
+    /// Adds an event to the window of `now` (wall clock). Returns the summary of the previous
+    /// window if that is over.
     pub fn collect(&mut self, now: Time, event: &Event) -> Option<Event> {
         let closed = self.handle_timeout(now);
         let start = now.0 - now.0.rem_euclid(self.interval.0);
@@ -101,8 +100,8 @@ impl Aggregate {
         closed
     }
 
-    /// Closes the window if it is over; its summary goes to the topic of the options. `None` also
-    /// when the events went round more often than the hop limit allows.
+    /// Closes the window if it is over and returns its summary, unless that would exceed the hop
+    /// limit.
     pub fn handle_timeout(&mut self, now: Time) -> Option<Event> {
         let window = self.window.take_if(|window| window.end <= now)?;
         if window.hops >= crate::MAX_HOPS {
@@ -128,7 +127,7 @@ impl Aggregate {
         self.window.as_ref().map(|window| window.end)
     }
 
-    /// Events whose messages and rows were left out of summaries.
+    /// The number of events whose messages and rows were omitted from summaries.
     pub fn omitted(&self) -> u64 {
         self.omitted
     }
@@ -140,7 +139,7 @@ pub(crate) fn check_message(text: &str) -> Result<(), String> {
         .check(&Summary { count: 1, interval: Duration(1) })
 }
 
-/// What the message's template is rendered over.
+/// The data of the message template.
 struct Summary {
     count: u64,
     interval: Duration,

@@ -1,4 +1,4 @@
-//! Alert data: the JSON that `post`, `tcp`, `log` and `exec` send, and what URL templates see.
+//! Alert data: the JSON that `post`, `tcp`, `log` and `exec` send, and its form for templates.
 
 use std::fmt::Write as _;
 use std::iter::once;
@@ -27,7 +27,7 @@ impl Event {
         out
     }
 
-    /// Appends the rows alone: `{"series":[…]}`.
+    /// Appends only the rows: `{"series":[…]}`.
     pub(crate) fn write_result(&self, out: &mut String) {
         out.push_str("{\"series\":[");
         for (i, row) in self.body.rows().iter().enumerate() {
@@ -40,18 +40,18 @@ impl Event {
     }
 }
 
-/// The alert data as an object for templates: post URLs, endpoint templates and those of Kafka.
+/// The alert data for templates of post URLs, endpoints and Kafka.
 pub struct AlertData(pub Arc<Event>);
 
 impl AlertData {
-    /// What is wrong with a template over alert data.
+    /// Validates a template over alert data.
     pub(crate) fn check_template(name: &str, text: &str, mode: Mode) -> Result<(), String> {
         let template = Template::parse(name, text, mode)?;
         Event::samples().try_for_each(|event| template.check(&Self(event)))
     }
 }
 
-/// A level as the original has it in alert data: a number with a name.
+/// In the original's alert data, a level is a number with a name.
 fn named(level: Level) -> Value {
     Value::Named { number: level.number().into(), name: level.name(), type_name: "alert.Level" }
 }
@@ -131,7 +131,7 @@ impl Object for ResultData {
     }
 }
 
-/// One of `.Data.Series`.
+/// An item of `.Data.Series`.
 struct RowData {
     rows: Arc<[crate::SeriesRow]>,
     at: usize,
@@ -177,7 +177,7 @@ pub(crate) fn template_tags(tags: &Tags) -> Value {
     Value::Tags(Arc::new(tags.collect()))
 }
 
-/// A field value as templates see it.
+/// Converts a field value for templates.
 pub fn template_value(value: &model::Value) -> Value {
     match value {
         model::Value::Float(f) => Value::Float(*f),
@@ -302,7 +302,7 @@ pub(crate) mod tests {
             ("{{ .Tags.host }}", wrong("Tags", "alert.Data")),
             ("{{ if eq .Level 2 }}{{ .Levl }}{{ end }}", wrong("Levl", "alert.Data")),
             ("{{ range .Data.Series }}{{ .Host }}{{ end }}", wrong("Host", "models.Row")),
-            // With other data these may be right.
+            // These may be valid for other data.
             ("{{ index .Data.Series 1 }}", Ok(())),
             ("{{ range .Data.Series }}{{ gt (index (index .Values 0) 1) 5.0 }}{{ end }}", Ok(())),
         ] {

@@ -1,4 +1,4 @@
-//! The details of an event: rendered text, or the default, which is made when it is read.
+//! The details of an event: rendered text, or the default, which is rendered on demand.
 
 use std::sync::Arc;
 
@@ -8,34 +8,29 @@ use serde::{Deserialize, Serialize};
 use crate::event::head;
 use crate::{Body, json};
 
-/// Who a member is, as templates see it (`.ServerInfo`).
+/// The identity of a member, as `.ServerInfo` in templates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerInfo {
-    /// The configured host name.
     pub hostname: Str,
-    /// The cluster's id.
     pub cluster_id: Str,
-    /// The member's id.
     pub server_id: Str,
 }
 
-/// Details of an event; read with [`Body::details`].
+/// Read them with [`Body::details`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Details {
-    /// What a template has rendered.
     Text(Str),
-    /// The default (`{{ json . }}` in an HTML template) of an event that this member raised. It is a few hundred bytes that
-    /// most events never show, so only what it needs besides the event is kept.
+    /// The default template, `{{ json . }}` in HTML mode. Its output is a few hundred bytes that
+    /// are rarely needed, so only the input that is not part of the event is stored.
     Default(Arc<ServerInfo>),
 }
 
 impl Details {
-    /// Details that a template rendered.
     pub fn of_text(text: Str) -> Self {
         Self::Text(text)
     }
 
-    /// Details that say what this text says, which is no HTML.
+    /// Details from plain text, which is escaped for HTML.
     pub fn of_plain(text: &str) -> Self {
         Self::Text(escaped(text).into())
     }
@@ -47,7 +42,7 @@ impl Details {
         }
     }
 
-    /// Leaves the first bytes of a text.
+    /// Truncates rendered text to `most` bytes.
     pub(crate) fn cut(&mut self, most: usize) {
         if let Self::Text(text) = self {
             *text = head(text, most);
@@ -62,8 +57,8 @@ impl Details {
     }
 }
 
-/// The event's fields as JSON and a newline. Escaped for HTML it is what the default details template
-/// gives (recorded: case alert__default_payload).
+/// The event as one line of JSON. Escaped for HTML, this is the output of the default details
+/// template (recorded case: alert__default_payload).
 fn default_json(body: &Body, server: &ServerInfo) -> String {
     let data = &body.data;
     let mut out = String::with_capacity(512);
@@ -92,8 +87,8 @@ fn default_json(body: &Body, server: &ServerInfo) -> String {
     out
 }
 
-/// What `html/template` makes of [`default_json`] between tags; `< > &` and control characters are escaped in it
-/// already.
+/// Escapes [`default_json`] as `html/template` does between tags. `< > &` and control characters
+/// are already escaped.
 fn escaped(text: &str) -> String {
     text.replace('"', "&#34;").replace('\'', "&#39;").replace('+', "&#43;")
 }

@@ -1,4 +1,4 @@
-//! Events: what an alert node raises, what topics remember and handlers get.
+//! Events: raised by alert nodes, stored by topics and sent to handlers.
 
 mod cut;
 
@@ -12,63 +12,55 @@ use crate::{Details, EventState, Level, Position, Series, SeriesRow};
 pub use cut::MAX_EVENT_BYTES;
 pub(crate) use cut::{head, pair, text_of};
 
-/// How often an event may be published on before it is taken for a loop and dropped.
+/// An event that is republished more often than this is considered a loop and dropped.
 pub const MAX_HOPS: u8 = 16;
 
-/// Bytes of memory that a byte of an event's wire form may cost: a cell of a row without a value is one
-/// byte there and a [`model::Value`] here, in a list that may have grown to twice its length.
+/// Maximum bytes of memory per byte of an event's wire form. An empty cell is one byte on the wire
+/// but a [`model::Value`] in memory, in a list that may have twice the capacity it needs.
 pub const MEMORY_FACTOR: usize = 96;
 
-/// An event of one topic. Immutable and cheap to clone: what does not depend on the topic is shared.
+/// An event of one topic. Immutable and cheap to clone, because the body is shared between topics.
 ///
-/// Its serde form (for postcard) is the wire form between members and the journal's record.
+/// Its postcard encoding is used between members and in the journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Event {
-    /// The topic it was collected under.
     pub topic: Str,
-    /// The level this *topic* had for the event's id before; OK if unknown. Set by
+    /// The previous level of the event's id in this *topic*; OK if unknown. Set by
     /// [`Topics::collect`](crate::Topics::collect).
     pub previous: Level,
-    /// How often it was published on.
+    /// The number of times it was republished.
     pub hops: u8,
-    /// Version of the task that raised it: a hash of its script and vars; 0 without a task.
+    /// A hash of the script and vars of the task that raised it; 0 without a task.
     pub version: u64,
-    /// What happened.
     pub body: Arc<Body>,
 }
 
-/// What happened, whatever the topic.
+/// The part of an event that does not depend on the topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Body {
-    /// The event's id: which thing is good or bad.
+    /// Identifies the monitored thing, such as `cpu:host=a`.
     pub id: Str,
-    /// Rendered message.
     pub message: Str,
-    /// Rendered details, or how to make them; read with [`Body::details`].
+    /// Read them with [`Body::details`].
     pub details: Details,
-    /// Event time.
     pub time: Time,
-    /// How long the thing is or was not OK, in event time; late data can make it negative.
+    /// How long the alert has been active, in event time. Late data can make it negative.
     pub duration: Duration,
-    /// How bad it is now.
     pub level: Level,
-    /// Where it came from and the data behind it.
     pub data: Data,
-    /// Only the state of its topic learns of it: no handler does.
+    /// True if the event only updates the state of its topic and is not sent to handlers.
     pub quiet: bool,
-    /// Who raised it.
     pub source: Source,
-    /// Where it stands among the events of its id. Of an aggregate's summary the time is the end of its window, on which
-    /// members agree whatever they got into it.
+    /// The order among the events of its id. A summary uses the end of its window, which is the
+    /// same on all members regardless of the events they received.
     pub position: Position,
 }
 
-/// The data behind an event.
+/// The data that caused an event.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Data {
     /// Measurement.
     pub name: Str,
-    /// Task id.
     pub task: Str,
     /// Category for inhibition; may be empty.
     pub category: Str,
@@ -76,27 +68,27 @@ pub struct Data {
     pub group: Str,
     /// Stream: all tags of the point. Batch: the group's tags.
     pub tags: Tags,
-    /// Fields of the point that decided the level.
+    /// Fields of the point that determined the level.
     pub fields: Fields,
-    /// False when the node sends no recoveries.
+    /// False if the node does not send recoveries.
     pub recoverable: bool,
-    /// Rows as the handlers see them.
+    /// The rows that handlers receive.
     pub series: Series,
 }
 
-/// Who raised an event: task and alert node, and the replay if it is one. The text is the node's
-/// anonymous topic, `main:TASK:NODE` or `main:REPLAY/TASK:NODE`.
+/// The alert node that raised an event, written as its anonymous topic: `main:TASK:NODE`, or
+/// `main:REPLAY/TASK:NODE` in a replay.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Source(pub Str);
 
 impl Source {
-    /// The source of a node of a task, in a replay or (`None`) live.
+    /// `replay` is `None` for a live task.
     pub fn of_node(replay: Option<&str>, task: &str, node: &str) -> Self {
         let (replay, slash) = replay.map_or(("", ""), |id| (id, "/"));
         Self(format!("main:{replay}{slash}{task}:{node}").into())
     }
 
-    /// Whether it is a task in a replay: no other member runs that.
+    /// True for a task in a replay, which runs on one member only.
     pub fn is_replay(&self) -> bool {
         self.0.starts_with("main:") && self.0.contains('/')
     }
@@ -114,29 +106,28 @@ impl fmt::Display for Source {
 }
 
 impl Event {
-    /// A new event of `topic`, not collected yet.
     pub fn new(topic: Str, body: Arc<Body>) -> Self {
         Self { topic, previous: Level::Ok, hops: 0, version: 0, body }
     }
 
-    /// Reads the wire form; none if it is damaged.
+    /// Decodes the wire form. Returns `None` if it is damaged.
     pub fn from_wire(bytes: &[u8]) -> Option<Self> {
         let (event, rest) = model::wire::take_for(MEMORY_FACTOR, bytes).ok()?;
         rest.is_empty().then_some(event)
     }
 
-    /// The same event for another topic; `None` when it has made [`MAX_HOPS`] hops.
+    /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.
     pub fn published_to(&self, topic: Str) -> Option<Self> {
         let next = || Self { topic, previous: Level::Ok, hops: self.hops + 1, ..self.clone() };
         (self.hops < MAX_HOPS).then(next)
     }
 
-    /// True when the level differs from the one the topic had: `changed()` in a match.
+    /// True if the level differs from the previous one: `changed()` in a match.
     pub fn changed(&self) -> bool {
         self.previous != self.body.level
     }
 
-    /// Rough size in bytes, for the limits of queues.
+    /// Approximate size in bytes, for queue limits.
     pub fn weight(&self) -> usize {
         let body = &*self.body;
         let rows = match &body.data.series {
@@ -153,13 +144,13 @@ impl Event {
 }
 
 impl Body {
-    /// The details' text; default details are rendered each time.
+    /// Default details are rendered on each call.
     pub fn details(&self) -> Str {
         self.details.text(self)
     }
 
-    /// What a topic shows and stores of the event. Details that are rendered may be many times as long
-    /// as their data.
+    /// The part of the event that a topic shows and stores. The details are truncated because
+    /// rendering can make them many times larger than their data.
     pub fn state(&self) -> EventState {
         EventState {
             message: self.message.clone(),
@@ -170,7 +161,7 @@ impl Body {
         }
     }
 
-    /// The rows as tables; the row of a point is made up here.
+    /// The event's rows. For a stream point, the row is built here.
     pub fn rows(&self) -> Arc<[SeriesRow]> {
         match &self.data.series {
             Series::Rows(rows) => Arc::clone(rows),

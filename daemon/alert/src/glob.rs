@@ -1,18 +1,19 @@
-//! Patterns over ids, as Go's `path.Match` has them: `*` (not `/`), `?`, `[a-z]`, `[^…]`, `\x`.
+//! Patterns with the syntax of Go's `path.Match`: `*` (except `/`), `?`, `[a-z]`, `[^…]`, `\x`.
 
-/// Characters of an id that a pattern may look at, again after each `*`; then the id does not match.
+/// Maximum number of character comparisons, including backtracking. Beyond it, the id does not
+/// match.
 const MAX_STEPS: usize = 1 << 16;
 
-/// A parsed pattern; it matches whole ids. The empty pattern matches everything.
+/// A pattern that matches whole ids. The empty pattern matches everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Glob(Vec<Part>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Part {
     Char(char),
-    /// Any one character but `/`.
+    /// Any single character except `/`.
     One,
-    /// Any number of characters but `/`.
+    /// Any number of characters except `/`.
     Many,
     Set {
         negated: bool,
@@ -20,13 +21,11 @@ enum Part {
     },
 }
 
-/// A pattern that cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("syntax error in pattern")]
 pub struct BadPattern;
 
 impl Glob {
-    /// Parses a pattern; empty means everything.
     pub fn parse(pattern: &str) -> Result<Self, BadPattern> {
         if pattern.is_empty() {
             return Ok(Self::any());
@@ -46,17 +45,17 @@ impl Glob {
         Ok(Self(parts))
     }
 
-    /// The pattern that matches every id, slashes included.
+    /// Matches every id, even one with slashes.
     pub fn any() -> Self {
         Self(Vec::new())
     }
 
-    /// Whether the whole `id` matches.
+    /// True if the whole `id` matches.
     pub fn matches(&self, id: &str) -> bool {
         if self.0.is_empty() {
             return true;
         }
-        // Where to go on when a `*` has to take one character more.
+        // The backtracking point: the last `*`, and the text that it has not consumed.
         let mut again: Option<(usize, &str)> = None;
         let (mut at, mut rest) = (0, id);
         for _ in 0..MAX_STEPS {

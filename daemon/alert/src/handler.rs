@@ -1,11 +1,11 @@
-//! The kinds of handlers: one file each, with all that belongs to it.
+//! The kinds of handlers, one per file.
 //!
 //! To add one:
-//! 1. Copy `handler/slack.rs`. Its table serves scripts, topic handlers and checks; `render` is pure.
-//! 2. Name the file and its static below, a line each.
-//! 3. Its section of `kapacitor.conf` stands in `daemon/src/config/schema`; it is built when the kind is.
-//! 4. Name it in `docs/tickscript.md`, and take its cases off `e2e/conformance/missing.txt`.
-//! 5. Only one that speaks a new protocol needs more: a [`HandlerRequest`], and the code that makes it in `daemon/src/deliver`.
+//! 1. Copy `handler/slack.rs`. Its table declares the options for scripts and topic handlers, and
+//!    its section of `kapacitor.conf`. `render` is a pure function.
+//! 2. Add the module and its static to the lists below.
+//! 3. Document it in `docs/tickscript.md` and `docs/configure.md`, and run `make generated`.
+//! 4. For a new protocol, add a [`HandlerRequest`] and send it in `daemon/src/deliver`.
 
 #![expect(clippy::unnecessary_wraps, reason = "all kinds share the type of `Work::Send`")]
 
@@ -61,7 +61,6 @@ pub use request::{HandlerRequest, Http, KafkaRecord, Mail, MqttMessage};
 use sample::Sample;
 pub use sections::Sections;
 
-/// All kinds.
 pub static KINDS: &[&HandlerKind] = &[
     &aggregate::AGGREGATE,
     &alerta::ALERTA,
@@ -97,17 +96,14 @@ pub fn sections() -> impl Iterator<Item = &'static ConfigSection> + Clone {
     KINDS.iter().filter_map(|kind| kind.section.as_ref())
 }
 
-/// A kind with options that fit it.
+/// A kind of handler with validated options.
 #[derive(Clone, Debug)]
 pub struct Action {
-    /// The kind.
     pub kind: &'static HandlerKind,
-    /// What the user set.
     pub options: Options,
 }
 
 impl Action {
-    /// Checks a kind and its options.
     pub fn parse(kind: &str, options: &Map<String, Value>) -> Result<Self, KindError> {
         let found = KINDS.iter().copied().find(|known| known.name == kind);
         let kind = found.ok_or_else(|| KindError::Unknown(kind.to_owned()))?;
@@ -116,18 +112,18 @@ impl Action {
         Ok(Self { kind, options })
     }
 
-    /// True for what only moves events between topics: it runs on every owner of a cluster, also for
-    /// events that are not for the outside, and is no part of delivery.
+    /// True if it only moves events between topics. Such handlers run on every member and bypass
+    /// delivery.
     pub fn is_internal(&self) -> bool {
         matches!(self.kind.work, Work::Collect)
     }
 
-    /// How many first attempts may run at a time. A file keeps the order of the topic.
+    /// The number of concurrent first attempts. A log file keeps the order of the topic.
     pub fn parallel(&self) -> usize {
         if self.kind.name == "log" { 1 } else { crate::DeliveryLimits::PARALLEL }
     }
 
-    /// The topics it collects events under.
+    /// The topics that it publishes to.
     pub fn targets(&self) -> Vec<&str> {
         match self.kind.work {
             Work::Collect => {

@@ -1,7 +1,7 @@
-//! The history of alerts: what became of each on its way to every handler.
+//! The history of alerts: the outcome of each alert at each handler.
 //!
-//! Members write records, each about one alert. Records of the same alert are merged, whichever file or member they
-//! come from.
+//! Members write records, each about one alert. Records of the same alert are merged across files
+//! and members.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -15,71 +15,61 @@ use crate::event::{head, text_of};
 use crate::silence::{fits, time};
 use crate::{Body, Level};
 
-/// Longest message that is kept, in bytes.
+/// Maximum size of a stored message, in bytes.
 const MAX_MESSAGE: usize = 2 << 10;
 
-/// Bytes of tags, and of fields, that are kept; the first ones stay.
+/// Maximum size of the stored tags, and of the stored fields, in bytes. The first ones are kept.
 const MAX_DATA: usize = 1 << 10;
 
-/// Steps that comparing one record with the patterns of a query may take.
+/// Maximum number of steps to match one record against the patterns of a query.
 const MAX_STEPS: usize = 1 << 14;
 
-/// News of an alert, to be recorded.
+/// New information about an alert, to be recorded.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlertUpdate {
-    /// The alert.
     pub body: Arc<Body>,
-    /// It was raised just now.
+    /// True if the alert was just raised.
     pub is_raised: bool,
-    /// What is new at handlers, at least one thing.
+    /// The changes at handlers; at least one.
     pub deliveries: Vec<DeliveryRecord>,
 }
 
-/// An alert, and what is known of its deliveries.
+/// An alert and its known deliveries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AlertRecord {
-    /// When a member first wrote of it, by that member's clock.
+    /// When a member first recorded it, by that member's clock.
     #[serde(with = "time")]
     pub raised: Time,
-    /// Time of the data that raised it.
+    /// The time of the data that raised it.
     #[serde(with = "time")]
     pub time: Time,
-    /// Its level.
     pub level: Level,
-    /// Its id.
     pub id: Str,
-    /// The task that raised it.
     pub task: Str,
-    /// Its message.
     pub message: Str,
-    /// Tags of the data.
     pub tags: BTreeMap<Str, Str>,
-    /// Fields of the point that decided the level.
+    /// Fields of the point that determined the level.
     pub fields: BTreeMap<Str, Json>,
-    /// What became of it at each handler.
     pub deliveries: Vec<DeliveryRecord>,
 }
 
-/// What became of an alert at one handler.
+/// The state of an alert at one handler.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeliveryRecord {
-    /// The topic.
     pub topic: Str,
     /// The handler's id in the topic; empty for [`DeliveryState::Unhandled`] and [`DeliveryState::Inhibited`].
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub handler: Str,
-    /// How far it came.
     pub state: DeliveryState,
-    /// Since when.
+    /// When it reached this state.
     #[serde(with = "time")]
     pub at: Time,
-    /// The member that did this. Empty: the one that wrote the record.
+    /// The member that acted. Empty: the member that wrote the record.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub member: Str,
-    /// Attempts that this member made.
+    /// The number of attempts by this member.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub attempts: u32,
-    /// Why.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
@@ -89,30 +79,27 @@ fn is_zero(n: &u32) -> bool {
     *n == 0
 }
 
-/// How far an alert came at a handler. Of two states of one delivery the greater one counts; the last three are ends,
-/// and stay beside each other.
+/// The progress of a delivery. When records are merged, the greater state wins. The last three
+/// states are final, and all of them are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DeliveryState {
     /// The topic has no handler that sends anything.
     Unhandled,
-    /// It waits to be sent.
+    /// Waiting to be sent.
     Waiting,
-    /// The receiver does not take it now. It is tried again.
+    /// An attempt failed and will be retried.
     Failing,
-    /// Another member is done with it, and knows how it went.
+    /// Another member has finished it and knows the outcome.
     Done,
-    /// The handler's `match` does not want it.
+    /// The handler's `match` rejected it.
     Filtered,
-    /// A silence holds it back.
     Silenced,
-    /// Another alert inhibits it.
+    /// Suppressed by another alert.
     Inhibited,
-    /// It could not be sent within `delivery-timeout`.
+    /// Not sent within `delivery-timeout`.
     GivenUp,
-    /// The receiver refused it.
     Refused,
-    /// The receiver has it.
     Sent,
 }
 
@@ -129,7 +116,7 @@ impl DeliveryRecord {
 }
 
 impl AlertRecord {
-    /// What is kept of an alert.
+    /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
         let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);
         let (mut tags, mut fields) = (MAX_DATA, MAX_DATA);
@@ -162,7 +149,7 @@ impl AlertRecord {
         (self.time, self.level, self.task.clone(), self.id.clone())
     }
 
-    /// Takes over what another record of the same alert knows.
+    /// Merges another record of the same alert into this one.
     pub fn merge(&mut self, other: Self) {
         self.raised = self.raised.min(other.raised);
         for new in other.deliveries {
@@ -182,7 +169,7 @@ impl AlertRecord {
     }
 }
 
-/// Whether there is room for both; takes it.
+/// Deducts the size of name and value from `room`. Returns false if they do not fit.
 fn fit_in(room: &mut usize, name: &str, value: &str) -> bool {
     let rest = room.checked_sub(name.len() + value.len());
     *room = rest.unwrap_or(0);
@@ -200,13 +187,13 @@ fn json_of(value: &Value) -> Json {
     }
 }
 
-/// Which alerts somebody asks for. Patterns are those of silences.
+/// Selects alerts. Patterns have the syntax of silences.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HistoryQuery {
-    /// Raised then or later.
+    /// Raised at or after this time.
     #[serde(with = "time")]
     pub since: Time,
-    /// Raised then or before.
+    /// Raised at or before this time.
     #[serde(with = "time")]
     pub until: Time,
     /// Pattern of topics.
@@ -217,14 +204,14 @@ pub struct HistoryQuery {
     pub alert: String,
     /// Patterns of tags.
     pub tags: BTreeMap<String, String>,
-    /// Of this level only.
+    /// Only alerts of this level.
     pub level: Option<Level>,
-    /// Only the newest of them, so many.
+    /// The maximum number of alerts; the newest are kept.
     pub limit: usize,
 }
 
 impl HistoryQuery {
-    /// Whether a record is asked for, but for its time.
+    /// True if the record matches, ignoring the time range.
     pub fn matches(&self, record: &AlertRecord) -> bool {
         let mut steps = MAX_STEPS;
         let mut fits = |pattern: &str, text: &str| fits(pattern, text, &mut steps);
@@ -238,19 +225,20 @@ impl HistoryQuery {
     }
 }
 
-/// The alerts that were asked for.
+/// The result of a query.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct History {
     /// Oldest first.
     pub history: Vec<AlertRecord>,
-    /// Older ones were left out, as there were more than the limit.
+    /// True if older alerts were omitted because of the limit.
     pub more: bool,
-    /// Members that did not answer. Only they know how some deliveries went.
+    /// Members that did not respond. The outcomes of their deliveries may be missing.
     pub unanswered: Vec<String>,
 }
 
 impl History {
-    /// Merges records of the same alert. Those of one member come in the order in which it wrote them.
+    /// Merges records of the same alert. The records of each member must be in the order they were
+    /// written.
     pub fn collect(query: &HistoryQuery, records: impl IntoIterator<Item = AlertRecord>) -> Self {
         let (mut found, mut more) = (BTreeMap::new(), false);
         let asked = query.since..=query.until;
@@ -280,7 +268,7 @@ mod tests {
     use super::*;
     use crate::data::tests::body;
 
-    /// An alert raised at second `time`; deliveries as handler, state and second.
+    /// An alert raised at second `time`. Deliveries are given as handler, state and second.
     fn record(time: i64, deliveries: &[(&str, DeliveryState, i64)]) -> AlertRecord {
         let delivery = |(handler, state, at): &(&str, DeliveryState, i64)| {
             DeliveryRecord::new(&"cpu".into(), (*handler).into(), *state, Time(*at * 1_000_000_000))
@@ -293,7 +281,7 @@ mod tests {
         HistoryQuery { until: Time(100_000_000_000), limit: 10, ..HistoryQuery::default() }
     }
 
-    /// The alerts that are found, by their seconds, with the state of each delivery.
+    /// The matching alerts: their time in seconds, and the state of each delivery.
     fn found(query: &HistoryQuery, records: &[AlertRecord]) -> Vec<(i64, Vec<DeliveryState>)> {
         let history = History::collect(query, records.iter().cloned()).history.into_iter();
         let states = |r: AlertRecord| r.deliveries.iter().map(|d| d.state).collect();
@@ -309,9 +297,9 @@ mod tests {
                 vec![("a", Waiting, 1), ("a", Done, 3)],
                 vec![Sent],
             ),
-            // That one is gone.
+            // The sender is gone.
             (vec![], vec![("a", Waiting, 1), ("a", Done, 3)], vec![Done]),
-            // Both have sent it.
+            // Both sent it.
             (vec![("a", Sent, 2)], vec![("a", Sent, 3)], vec![Sent, Sent]),
             (
                 vec![("a", Failing, 1)],

@@ -6,13 +6,14 @@ use std::sync::{Arc, PoisonError, RwLock};
 use model::{Str, Tags};
 use rustc_hash::FxHashMap;
 
-/// All inhibitors of a member. Cloning shares; asking costs one atomic load while none is on.
+/// All inhibitors of a member. Clones share their state. While none is active, a check costs one
+/// atomic load.
 #[derive(Clone, Debug, Default)]
 pub struct Inhibitors(Arc<Registry>);
 
 #[derive(Debug, Default)]
 struct Registry {
-    /// How many inhibitors are on.
+    /// The number of active inhibitors.
     active: AtomicUsize,
     by_category: RwLock<FxHashMap<Str, Vec<Shape>>>,
 }
@@ -21,11 +22,11 @@ struct Registry {
 #[derive(Debug)]
 struct Shape {
     keys: Vec<Str>,
-    /// Tag values that are suppressed now, and by how many inhibitors.
+    /// The tag values that are currently suppressed, with the number of inhibitors for each.
     on: FxHashMap<Tags, usize>,
 }
 
-/// One inhibitor: a group of an alert node and one of its `.inhibit` calls. It ends when dropped.
+/// One `.inhibit` call for one group of an alert node. Dropping it ends the inhibition.
 #[derive(Debug)]
 pub struct Inhibitor {
     registry: Arc<Registry>,
@@ -35,13 +36,13 @@ pub struct Inhibitor {
 }
 
 impl Inhibitors {
-    /// An inhibitor, off at first: it suppresses events of `category` that carry all of `tags` with
-    /// the same values (an absent tag counts as empty).
+    /// Creates an inactive inhibitor. When active, it suppresses events of `category` that have the
+    /// same values for all `tags`. A missing tag counts as empty.
     pub fn register(&self, category: Str, tags: Tags) -> Inhibitor {
         Inhibitor { registry: Arc::clone(&self.0), category, tags, on: false }
     }
 
-    /// Whether an event of `category` with `tags` is suppressed now.
+    /// True if an event of `category` with `tags` is currently suppressed.
     pub fn is_inhibited(&self, category: &str, tags: &Tags) -> bool {
         if self.0.active.load(Ordering::Acquire) == 0 {
             return false;
@@ -53,7 +54,7 @@ impl Inhibitors {
     }
 }
 
-/// The tags named by `keys`; absent ones are empty.
+/// The tags named by `keys`. Missing ones are empty.
 fn restrict(tags: &Tags, keys: &[Str]) -> Tags {
     keys.iter()
         .map(|key| (key.clone(), tags.get(key).cloned().unwrap_or_else(|| "".into())))
@@ -61,7 +62,6 @@ fn restrict(tags: &Tags, keys: &[Str]) -> Tags {
 }
 
 impl Inhibitor {
-    /// Switches it.
     pub fn set(&mut self, on: bool) {
         if on == self.on {
             return;

@@ -1,17 +1,16 @@
-//! JSON as Go's `encoding/json` writes it: HTML-safe, floats shortest. Appends to a `String`, so
-//! that one buffer serves a whole document.
+//! JSON as Go's `encoding/json` writes it: HTML-safe, with shortest floats. All functions append to
+//! a `String`, so a document needs only one buffer.
 
 use std::fmt::Write as _;
 
 use model::{Str, Tags, Time, Value};
 
-/// Something that is written as one JSON document: a point or a batch in row form.
+/// A point or batch that can be appended as one JSON document in row form.
 pub trait Document {
-    /// Appends the document.
     fn write_json(&self, out: &mut String);
 }
 
-/// The first byte of U+2028, U+2029 and of other characters of three bytes.
+/// The first byte of U+2028, U+2029 and some other three-byte characters.
 const FIRST_OF_SEPARATORS: u8 = 0xe2;
 
 /// Appends `text` as a JSON string: `< > &` and the line separators U+2028, U+2029 are escaped.
@@ -54,16 +53,15 @@ pub(crate) fn write_string(out: &mut String, text: &str) {
     out.push('"');
 }
 
-/// Appends an integer.
 pub(crate) fn write_int(out: &mut String, value: i64) {
     let _ = write!(out, "{value}");
 }
 
-/// Largest magnitude below which every integral float is written as an integer.
+/// Integral floats below this magnitude are written as integers.
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
-/// Appends a float: shortest digits that read back the same; exponent form below 1e-6 and from 1e21
-/// (`1e-7`, `1e+21`). What JSON cannot say (NaN, infinities) becomes `null`.
+/// Appends a float with the fewest digits that round-trip, in exponent form below 1e-6 and from
+/// 1e21 (`1e-7`, `1e+21`). NaN and infinities become `null`.
 pub(crate) fn write_float(out: &mut String, value: f64) {
     if !value.is_finite() {
         out.push_str("null");
@@ -84,7 +82,6 @@ pub(crate) fn write_float(out: &mut String, value: f64) {
     }
 }
 
-/// Appends a field value.
 pub fn write_value(out: &mut String, value: &Value) {
     match value {
         Value::Float(f) => write_float(out, *f),
@@ -96,7 +93,7 @@ pub fn write_value(out: &mut String, value: &Value) {
     }
 }
 
-/// Appends a time as a string: RFC 3339, nanoseconds with trailing zeros cut, `Z`.
+/// Appends a time as an RFC 3339 string in UTC, without trailing zeros.
 pub(crate) fn write_time(out: &mut String, time: Time) {
     let _ = write!(out, "\"{time}\"");
 }

@@ -1,28 +1,24 @@
-//! How bad things are: OK, INFO, WARNING, CRITICAL.
+//! Alert levels: OK, INFO, WARNING, CRITICAL.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-/// The level of an event, an alert node's group or a topic. Ordered: OK is lowest.
+/// The level of an event, a group or a topic. OK is the lowest.
 ///
-/// As JSON it is its upper-case name, on compact wires its number (0…3).
+/// JSON uses the upper-case name, binary formats the number (0…3).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Level {
-    /// Nothing is wrong; an event of this level is a recovery.
+    /// An event of this level is a recovery.
     #[default]
     Ok = 0,
-    /// Worth knowing.
     Info = 1,
-    /// Worth a look.
     Warning = 2,
-    /// Worth waking somebody.
     Critical = 3,
 }
 
-/// A text that names no level.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown alert level '{0}'")]
 pub struct InvalidLevel(String);
@@ -31,7 +27,6 @@ impl Level {
     /// All levels, lowest first.
     pub const ALL: [Self; 4] = [Self::Ok, Self::Info, Self::Warning, Self::Critical];
 
-    /// The upper-case name: `OK INFO WARNING CRITICAL`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Ok => "OK",
@@ -41,17 +36,16 @@ impl Level {
         }
     }
 
-    /// The number that lambdas see: 0…3.
+    /// The value in lambdas: 0…3.
     pub const fn number(self) -> u8 {
         self as u8
     }
 
-    /// The level of a number, if there is one.
     pub fn from_number(n: u8) -> Option<Self> {
         Self::ALL.get(usize::from(n)).copied()
     }
 
-    /// Parses the `min-level` parameter: any case, a prefix of a name is enough, empty is OK.
+    /// Parses the `min-level` parameter: a case-insensitive prefix of a name. Empty means OK.
     pub fn parse_min(text: &str) -> Result<Self, InvalidLevel> {
         let upper = text.to_uppercase();
         let found = Self::ALL.into_iter().find(|level| level.name().starts_with(&upper));
@@ -65,7 +59,7 @@ impl fmt::Display for Level {
     }
 }
 
-/// Any case, the whole name.
+/// Accepts the whole name in any case.
 impl FromStr for Level {
     type Err = InvalidLevel;
 

@@ -1,13 +1,12 @@
-//! Alerts: levels, events, topics with their states, handler specs, and the delivery of events to
-//! handlers.
+//! Alerts: levels, events, topics and their states, handlers, and the delivery of events.
 //!
-//! Layer 2. Imports `model`, `tick` and `template`. It judges and remembers; it sends nothing: single
-//! attempts are made by the daemon, which is told by [`Delivery`] what to attempt and when. Which
-//! member of a cluster acts is decided in `dedup`, not here.
+//! Layer 2; imports `model`, `tick` and `template`. This crate sends nothing: [`Delivery`] decides
+//! the timing of attempts, and the daemon makes the attempts. `dedup` decides which member of a
+//! cluster sends an event.
 //!
-//! Start with [`Event`] (what an alert node raises), [`Topics`] (last states), [`HandlerSpec`] and
-//! [`Handler`] (what users define), [`Delivery`] (what is pending). [`json`] and [`SeriesRow`] write JSON
-//! as Go's encoder does and are used by every part that shows data.
+//! Start with [`Event`] (raised by an alert node), [`Topics`] (last states), [`HandlerSpec`] and
+//! [`Handler`] (defined by users) and [`Delivery`] (pending events). [`json`] and [`SeriesRow`]
+//! write JSON as Go does, for all parts that show data.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod level;

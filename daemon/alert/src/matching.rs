@@ -1,8 +1,8 @@
-//! `match`: the lambda that selects which events a handler gets.
+//! `match`: the lambda that selects the events of a handler.
 //!
-//! References are tags of the event; the functions are `changed() level() name() taskName()
-//! alertDuration()` and every ordinary one; the constants are the levels. `now()` is the event's
-//! time, so that every member judges alike.
+//! References are tags of the event, and the levels are constants. In addition to the usual
+//! functions there are `changed()`, `level()`, `name()`, `taskName()` and `alertDuration()`.
+//! `now()` is the event's time, so that all members get the same result.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,11 +13,11 @@ use tick::limit::Work;
 
 use crate::Event;
 
-/// Bytes of text that a match may look at for each event: less than other lambdas, as one thread decides for all
-/// handlers.
+/// Bytes of text that a match may process per event. This is less than for other lambdas because
+/// one thread evaluates all matches.
 const MAX_WORK: usize = 1 << 20;
 
-/// A compiled match expression. Cloning shares the state of stateful functions.
+/// A compiled match expression. Clones share the state of stateful functions.
 #[derive(Clone)]
 pub struct Match {
     text: Arc<str>,
@@ -25,7 +25,7 @@ pub struct Match {
     state: Arc<Mutex<FunctionState>>,
 }
 
-/// What a match knows beside the ordinary functions.
+/// The additional functions and constants of a match.
 const EXTRA: Extra = Extra {
     functions: &[
         ("changed", LKind::Bool),
@@ -38,8 +38,7 @@ const EXTRA: Extra = Extra {
 };
 
 impl Match {
-    /// Compiles a match; the error is the whole text (`invalid match expression: …` for what cannot
-    /// be parsed).
+    /// The error is a complete message.
     pub fn compile(text: &str) -> Result<Self, String> {
         let lambda =
             tick::parse_lambda(text).map_err(|e| format!("invalid match expression: {e}"))?;
@@ -48,7 +47,7 @@ impl Match {
         Ok(Self { text: text.into(), code, state: Arc::default() })
     }
 
-    /// Whether the handler gets the event. An error (absent tag, result that is not boolean) means no.
+    /// True if the handler gets the event. Callers treat an error, such as a missing tag, as false.
     pub fn matches(&self, event: &Event) -> Result<bool, String> {
         let zone = jiff::tz::TimeZone::UTC;
         let env = Env { now: event.body.time, zone: &zone, seed: 0, work: &Work::new(MAX_WORK) };
@@ -99,7 +98,7 @@ mod tests {
 
     #[test]
     fn matches_judge_tags_levels_and_changes() {
-        // A CRITICAL event of task `al` over `kiln,bay=a`; the topic did not know it.
+        // A CRITICAL event of task `al` over `kiln,bay=a`, new to the topic.
         let event = event("t", "x", Level::Critical, 5);
         for (text, wanted) in [
             ("changed() == TRUE", Ok(true)),
@@ -133,7 +132,7 @@ mod tests {
         }
     }
 
-    /// The event comes again after a restart: it must not end the member each time.
+    /// The event is replayed after a restart, so it must not crash the member.
     #[test]
     fn a_match_that_takes_any_memory_or_time_is_an_error_of_the_event() {
         let by = "x".repeat(1_000);

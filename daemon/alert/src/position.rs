@@ -4,18 +4,20 @@ use model::{Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-/// Ids whose last position is remembered at least; one that was forgotten begins anew with its event's time.
+/// The last position of at least this many ids is remembered. A forgotten id restarts at the time
+/// of its next event.
 const REMEMBERED: usize = 8_192;
 
-/// Where an event stands among those of its id: they are delivered in this order, and whatever stands at or before one
-/// that was delivered is over. All members that see the same points compute the same positions.
+/// The position of an event among those with the same id. Events are delivered in this order, and a
+/// delivered event supersedes all earlier ones. Members that see the same points compute the same
+/// positions.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Position {
-    /// The event's time; of an event that came late, that of the newest one before it.
+    /// The event's time. A late event has the time of the newest event before it.
     pub time: Time,
-    /// Counts the events of one time, from 0.
+    /// Numbers the events with the same time, from 0.
     pub number: u32,
 }
 
@@ -23,7 +25,7 @@ impl Position {
     /// Before all others.
     pub const FIRST: Self = Self { time: Time(i64::MIN), number: 0 };
 
-    /// The position of an event of that time which was raised after this one.
+    /// The position of the following event, which has the given time.
     pub fn next(self, time: Time) -> Self {
         if time > self.time {
             Self { time, number: 0 }
@@ -33,7 +35,7 @@ impl Position {
     }
 }
 
-/// Gives the events of one source (an alert node, an aggregate) their positions.
+/// Assigns positions to the events of one alert node or aggregate.
 #[derive(Debug, Default)]
 pub struct Positions {
     recent: FxHashMap<Str, Position>,

@@ -13,14 +13,12 @@ use crate::{RowValues, SeriesRow, template_value};
 /// is not rendered.
 #[derive(Debug)]
 pub enum RowTemplate {
-    /// Text without actions.
     Plain(String),
-    /// Parsed.
     Parsed(Template),
 }
 
 impl RowTemplate {
-    /// Parses; `name` stands in error texts. A template that fails with any row is refused.
+    /// `name` appears in error messages. Rejects a template that would fail for every row.
     pub fn parse(name: &str, text: &str, zone: &TimeZone) -> Result<Self, String> {
         if !text.contains("{{") {
             return Ok(Self::Plain(text.to_owned()));
@@ -31,7 +29,7 @@ impl RowTemplate {
         Ok(Self::Parsed(template))
     }
 
-    /// Renders over a row, which is made only when it is needed.
+    /// Calls `row` only if the template needs it.
     pub fn render(&self, row: impl Fn() -> SeriesRow) -> Result<String, String> {
         match self {
             Self::Plain(text) => Ok(text.clone()),
@@ -40,7 +38,7 @@ impl RowTemplate {
     }
 }
 
-/// A row as templates see it.
+/// A row as template data.
 struct RowObject(SeriesRow);
 
 impl Object for RowObject {

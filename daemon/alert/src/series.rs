@@ -1,4 +1,4 @@
-//! SeriesRow form: how points and batches look in JSON (`name`, `tags`, `columns`, `values`).
+//! The row form of points and batches in JSON: `name`, `tags`, `columns`, `values`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,25 +9,25 @@ use serde::{Deserialize, Serialize};
 use crate::event::{pair, text_of};
 use crate::json;
 
-/// The data an event carries, as the handlers see it.
+/// The data of an event, as handlers receive it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Series {
-    /// One row made of the event's own name, tags, fields and time: the event of a stream point.
+    /// For a stream point: one row, built from the event's name, tags, fields and time.
     Point,
-    /// Rows: one for the event of a batch, several for an aggregate's summary.
+    /// One row for a batch, or several for an aggregate's summary.
     Rows(Arc<[SeriesRow]>),
 }
 
 /// A table: points that share name and tags.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SeriesRow {
-    /// Measurement; left out of the JSON when empty.
+    /// The measurement. Omitted from JSON if empty.
     pub name: Str,
-    /// Point: all tags. Batch: the group's tags. Left out when empty.
+    /// All tags of a point, or the group tags of a batch. Omitted from JSON if empty.
     pub tags: Tags,
     /// Column names after `time`, sorted bytewise.
     pub columns: Arc<[Str]>,
-    /// One entry per point, in order of arrival. Without any, the JSON has neither columns nor values.
+    /// One entry per point, in order of arrival. If empty, the JSON has neither columns nor values.
     pub values: Vec<RowValues>,
 }
 
@@ -36,17 +36,16 @@ pub struct SeriesRow {
 pub struct RowValues {
     /// The point's time, the first column.
     pub time: Time,
-    /// As long as the row's columns; [`Value::Nil`] where the point lacks the column.
+    /// One per column; [`Value::Nil`] if the point lacks the column.
     pub cells: Vec<Value>,
 }
 
 impl SeriesRow {
-    /// The row of a stream point: all its tags, all its fields.
+    /// The row of a stream point, with all its tags and fields.
     pub fn of_point(point: &Point) -> Self {
         Self::of_parts(&point.name, &point.tags, &point.fields, point.time)
     }
 
-    /// The row of what a stream point consists of.
     pub fn of_parts(name: &Str, tags: &Tags, fields: &Fields, time: Time) -> Self {
         Self {
             name: name.clone(),
@@ -59,8 +58,8 @@ impl SeriesRow {
         }
     }
 
-    /// The row of a batch: columns are the fields of its *first* point and that point's tags that are
-    /// not group tags. Later points yield null for columns they lack and lose what the first lacked.
+    /// The row of a batch. The columns are the fields and non-group tags of its *first* point.
+    /// Later points have null for missing columns, and lose additional ones.
     pub fn of_batch(batch: &Batch) -> Self {
         let tags = batch.group.tags();
         let Some(first) = batch.points.first() else {
@@ -128,19 +127,18 @@ impl SeriesRow {
         out.push('}');
     }
 
-    /// Rough size in memory, for limits.
+    /// Approximate size in memory, for limits.
     pub(crate) fn weight(&self) -> usize {
         self.head_weight() + self.values.iter().map(Self::line_weight).sum::<usize>()
     }
 
-    /// The part of [`Self::weight`] that all lines share.
+    /// The size without the lines.
     pub(crate) fn head_weight(&self) -> usize {
         let columns: usize = self.columns.iter().map(|column| 16 + column.len()).sum();
         let tags: usize = self.tags.iter().map(|(key, value)| pair(key, value)).sum();
         64 + self.name.len() + columns + tags
     }
 
-    /// The part of one line.
     pub(crate) fn line_weight(line: &RowValues) -> usize {
         32 + line.cells.iter().map(|cell| 24 + text_of(cell).len()).sum::<usize>()
     }

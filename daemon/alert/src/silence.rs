@@ -1,4 +1,4 @@
-//! Silences: for some time no handler gets the alerts that one matches. Their topics show them all the same.
+//! Silences: matching alerts are not sent to handlers for a period of time. Topics still show them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,19 +8,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Event, Topics};
 
-/// Longest text of a silence.
+/// Maximum size of each string in a silence, in bytes.
 const MAX_TEXT: usize = 1_000;
 
-/// Characters that all silences together may compare with those of an alert. If that is not enough, nothing holds the
-/// alert back.
+/// Maximum number of character comparisons per alert, for all silences together. Beyond it, the
+/// remaining silences do not match.
 const MAX_STEPS: usize = 1 << 20;
 
-/// A silence as it was defined. In patterns `*` stands for any text and `?` for any character; an empty one matches
-/// everything.
+/// In patterns, `*` matches any text and `?` any character. An empty pattern matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Silence {
-    /// Names it.
     pub id: String,
     /// Pattern of topics.
     pub topic: String,
@@ -28,39 +26,31 @@ pub struct Silence {
     pub task: String,
     /// Pattern of alert ids.
     pub alert: String,
-    /// Patterns of tags by their names; the alert must have them all.
+    /// Patterns by tag name. The alert must match all of them.
     pub tags: BTreeMap<String, String>,
-    /// From when on it holds.
     #[serde(with = "time")]
     pub begin: Time,
-    /// Until when.
     #[serde(with = "time")]
     pub end: Time,
-    /// Who wants it.
     pub author: String,
-    /// Why.
     pub comment: String,
 }
 
-/// Why a silence is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSilence {
-    /// It would match every alert, and does not say so.
+    /// Matching all alerts must be requested explicitly.
     #[error("a silence needs a topic, task, alert or tag; topic \"*\" silences everything")]
     MatchesAll,
-    /// A tag without a pattern, as of a variable that is not set.
+    /// Often caused by an unset shell variable.
     #[error("tag {0:?} has no value; use * to match any value")]
     NoValue(String),
-    /// It is over before it begins.
     #[error("the end of a silence must be after its beginning")]
     Times,
-    /// A text that is too long.
     #[error("{0} is longer than {MAX_TEXT} bytes")]
     TooLong(&'static str),
 }
 
 impl Silence {
-    /// Checks it.
     pub fn validate(&self) -> Result<(), InvalidSilence> {
         let tags = || self.tags.iter().flat_map(|(name, pattern)| [name, pattern]);
         let texts = [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)];
@@ -81,7 +71,7 @@ impl Silence {
         Ok(())
     }
 
-    /// How many alerts that are not OK now it is about. Those that are known from before a restart are not counted.
+    /// The number of firing alerts that it matches, except those restored after a restart.
     pub fn count(&self, topics: &Topics) -> usize {
         let mut steps = 16 * MAX_STEPS;
         topics.firing_events().filter(|event| self.matches(event, &mut steps)).count()
@@ -98,7 +88,7 @@ impl Silence {
     }
 }
 
-/// What it matches, in short.
+/// The patterns, in one line.
 impl fmt::Display for Silence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let given = [("topic", &self.topic), ("task", &self.task), ("alert", &self.alert)];
@@ -127,28 +117,26 @@ pub(crate) mod time {
     }
 }
 
-/// All silences.
 #[derive(Clone, Debug, Default)]
 pub struct Silences(BTreeMap<Str, Silence>);
 
 impl Silences {
-    /// Puts or replaces one.
     pub fn put(&mut self, id: &Str, silence: Silence) {
         self.0.insert(id.clone(), silence);
     }
 
-    /// Forgets one.
     pub fn remove(&mut self, id: &str) {
         self.0.remove(id);
     }
 
-    /// All, by id.
+    /// All silences, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &Silence> {
         self.0.values()
     }
 
-    /// Until when an event is held back that waits since `since`: the latest end of the silences that match it. It may
-    /// have passed, also before a restart: then the event's own time tells that it was silenced.
+    /// The latest end of the silences that hold back an event which has been waiting since `since`.
+    /// That end may be in the past, even before a restart: then the event's own time shows that it
+    /// was silenced.
     pub fn end_for(&self, event: &Event, since: Time, now: Time) -> Option<Time> {
         let holds = |silence: &&Silence| {
             let is_within = (silence.begin..silence.end).contains(&event.body.time);
@@ -160,13 +148,14 @@ impl Silences {
     }
 }
 
-/// Whether all of `text` fits a pattern; an empty one takes everything. Without `steps` left, it does not.
+/// True if the whole `text` matches the pattern, or the pattern is empty. False if `steps` run out.
 pub(crate) fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
     if pattern.is_empty() {
         return true;
     }
     let (mut pattern, mut text) = (pattern.chars(), text.chars());
-    // What comes after the last star, and the text that the star has not taken.
+    // The backtracking point: the pattern after the last `*`, and the text that it has not
+    // consumed.
     let mut star = None;
     while let Some(left) = steps.checked_sub(1) {
         *steps = left;

@@ -1,4 +1,4 @@
-//! Handler specs: what users define for a topic, as JSON and on the wire.
+//! Handler specs: the definitions of topic handlers.
 
 use std::fmt;
 
@@ -6,48 +6,44 @@ use model::check_name;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// A topic handler as it was defined. JSON form: `{id, topic, kind, options, match}`; missing members
-/// are empty, unknown ones ignored.
+/// A topic handler as the user defined it. The JSON form is `{id, topic, kind, options, match}`;
+/// missing members are empty and unknown ones are ignored.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HandlerSpec {
-    /// Names the handler within its topic.
     pub id: String,
-    /// The topic it listens to.
     pub topic: String,
-    /// What it does: `log`, `post`, ….
+    /// Such as `log` or `post`.
     pub kind: String,
-    /// Options of the kind, in order of key.
+    /// Sorted by key.
     #[serde(deserialize_with = "read_options")]
     pub options: Map<String, Value>,
-    /// A lambda that selects events; empty: all.
+    /// A lambda that selects events. Empty selects all.
     #[serde(rename = "match")]
     pub matching: String,
-    /// Whether its author had the permission `exec`. Set by the member that accepts the handler, whatever the
-    /// author sent.
+    /// True if its author had the permission `exec`. The member that accepts the handler sets this,
+    /// and ignores the value that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
 }
 
-/// Why a spec has no valid shape (HTTP: 400 `invalid handler spec: …`).
+/// A malformed spec (HTTP 400, `invalid handler spec: …`).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSpec {
-    /// The id or the topic is empty or has other characters.
+    /// The id or the topic is empty or has invalid characters.
     #[error("{0}")]
     Name(String),
-    /// No kind.
     #[error("handler Kind must not be empty")]
     Kind,
-    /// A text that is too long.
     #[error("handler spec is too large, at most {MAX_SPEC_BYTES} bytes are allowed")]
     TooLarge,
 }
 
-/// Longest JSON form of a spec.
+/// Maximum size of a spec as JSON.
 pub const MAX_SPEC_BYTES: usize = 64 * 1024;
 
 impl HandlerSpec {
-    /// The keys of its JSON form, and that of answers.
+    /// The keys of the JSON form, including the `link` of responses.
     pub const KEYS: [&str; 6] = ["id", "topic", "kind", "options", "match", "link"];
 
     /// Checks id, topic and kind. Options and match are checked by
@@ -65,12 +61,11 @@ impl HandlerSpec {
         Ok(())
     }
 
-    /// Reads the JSON form; the error is the text after `invalid handler json: `.
+    /// Callers prefix the error with `invalid handler json: `.
     pub fn from_json(text: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(text).map_err(|e| e.to_string())
     }
 
-    /// The JSON form, compact.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a spec is plain JSON")
     }

@@ -1,4 +1,4 @@
-//! Whatever comes from users and from the network is answered, never with a panic.
+//! Arbitrary input from users or the network never causes a panic.
 
 use proptest::prelude::*;
 

@@ -1,11 +1,10 @@
-//! A topic handler: a spec that was checked and compiled.
+//! A topic handler: a validated and compiled spec.
 
 use std::sync::Arc;
 
 use crate::handler::{Action, KindError};
 use crate::{Event, HandlerSpec, Match};
 
-/// A handler that can be asked whether it wants an event, and that says what to do with it.
 #[derive(Clone, Debug)]
 pub struct Handler {
     spec: Arc<HandlerSpec>,
@@ -13,28 +12,20 @@ pub struct Handler {
     matching: Option<Match>,
 }
 
-/// Why a spec cannot become a handler (HTTP: 500 `failed to create handler: …`).
+/// A spec that cannot be compiled (HTTP 500, `failed to create handler: …`).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandlerError {
-    /// Unknown kind or wrong options.
     #[error(transparent)]
     Kind(#[from] KindError),
-    /// The match does not compile.
     #[error("{0}")]
     Match(String),
-    /// It would collect events under the topic it listens to.
+    /// It would publish to the topic that it listens to.
     #[error("handler {handler:?} would publish events of topic {topic:?} to the same topic")]
-    Cycle {
-        /// Handler id.
-        handler: String,
-        /// Its topic.
-        topic: String,
-    },
+    Cycle { handler: String, topic: String },
 }
 
 impl Handler {
-    /// Checks kind and options and compiles the match. Shape (ids) is
-    /// [`HandlerSpec::validate`]'s matter.
+    /// Validates kind and options and compiles the match. [`HandlerSpec::validate`] checks the ids.
     pub fn compile(spec: Arc<HandlerSpec>) -> Result<Self, HandlerError> {
         let action = Action::parse(&spec.kind, &spec.options)?;
         if action.targets().contains(&spec.topic.as_str()) {
@@ -48,17 +39,15 @@ impl Handler {
         Ok(Self { spec, action, matching })
     }
 
-    /// The definition.
     pub fn spec(&self) -> &Arc<HandlerSpec> {
         &self.spec
     }
 
-    /// What it does.
     pub fn action(&self) -> &Action {
         &self.action
     }
 
-    /// Whether its match lets the event through. An error means no and is for the log.
+    /// True if the event passes the match. Callers log an error and treat it as false.
     pub fn wants(&self, event: &Event) -> Result<bool, String> {
         self.matching.as_ref().map_or(Ok(true), |matching| matching.matches(event))
     }

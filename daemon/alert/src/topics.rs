@@ -1,7 +1,7 @@
 //! Topics: the last state of every event id, per topic.
 //!
-//! A machine without time: [`Topics::collect`] per event, everything else on demand. What must be
-//! stored comes back as a value ([`Collected`]). Lists are sorted by id.
+//! Call [`Topics::collect`] for each event. A topic is *open* while it is listed by the API, and
+//! *closed* while its task is stopped. Lists are sorted by id.
 
 mod firing;
 
@@ -15,14 +15,13 @@ use serde::{Deserialize, Serialize};
 use crate::{Event, Glob, Level};
 pub use firing::{Firing, FiringEntry, FiringEvent};
 
-/// Most event ids whose state is OK that a topic remembers; beyond it the older half is forgotten.
+/// Maximum number of OK states per topic. Beyond it, the older half is forgotten.
 const MAX_OK_STATES: usize = 10_000;
 
-/// Most event ids that a topic remembers at all. Events of further ids are handled, but not
-/// remembered, and counted by [`Topics::overflowed`].
+/// Maximum number of states per topic. Events with further ids are handled but not stored, and are
+/// counted by [`Topics::overflowed`].
 const MAX_STATES: usize = 1_000_000;
 
-/// What one topic remembers.
 #[derive(Clone, Copy, Debug)]
 struct Limits {
     states: usize,
@@ -32,35 +31,30 @@ struct Limits {
 /// The last state of an event id, as shown and stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventState {
-    /// Event time.
     pub time: Time,
-    /// Level.
     pub level: Level,
-    /// Rendered message.
     pub message: Str,
-    /// Rendered details.
     pub details: Str,
-    /// How long it is or was not OK.
+    /// How long the alert has been active.
     pub duration: Duration,
 }
 
-/// What collecting an event came to.
+/// The result of [`Topics::collect`].
 #[derive(Clone, Debug)]
 pub struct Collected {
     /// The event with its previous level, for the topic's handlers.
     pub event: Arc<Event>,
-    /// False when the topic is full and this is a further event id.
+    /// False if the id is new and the topic is full.
     pub remembered: bool,
 }
 
-/// A topic in a list.
+/// The summary of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicStatus {
-    /// Topic id.
     pub id: Str,
-    /// Highest level of its events.
+    /// The highest level of its events.
     pub level: Level,
-    /// Events since the start of the daemon.
+    /// The number of events since the daemon started.
     pub collected: u64,
 }
 
@@ -70,7 +64,7 @@ pub struct Topics {
     persist: bool,
     limits: Limits,
     open: BTreeMap<Str, Topic>,
-    /// States of closed topics (tasks that were stopped), as they stand on disk.
+    /// The topics of stopped tasks, with their stored states.
     closed: BTreeMap<Str, Topic>,
     overflowed: u64,
     forgotten: u64,
@@ -80,7 +74,7 @@ pub struct Topics {
 struct Topic {
     collected: u64,
     states: FxHashMap<Str, Entry>,
-    /// How many states there are of each level.
+    /// The number of states per level.
     levels: [usize; 4],
 }
 
@@ -114,14 +108,14 @@ impl Entry {
 }
 
 impl Topics {
-    /// No topics. `persist` is `[alert] persist-topics`: whether a closed topic keeps its states.
+    /// `persist` is `[alert] persist-topics`. If it is true, a closed topic keeps its states.
     pub fn new(persist: bool) -> Self {
         let limits = Limits { states: MAX_STATES, ok: MAX_OK_STATES };
         let (open, closed) = (BTreeMap::new(), BTreeMap::new());
         Self { persist, limits, open, closed, overflowed: 0, forgotten: 0 }
     }
 
-    /// Takes an event in: notes its previous level, remembers its state, counts it.
+    /// Sets the event's previous level, stores its state and counts it.
     pub fn collect(&mut self, mut event: Event) -> Collected {
         let limits = self.limits;
         let topic = self.open_topic(&event.topic);
@@ -134,33 +128,33 @@ impl Topics {
         Collected { event, remembered }
     }
 
-    /// Whether a topic is that of an alert node without a `topic`, which is in the lists while its task runs.
+    /// True for the implicit topic of an alert node, which is open while its task runs.
     pub fn is_anonymous(topic: &str) -> bool {
         topic.starts_with("main:")
     }
 
-    /// Puts a state back: read from disk, taken from another topic, or from another member. Not
-    /// counted as collected. False when the topic is full.
+    /// Restores a state from disk, another topic or another member, without counting it as
+    /// collected. Returns false if the topic is full.
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) -> bool {
         let limits = self.limits;
         let put = self.open_topic(topic).put(id, Entry::Restored(state), limits);
         self.note(put)
     }
 
-    /// Counts what a topic could not remember, or forgot for it; whether it remembers.
+    /// Counts the result of `Topic::put`. Returns true if the state was stored.
     fn note(&mut self, put: Option<usize>) -> bool {
         self.overflowed += u64::from(put.is_none());
         self.forgotten += put.unwrap_or_default() as u64;
         put.is_some()
     }
 
-    /// Makes sure that the topic exists, as a handler or a task does.
+    /// Creates or reopens a topic.
     pub fn touch(&mut self, topic: &Str) {
         self.open_topic(topic);
     }
 
-    /// Takes a topic out of the lists; its states come back when it is touched again (they are
-    /// forgotten when topics are not persisted). False for an unknown topic.
+    /// Closes a topic. If topics are persisted, its states return when it is reopened. Returns
+    /// false if the topic is not open.
     pub fn close(&mut self, topic: &str) -> bool {
         let Some((id, mut topic)) = self.open.remove_entry(topic) else { return false };
         topic.forget_ok(0);
@@ -171,31 +165,31 @@ impl Topics {
         true
     }
 
-    /// Forgets a topic and its states. False for an unknown topic.
+    /// Deletes a topic and its states. Returns false for an unknown topic.
     pub fn delete(&mut self, topic: &str) -> bool {
         let open = self.open.remove(topic).is_some();
         self.closed.remove(topic).is_some() || open
     }
 
-    /// Level and time of an event id, as an alert node needs it for a group it sees first. Closed
-    /// topics answer too.
+    /// Level and time of an event id in an open or closed topic. Alert nodes need this for each new
+    /// group.
     pub fn level_of(&self, topic: &str, id: &str) -> Option<(Level, Time)> {
         let topic = self.open.get(topic).or_else(|| self.closed.get(topic))?;
         topic.states.get(id).map(|entry| (entry.level(), entry.time()))
     }
 
-    /// The state of an event id; closed topics answer too.
+    /// The state of an event id in an open or closed topic.
     pub fn stored(&self, topic: &str, id: &str) -> Option<EventState> {
         let topic = self.open.get(topic).or_else(|| self.closed.get(topic))?;
         topic.states.get(id).map(Entry::state)
     }
 
-    /// A topic that is in the lists.
+    /// An open topic.
     pub fn topic(&self, id: &str) -> Option<TopicStatus> {
         self.open.get_key_value(id).map(|(id, topic)| topic.status(id))
     }
 
-    /// Topics that are in the lists, by id.
+    /// The ids of all open topics, sorted.
     pub fn names(&self) -> impl Iterator<Item = &Str> {
         self.open.keys()
     }
@@ -212,7 +206,7 @@ impl Topics {
             .map(|(id, topic)| topic.status(id))
     }
 
-    /// States of a topic with at least level `min`; `None` for an unknown topic.
+    /// The states of at least level `min` in an open topic.
     pub fn events(&self, topic: &str, min: Level) -> Option<Vec<(Str, EventState)>> {
         let states = self.open.get(topic)?.states.iter().filter(|(_, entry)| entry.level() >= min);
         let mut states: Vec<_> = states.map(|(id, entry)| (id.clone(), entry.state())).collect();
@@ -220,17 +214,17 @@ impl Topics {
         Some(states)
     }
 
-    /// The state of an event id in a topic that is in the lists.
+    /// The state of an event id in an open topic.
     pub fn event(&self, topic: &str, id: &str) -> Option<EventState> {
         self.open.get(topic)?.states.get(id).map(Entry::state)
     }
 
-    /// How many events were not remembered because their topic was full.
+    /// The number of events that were not stored because their topic was full.
     pub fn overflowed(&self) -> u64 {
         self.overflowed
     }
 
-    /// How many OK states were forgotten because their topic had too many.
+    /// The number of OK states that were forgotten because their topic had too many.
     pub fn forgotten(&self) -> u64 {
         self.forgotten
     }
@@ -250,7 +244,7 @@ impl Topic {
         TopicStatus { id: id.clone(), level: self.level(), collected: self.collected }
     }
 
-    /// How many other states were forgotten for it; none when the topic is full.
+    /// Returns the number of OK states that were forgotten, or `None` if the topic is full.
     fn put(&mut self, id: Str, entry: Entry, limits: Limits) -> Option<usize> {
         let level = entry.level();
         if let Some(known) = self.states.get_mut(&id) {
@@ -267,7 +261,7 @@ impl Topic {
         Some(if is_much { self.forget_ok(limits.ok / 2) } else { 0 })
     }
 
-    /// Forgets OK states but for the `keep` newest; how many.
+    /// Forgets all OK states except the `keep` newest. Returns their number.
     fn forget_ok(&mut self, keep: usize) -> usize {
         if self.levels[0] <= keep {
             return 0;

@@ -1,17 +1,17 @@
-//! Addresses as `kapacitor.conf` spells them: `host:port`, `:port`, and nothing for "as bound".
+//! Network addresses in `kapacitor.conf`.
 
 use std::fmt;
 
-/// Where a listener binds: `:9092`, `127.0.0.1:9092`, `[::1]:0`, `localhost:9092`.
+/// A listen address: `:9092`, `127.0.0.1:9092`, `[::1]:0`, `localhost:9092`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listen {
-    /// `None` = all interfaces.
+    /// `None` means all interfaces.
     pub host: Option<String>,
-    /// 0 = any free port.
+    /// 0 means any free port.
     pub port: u16,
 }
 
-/// What peers are told; each missing part is taken from the listener or from `hostname`.
+/// An advertised address. Missing parts come from the listener or from `hostname`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advertise {
     pub host: Option<String>,
@@ -19,7 +19,7 @@ pub struct Advertise {
 }
 
 impl Listen {
-    /// Reads `host:port` or `:port`. The error is a fragment for "KEY: …".
+    /// Parses `host:port` or `:port`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let (host, port) = split(text)?;
         let port =
@@ -27,8 +27,8 @@ impl Listen {
         Ok(Self { host, port })
     }
 
-    /// Texts to bind in order of preference; the first that works wins. All interfaces means IPv6
-    /// and IPv4 where the machine has both, else IPv4.
+    /// The addresses to try, in order. All interfaces means dual-stack if the host supports it,
+    /// otherwise IPv4.
     pub fn candidates(&self) -> Vec<String> {
         match &self.host {
             None => vec![format!("[::]:{}", self.port), format!("0.0.0.0:{}", self.port)],
@@ -36,8 +36,8 @@ impl Listen {
         }
     }
 
-    /// The address to tell others: `advertise`, then the bound host unless it is a wildcard, then
-    /// `hostname`; the port is `advertise`'s or the one that was really bound.
+    /// The address for peers. The host is that of `advertise`, or else the bound host unless it is
+    /// a wildcard, or else `hostname`. The port is that of `advertise`, or else the bound port.
     pub fn advertised(&self, advertise: &Advertise, hostname: &str, bound_port: u16) -> String {
         let own = self.host.as_deref().filter(|h| !matches!(*h, "0.0.0.0" | "::"));
         let host = advertise.host.as_deref().or(own).unwrap_or(hostname);
@@ -47,7 +47,7 @@ impl Listen {
 }
 
 impl Advertise {
-    /// Reads ``, `host`, `host:port` or `:port`.
+    /// Parses `host`, `host:port`, `:port` or the empty string.
     pub fn parse(text: &str) -> Result<Self, String> {
         split(text).map(|(host, port)| Self { host, port })
     }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_advertised_falls_back_to_the_listener_then_to_hostname() {
+    fn the_advertised_address_falls_back_to_the_listener_then_to_hostname() {
         for (bind, advertise, expect) in [
             (":9090", "", "box:7"),
             ("0.0.0.0:9090", "", "box:7"),

@@ -1,8 +1,9 @@
-//! Keys of a cluster: cluster keys encrypt gossip, and admin keys sign changes of membership.
+//! Cluster keys, which encrypt traffic between members, and admin keys, which sign membership
+//! changes.
 //!
-//! A cluster key is 32 random bytes in base64 (`kapacitorctl keys generate`). An admin key is the
-//! public half of an Ed25519 pair, as base64 of its 32 bytes or as PEM. A key file holds one key a
-//! line (or PEM blocks); empty lines and lines that start with `#` are skipped.
+//! A cluster key is 32 random bytes in base64 (`kapacitorctl keys generate`). An admin key is an
+//! Ed25519 public key, in base64 or PEM. A key file has one key per line or PEM block; empty lines
+//! and lines that start with `#` are skipped.
 
 use std::fmt;
 use std::path::Path;
@@ -10,22 +11,21 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// Bytes of either kind of key.
 pub const KEY_BYTES: usize = 32;
 
-/// Largest key file that is read.
+/// Maximum size of a key file, in bytes.
 const FILE_LIMIT: u64 = 64 * 1024;
 
-/// What precedes the 32 bytes in the DER form of an Ed25519 public key (RFC 8410).
+/// The prefix of the 32 bytes in the DER form of an Ed25519 public key (RFC 8410).
 const ED25519_DER_PREFIX: [u8; 12] =
     [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 
-/// A symmetric key of the cluster; never printed.
+/// A symmetric key of the cluster. It is never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterKey([u8; KEY_BYTES]);
 
 impl ClusterKey {
-    /// Reads base64 of 32 bytes.
+    /// Parses 32 bytes in base64.
     pub fn parse(text: &str) -> Result<Self, String> {
         decode(text).map(Self)
     }
@@ -41,12 +41,12 @@ impl fmt::Debug for ClusterKey {
     }
 }
 
-/// The public Ed25519 key of somebody who may change membership.
+/// The Ed25519 public key of an administrator who may change membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AdminKey(pub [u8; KEY_BYTES]);
 
 impl AdminKey {
-    /// Reads base64 of 32 bytes, of the DER form, or a PEM block.
+    /// Parses the raw key or its DER form in base64, or a PEM block.
     pub fn parse(text: &str) -> Result<Self, String> {
         let body: String =
             text.lines().filter(|l| !l.starts_with("-----")).map(str::trim).collect();
@@ -71,7 +71,7 @@ pub fn read_admin_keys(path: &Path) -> Result<Vec<AdminKey>, String> {
 }
 
 fn decode(text: &str) -> Result<[u8; KEY_BYTES], String> {
-    // The text is secret: the message must not repeat it.
+    // The key is secret, so errors must not contain it.
     let not_base64 = "invalid key: expected base64, as `kapacitorctl keys generate` prints it";
     let bytes = STANDARD.decode(text.trim()).map_err(|_| not_base64)?;
     let wrong_size = |_| format!("invalid key: expected {KEY_BYTES} bytes, got {}", bytes.len());

@@ -1,4 +1,4 @@
-//! Files, environments and flags as users write them.
+//! Tests of files, environment variables and flags.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -217,7 +217,7 @@ fn templates_of_endpoints_are_checked_at_the_start() {
 }
 
 #[test]
-fn what_would_be_unsafe_to_ignore_stops_the_start() {
+fn invalid_settings_prevent_the_start() {
     for text in [
         "[http]\nauth-enabled = true",
         "[auth]\nenabled = true\nusers-file = \"/nowhere/users\"",
@@ -249,7 +249,7 @@ fn options_without_effect_are_named_if_they_ask_for_something() {
         ("[http]\nwrite-tracing = false\n[reporting]\nenabled = true", ""),
         ("[enterprise]\nlicense-key = \"x\"\nwhatever = 1", ""),
         ("[opentsdb]\nenabled = false\ndatabase = \"d\"\n[fluxtask]", ""),
-        // It is not enabled.
+        // No warning, because it is disabled.
         (kafka, ""),
         (
             &format!("[http]\nwrite-tracing = true\n{kafka}\nenabled = true"),
@@ -285,7 +285,7 @@ fn defaults_are_resolved() {
     );
 }
 
-/// Without it, a task that writes the statistics of tasks to `_kapacitor` would get its own points.
+/// Otherwise a task that writes task statistics to `_kapacitor` would receive its own points.
 #[test]
 fn excluded_subscriptions_add_to_the_default() {
     for (lines, expect) in
@@ -381,7 +381,7 @@ fn variables_that_set_nothing_are_named() {
             ("KAPACITOR_INFLUXDB_URLS_0", "http://x"),
             ("KAPACITOR_INFLUXDB_0_URLS_3", "http://x"),
             ("KAPACITOR_INFLUXDB_7_KAPACITOR_HOSTNAME", "x"),
-            // Not ours to judge: other tools, other programs, services of Kubernetes, the unset.
+            // No warnings for variables of other tools, Kubernetes services, or empty ones.
             ("KAPACITOR_URL", "http://x"),
             ("KAPACITOR_ADMIN_TOKEN", "x"),
             ("KAPACITOR_SERVICE_HOST", "10.0.0.1"),
@@ -470,7 +470,7 @@ fn flags_win_over_everything() {
 }
 
 #[test]
-fn influxdb_sends_points_as_the_http_api_speaks() {
+fn the_subscription_protocol_follows_the_http_api() {
     let https = "[http]\nhttps-enabled = true\nhttps-certificate = \"/c\"\n";
     for (text, protocol, warned) in [
         ("[[influxdb]]", Protocol::Http, false),
@@ -479,7 +479,7 @@ fn influxdb_sends_points_as_the_http_api_speaks() {
         (&format!("{https}[[influxdb]]\nsubscription-protocol = \"http\""), Protocol::Http, true),
         (&format!("{https}[[influxdb]]\nsubscription-protocol = \"udp\""), Protocol::Udp, false),
         ("[[influxdb]]\nsubscription-protocol = \"https\"", Protocol::Https, true),
-        // A proxy in between takes them.
+        // A proxy receives the points.
         (
             "[[influxdb]]\nsubscription-protocol = \"https\"\nhttp-port = 443",
             Protocol::Https,

@@ -1,4 +1,4 @@
-//! A user: name, password, and permissions.
+//! Users, their passwords and their permissions.
 
 use std::collections::BTreeSet;
 use std::str::FromStr as _;
@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::logging::Secret;
 
-/// Somebody who may log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     pub name: String,
@@ -16,17 +15,16 @@ pub struct User {
     pub password: Password,
 }
 
-/// Whether a user needs permissions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     #[default]
     Normal,
-    /// May do everything, whatever the permissions.
+    /// May do everything, regardless of permissions.
     Admin,
 }
 
-/// What a normal user may do; which paths each opens stands in `access.rs`.
+/// A permission of a normal user. `auth/access.rs` defines the paths that each one allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Permission {
@@ -34,13 +32,14 @@ pub enum Permission {
     Api,
     ConfigApi,
     WritePoints,
-    /// Define handlers that run programs or write to any file of the host. `all` does not hold it.
+    /// Allows handlers that run programs or write to any file on the host. `all` does not include
+    /// it.
     Exec,
     All,
 }
 
-/// The permissions of a user, as the original shows them: nothing stands for `none`, and `all` for
-/// everything together but `exec`, which the original does not have.
+/// The permissions of a user, normalized as in the original: `none` is omitted, and `all` replaces
+/// the full set. `exec`, which the original does not have, is always listed separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Permission>")]
 pub struct Permissions(BTreeSet<Permission>);
@@ -64,27 +63,25 @@ impl From<Vec<Permission>> for Permissions {
     }
 }
 
-/// How a user's password is known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Password {
-    /// Its bcrypt hash, `$2b$…`.
+    /// A bcrypt hash, `$2b$…`.
     Hash(Secret),
-    /// Itself, from a file that holds it so.
+    /// Plain text from the users file.
     Plain(Secret),
 }
 
 impl Password {
-    /// Reads a bcrypt hash; the error says what is wrong without showing it.
+    /// Validates a bcrypt hash. The error does not contain it.
     pub fn hashed(text: &str) -> Result<Self, &'static str> {
         let costs = 4..=31;
         match bcrypt::HashParts::from_str(text) {
             Ok(parts) if costs.contains(&parts.get_cost()) => Ok(Self::Hash(Secret::new(text))),
-            _ => Err("is no bcrypt hash (`htpasswd -nBC 10 NAME` prints one after the name)"),
+            _ => Err("is not a bcrypt hash (`htpasswd -nBC 10 NAME` prints one after the name)"),
         }
     }
 }
 
-/// Checks the name of a user.
 pub(crate) fn check_name(name: &str) -> Result<(), String> {
     model::check_name("username", name, "-.@_")
 }

@@ -6,7 +6,7 @@
 //!   password-hash: $2y$10$…
 //!   permissions: [write_points]
 //! ```
-//! It is read value by value, because what serde says of a wrong one may repeat a password.
+//! The values are read one by one, because serde's error messages could contain a password.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,19 +17,15 @@ use serde_yaml::{Mapping, Value};
 use super::user::{Password, User, check_name};
 use crate::logging::Secret;
 
-/// Largest file that is read, in bytes.
+/// Maximum size of the file, in bytes.
 const FILE_LIMIT: u64 = 4 << 20;
 
 const KEYS: [&str; 5] = ["name", "password", "password-hash", "type", "permissions"];
 
-/// Reads the file; the error says which user is wrong and what to write, never a password.
+/// Errors name the invalid user, and never contain a password.
 pub(crate) fn read_users(path: &Path) -> Result<Vec<User>, String> {
     let about = |e: &dyn std::fmt::Display| format!("failed to read {}: {e}", path.display());
-    let size = std::fs::metadata(path).map_err(|e| about(&e))?.len();
-    if size > FILE_LIMIT {
-        return Err(about(&format!("{size} bytes are more than such a file has ({FILE_LIMIT})")));
-    }
-    let text = crate::text_file::read_text(path).map_err(|e| about(&e))?;
+    let text = crate::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
     parse(&text).map_err(|e| about(&e))
 }
 
@@ -37,11 +33,11 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
     let entries = match serde_yaml::from_str(text) {
         Ok(Value::Sequence(entries)) => entries,
         Ok(Value::Null) => Vec::new(),
-        Ok(_) => return Err("it is no list of users: begin each with `- name: …`".to_owned()),
+        Ok(_) => return Err("expected a list of users, each starting with `- name: …`".to_owned()),
         Err(error) => {
             let place =
                 error.location().map_or(String::new(), |at| format!(" at line {}", at.line()));
-            return Err(format!("it is no valid YAML{place}"));
+            return Err(format!("invalid YAML{place}"));
         }
     };
     let mut names = BTreeSet::new();
@@ -52,7 +48,7 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
         let named = named.map_or(String::new(), |name| format!(" ({name})"));
         let mut user = user(entry);
         if user.as_ref().is_ok_and(|user| !names.insert(user.name.clone())) {
-            user = Err("stands there twice; keep one".to_owned());
+            user = Err("is listed twice".to_owned());
         }
         users.push(user.map_err(|e| format!("user {}{named} {e}", index + 1))?);
     }
@@ -60,12 +56,12 @@ fn parse(text: &str) -> Result<Vec<User>, String> {
 }
 
 fn user(entry: &Value) -> Result<User, String> {
-    let entry = entry.as_mapping().ok_or("has no keys: write `- name: …`")?;
+    let entry = entry.as_mapping().ok_or("is not a mapping: expected `- name: …`")?;
     if entry.keys().any(|key| !key.as_str().is_some_and(|key| KEYS.contains(&key))) {
-        return Err(format!("has an unknown key; there are {}", KEYS.join(", ")));
+        return Err(format!("has an unknown key: expected {}", KEYS.join(", ")));
     }
     let name = text(entry, "name")?.ok_or("has no name")?;
-    let wrong = "has a name that is not made of letters, numbers, '-', '.', '@' and '_'";
+    let wrong = "has an invalid name: expected letters, numbers, '-', '.', '@' and '_'";
     check_name(name).map_err(|_| wrong)?;
     let password = match (text(entry, "password")?, text(entry, "password-hash")?) {
         (Some(""), None) => return Err("has an empty password".to_owned()),
@@ -91,7 +87,7 @@ fn text<'a>(entry: &'a Mapping, key: &str) -> Result<Option<&'a str>, String> {
     match entry.get(key) {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text)),
-        Some(_) => Err(format!("has a {key} that is no text: put it in quotes")),
+        Some(_) => Err(format!("has a {key} that is not a string: put it in quotes")),
     }
 }
 
@@ -102,7 +98,7 @@ fn word<T: Default + DeserializeOwned>(
 ) -> Result<T, String> {
     let Some(value) = entry.get(key) else { return Ok(T::default()) };
     serde_yaml::from_value(value.clone())
-        .map_err(|_| format!("has a wrong value for {key}: write {allowed}"))
+        .map_err(|_| format!("has an invalid value for {key}: expected {allowed}"))
 }
 
 #[cfg(test)]
@@ -126,36 +122,36 @@ mod tests {
         );
         assert!(matches!(users[1].password, Password::Hash(_)));
         assert_eq!(parse("").expect("empty"), []);
-        assert_eq!(parse("# nobody yet\n[]\n").expect("empty"), []);
+        assert_eq!(parse("# no users yet\n[]\n").expect("empty"), []);
     }
 
     #[test]
-    fn mistakes_name_the_user_and_what_to_write_but_no_password() {
+    fn errors_name_the_user_but_never_a_password() {
         for (text, expect) in [
-            ("hunter2", "it is no list of users"),
-            ("- hunter2", "user 1 has no keys"),
-            ("- {hunter2: x}", "user 1 has an unknown key; there are name, password"),
-            ("- {name: ann, password: 'hunter2'", "it is no valid YAML at line "),
+            ("hunter2", "expected a list of users"),
+            ("- hunter2", "user 1 is not a mapping"),
+            ("- {hunter2: x}", "user 1 has an unknown key: expected name, password"),
+            ("- {name: ann, password: 'hunter2'", "invalid YAML at line "),
             ("- {password: hunter2}", "user 1 has no name"),
             ("- {name: ann}", "user 1 (ann) needs either password or password-hash"),
             (
                 "- {name: ann, password: 12}",
-                "(ann) has a password that is no text: put it in quotes",
+                "(ann) has a password that is not a string: put it in quotes",
             ),
             ("- {name: ann, password: ''}", "(ann) has an empty password"),
-            ("- {name: ann, password-hash: hunter2}", "password-hash that is no bcrypt hash"),
+            ("- {name: ann, password-hash: hunter2}", "password-hash that is not a bcrypt hash"),
             (
                 "- {name: ann, password: a, type: root}",
-                "wrong value for type: write normal or admin",
+                "invalid value for type: expected normal or admin",
             ),
             (
                 "- {name: ann, password: a, permissions: [hunter2]}",
-                "wrong value for permissions: write a list of",
+                "invalid value for permissions: expected a list of",
             ),
-            ("- {name: 'a b', password: a}", "user 1 has a name that is not made of letters"),
+            ("- {name: 'a b', password: a}", "user 1 has an invalid name: expected letters"),
             (
                 "- {name: ann, password: a}\n- {name: ann, password: b}",
-                "user 2 (ann) stands there twice",
+                "user 2 (ann) is listed twice",
             ),
         ] {
             let error = parse(text).expect_err(text);

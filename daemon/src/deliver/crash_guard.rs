@@ -1,7 +1,8 @@
-//! Deliveries that were under way when the member crashed: one of them may be why.
+//! Guards against deliveries that crash the member.
 //!
-//! Each delivery is noted in a small file while it is tried. After a crash those that were noted are retried one at a
-//! time, and one that was under way at two crashes is not tried any more. A planned stop does not count.
+//! Each delivery is recorded in a small file while it is in progress. After a crash, the recorded
+//! deliveries are retried one at a time. A delivery that was in progress during two crashes is set
+//! aside. A planned stop does not count.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -19,41 +20,42 @@ use tokio::time::timeout;
 
 use crate::clock;
 
-/// The file in the data directory. It is never synced: a crash of the host is not the fault of a delivery.
+/// The file in the data directory. It is never synced, because a delivery cannot crash the host.
 const FILE: &str = "attempts";
 
-/// Bytes of the file that are read at a start.
+/// Maximum number of bytes to read at startup.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// Crashes after which a delivery is not tried any more.
+/// The number of crashes after which a delivery is set aside.
 const MAX_CRASHES: u8 = 2;
 
-/// A delivery that the member survives for so long is not to blame for a crash. And a member that is killed from outside
-/// again and again does not live so long: before, nothing that was under way at a crash is retried.
+/// A delivery that has run this long is not blamed for a crash. Interrupted deliveries are also not
+/// retried until the member has run this long, so that they are not blamed if it is repeatedly
+/// killed from outside.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 pub(crate) struct CrashGuard {
     began: Instant,
     slots: Mutex<Slots>,
-    /// Held by the delivery that is retried after a crash.
+    /// Held while a delivery is retried after a crash.
     retry_lock: tokio::sync::Mutex<()>,
     set_aside: AtomicU64,
-    /// What those deliveries are, in words, and when each was last refused.
+    /// Descriptions of the deliveries that were set aside, with the time of the last occurrence.
     reported: Mutex<BTreeMap<String, Time>>,
 }
 
-/// The name of a delivery, at how many crashes it was under way, and 1 while it is.
+/// The id of a delivery (16 bytes), its number of crashes, and 1 while it is in progress.
 type Slot = [u8; 18];
 
-/// What the file holds; zeros are free places.
+/// The content of the file. A slot of zeros is free.
 struct Slots {
     all: Vec<Slot>,
-    /// None: the member stops.
+    /// `None` while the member is stopping.
     file: Option<File>,
 }
 
 impl CrashGuard {
-    /// Reads what a crash has left behind. `began`: when the member started.
+    /// Loads the deliveries that a crash interrupted. `began` is the start time of the member.
     pub(crate) fn open(directory: &Path, began: Instant) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -66,7 +68,7 @@ impl CrashGuard {
         }
         all.retain(|[.., crashes, _]| *crashes > 0);
         let slots = Slots { all, file: Some(file) };
-        // A full disk must not keep the member from starting.
+        // A full disk must not prevent the start.
         let _ = slots.write_all();
         let (slots, retry_lock) = (Mutex::new(slots), tokio::sync::Mutex::default());
         let (set_aside, reported) = Default::default();
@@ -77,7 +79,8 @@ impl CrashGuard {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes an attempt at a delivery, whose name is the same after a restart. `None`: it must not be tried.
+    /// Runs an attempt. `delivery` must be stable across restarts. Returns `None` if it is set
+    /// aside.
     pub(crate) async fn watch(
         &self,
         delivery: u128,
@@ -111,7 +114,7 @@ impl CrashGuard {
         })
     }
 
-    /// The member stops because it was told to: what is under way now has nothing to do with it.
+    /// Marks a planned stop, which does not count against the deliveries in progress.
     pub(crate) fn stop(&self) {
         let mut slots = self.lock();
         slots.all.iter_mut().for_each(|[.., is_running]| *is_running = 0);
@@ -119,27 +122,27 @@ impl CrashGuard {
         slots.file = None;
     }
 
-    /// Slots for people what is not tried.
+    /// Records a delivery that was set aside, for the list of problems.
     pub(crate) fn report(&self, delivery: String) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         reported.insert(delivery, clock::now());
     }
 
-    /// What was reported within this time.
+    /// The deliveries that were reported within this time.
     pub(crate) fn reported(&self, now: Time, within: Duration) -> Vec<String> {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         reported.retain(|_, at| now.since(*at).to_std() < within);
         reported.keys().cloned().collect()
     }
 
-    /// How often a delivery was not tried because the member had crashed with it twice.
+    /// The number of attempts that were skipped because the delivery was set aside.
     pub(crate) fn set_aside(&self) -> u64 {
         self.set_aside.load(Ordering::Relaxed)
     }
 }
 
 impl Slots {
-    /// Slots that a delivery is under way; where.
+    /// Records a delivery as in progress, and returns the index of its slot.
     fn begin(&mut self, name: [u8; 16], crashes: u8) -> usize {
         let own = self.all.iter().position(|slot| slot[..16] == name);
         let free = || self.all.iter().position(|slot| *slot == Slot::default());
@@ -151,7 +154,7 @@ impl Slots {
         index
     }
 
-    /// A disk that takes nothing must not keep alerts from being sent.
+    /// Ignores write errors, which must not prevent alerts from being sent.
     fn put(&mut self, index: usize, slot: Slot) {
         self.all.resize(self.all.len().max(index + 1), slot);
         self.all[index] = slot;
@@ -174,12 +177,12 @@ mod tests {
 
     use super::*;
 
-    /// Begins these deliveries, which do not end before the crash; what came of each so far.
+    /// Starts deliveries that do not end before the crash, and returns the state of each.
     fn begin<const N: usize>(guard: &CrashGuard, deliveries: [u128; N]) -> [&'static str; N] {
         let begin = |delivery| {
             let mut watched = Box::pin(guard.watch(delivery, pending()));
             let begun = watched.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-            // As if it went on: a delivery that is dropped stays in the file.
+            // Simulates a crash: the delivery stays in the file.
             std::mem::forget(watched);
             match begun {
                 Poll::Pending => "begun or waiting",
@@ -191,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_under_way_at_two_crashes_is_not_tried_again() {
+    async fn a_delivery_in_progress_during_two_crashes_is_set_aside() {
         let directory = tempfile::tempdir().expect("a directory");
         let now = Instant::now();
         let start = |began| CrashGuard::open(directory.path(), began).expect("opened");
@@ -199,9 +202,9 @@ mod tests {
         let guard = start(now);
         assert_eq!(guard.watch(1, ready(Outcome::Delivered)).await, Some(Outcome::Delivered));
         assert_eq!(begin(&guard, [2, 3]), ["begun or waiting"; 2]);
-        // From here on each start follows a crash. One that comes soon after the start is nobody's fault.
+        // From here on, each start follows a crash. A crash soon after the start does not count.
         assert_eq!(begin(&start(now), [2, 3]), ["later"; 2]);
-        // Only the first one is tried, the other one waits for its end.
+        // Only the first is attempted; the other waits for it.
         assert_eq!(begin(&start(long_ago), [1, 2, 3]), ["begun or waiting"; 3]);
         let guard = start(long_ago);
         assert_eq!(begin(&guard, [2, 3]), ["never", "begun or waiting"]);

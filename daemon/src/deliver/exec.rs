@@ -1,4 +1,4 @@
-//! One run of a program with alert data on its standard input.
+//! Runs a program with alert data on its standard input.
 
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,12 +11,12 @@ use alert::Outcome;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
 
-/// Bytes of each output that are kept for the log.
+/// Bytes of stdout and of stderr to keep for the log.
 const OUTPUT_LIMIT: usize = 4096;
-/// Once it has ended, what it output is awaited for so long.
+/// How long to wait for remaining output after the program has exited.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Runs the program to its end; a non-zero status is a failure. It is killed at the time limit.
+/// A non-zero exit status is a failure. The program is killed at the time limit.
 pub(super) async fn attempt(program: &str, args: &[String], data: &[u8]) -> Outcome {
     within(ATTEMPT_LIMIT, run(program, args, data)).await
 }
@@ -34,13 +34,14 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
     let mut stdin = child.stdin.take().expect("piped above");
     let data = data.to_vec();
     let feed = async move {
-        // A program that does not read its input is not at fault.
+        // The program does not have to read its input.
         let _ = stdin.write_all(&data).await;
     };
     let (out, err) = (child.stdout.take(), child.stderr.take());
     let output: [Arc<Mutex<Vec<u8>>>; 2] = Default::default();
     let buffers = output.clone();
-    // What the program leaves behind may go on writing: then somebody must go on reading.
+    // Background processes of the program may continue to write, so a separate task reads the
+    // pipes.
     let mut pipes = tokio::spawn(async move {
         let all =
             async { tokio::join!(feed, capture(out, &buffers[0]), capture(err, &buffers[1])) };
@@ -59,7 +60,8 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
     Err(retryable(format!("{program} ended with {status}: {}", output.trim())))
 }
 
-/// Keeps the first bytes that a program says; the rest is read, so that it can go on, and forgotten.
+/// Keeps the beginning of the output. The rest is read and discarded, so that the program does not
+/// block.
 async fn capture(stream: Option<impl AsyncRead + Unpin>, output: &Mutex<Vec<u8>>) {
     let Some(mut stream) = stream else { return };
     let mut chunk = vec![0; OUTPUT_LIMIT];
@@ -75,7 +77,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn program_that_leaves_another_one_behind_has_ended() {
+    async fn background_processes_are_not_waited_for() {
         let began = std::time::Instant::now();
         let args = ["-c".to_owned(), "sleep 20 & exit 0".to_owned()];
         assert_eq!(attempt("sh", &args, b"alert").await, Outcome::Delivered);
@@ -83,7 +85,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_a_program_that_says_much_the_beginning_is_kept() {
+    async fn only_the_beginning_of_long_output_is_kept() {
         let script = "head -c 50000000 /dev/zero | tr '\\0' x; echo why >&2; exit 3";
         let outcome = attempt("sh", &["-c".to_owned(), script.to_owned()], b"alert").await;
         let Outcome::Failed { retryable: true, text } = outcome else { panic!("{outcome:?}") };

@@ -1,4 +1,4 @@
-//! One POST, of an alert handler or of an `httpPost` node.
+//! Sends one HTTP POST for an alert handler or an `httpPost` node.
 
 #[cfg(test)]
 mod tests;
@@ -16,12 +16,12 @@ use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::tls::{UNUSABLE, read_pem};
 
-/// Bytes of an answer that are kept, for the log or for the point of an `httpPost` node.
+/// Bytes of a response to keep for the log, or for the point of an `httpPost` node.
 pub(crate) const CAPTURE_LIMIT: usize = 4096;
 
 const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 
-/// The clients that requests leave by.
+/// The HTTP clients for outgoing requests.
 pub(crate) struct Clients {
     trusting_the_system: reqwest::Client,
     trusting_all: reqwest::Client,
@@ -29,15 +29,15 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    /// Clients that look names up by way of the guard.
+    /// The clients resolve names through the guard.
     pub(crate) fn new(guard: &Guard) -> Result<Self, TlsError> {
         let client = |trust: Trust| open(&trust.into(), guard);
         let (trusting_the_system, trusting_all) = (client(Trust::System)?, client(Trust::All)?);
         Ok(Self { trusting_the_system, trusting_all, guard: guard.clone() })
     }
 
-    /// The client for a request, by the TLS options of its section. Files are read each time: a renewed
-    /// certificate is shown at once.
+    /// The client for the TLS options of a section. Their files are read for each request, so a
+    /// renewed certificate is used immediately.
     pub(crate) fn client(&self, http: &Http, section: &Options) -> Result<reqwest::Client, String> {
         let skip = http.any_certificate || section.flag("insecure-skip-verify");
         let [authority, certificate] = ["ssl-ca", "ssl-cert"].map(|k| section.text(k));
@@ -52,7 +52,7 @@ fn open(tls: &Tls, guard: &Guard) -> Result<reqwest::Client, TlsError> {
     Ok(http_client_builder(tls, USER_AGENT, guard)?.build()?)
 }
 
-/// The TLS options of a section. Files are read each time.
+/// Reads the TLS options of a section.
 fn tls(section: &Options, skip: bool) -> Result<Tls, String> {
     let [authority, certificate, key] = ["ssl-ca", "ssl-cert", "ssl-key"].map(|k| section.text(k));
     let read = |path: &str| read_pem(Path::new(path)).map_err(|_| UNUSABLE.to_owned());
@@ -68,13 +68,13 @@ fn tls(section: &Options, skip: bool) -> Result<Tls, String> {
     Ok(Tls { trust, identity })
 }
 
-/// What a connection other than HTTP is encrypted by.
+/// The TLS configuration for protocols other than HTTP.
 pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>, String> {
     let tls = tls(section, section.flag("insecure-skip-verify"))?;
     connect::client_config(&tls).map(Arc::new).map_err(|_| UNUSABLE.to_owned())
 }
 
-/// Any 2xx is success; 4xx other than 408, 425 and 429 is final; the rest may be tried again.
+/// Any 2xx status is success. A 4xx status other than 408, 425 and 429 is a permanent failure.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http) -> Outcome {
     let instead = http.instead.take();
     let outcome = within(limit(&http), send(client, http)).await;
@@ -86,7 +86,7 @@ pub(super) async fn attempt(client: &reqwest::Client, mut http: Http) -> Outcome
     }
 }
 
-/// Longest time of a request.
+/// The timeout of a request.
 pub(crate) fn limit(http: &Http) -> Duration {
     if http.timeout.0 > 0 { http.timeout.to_std() } else { ATTEMPT_LIMIT }
 }
@@ -94,7 +94,7 @@ pub(crate) fn limit(http: &Http) -> Duration {
 async fn send(client: &reqwest::Client, http: Http) -> Result<(), Outcome> {
     let (service, refusal) = (http.service, http.refusal);
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
-    // Path and query may hold a token.
+    // Errors contain only the host, because path and query may contain a token.
     let host = request.url().host_str().unwrap_or_default().to_owned();
     let failed = |e| retryable(format!("failed to POST to {host}: {}", causes(e)));
     let mut response = connect::send(client, request).await.map_err(failed)?;
@@ -118,7 +118,6 @@ fn is_retryable(status: u16) -> bool {
     !(400..500).contains(&status) || matches!(status, 408 | 425 | 429)
 }
 
-/// Puts a request together.
 pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Request, String> {
     let mut request = client.post(&http.url);
     if let Some((user, password)) = &http.login {
@@ -133,7 +132,7 @@ pub(crate) fn build(client: &reqwest::Client, http: Http) -> Result<reqwest::Req
     request.headers(headers).body(http.body).build().map_err(causes)
 }
 
-/// The error and its causes in one line, without the address: it may hold a token.
+/// The error and its causes in one line, without the URL, which may contain a token.
 pub(crate) fn causes(error: reqwest::Error) -> String {
     connect::causes(&error.without_url())
 }

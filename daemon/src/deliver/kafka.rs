@@ -1,4 +1,4 @@
-//! One record for a Kafka cluster, over connections that are kept for the next one.
+//! Sends records to Kafka. Connections are reused.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,36 +20,34 @@ use super::relay::Relay;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::clock;
 
-/// Time of one attempt when none is configured.
+/// The default timeout of an attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of an answer. The list of 100 000 partitions fits.
+/// Maximum size of a response; enough for a list of 100 000 partitions.
 const MAX_RESPONSE: usize = 4 << 20;
 
-/// Sends records.
 #[derive(Default)]
 pub(crate) struct Producers {
-    /// By the options of their section: a changed one gets connections of its own.
+    /// By the options of their section, so that a changed section gets new connections.
     clusters: Mutex<Vec<(Options, Arc<Cluster>)>>,
 }
 
-/// A Kafka cluster, connected when it is first needed.
+/// A Kafka cluster. It is connected on first use.
 #[derive(Default)]
 struct Cluster {
     connected: AsyncMutex<Option<Arc<Connected>>>,
-    /// Chooses partitions of records that have no hash.
+    /// The round-robin counter for records without a hash.
     next: AtomicUsize,
 }
 
 struct Connected {
     client: Client,
-    /// Makes the connections where `-blacklist-cidrs` forbids some.
+    /// Enforces `-blacklist-cidrs`, if it is set.
     _relay: Option<Relay>,
     topics: AsyncMutex<BTreeMap<String, Arc<[PartitionClient]>>>,
 }
 
 impl Producers {
-    /// Makes one attempt.
     pub(super) async fn attempt(
         &self,
         record: KafkaRecord,
@@ -61,7 +59,7 @@ impl Producers {
         let cluster = self.cluster(section);
         let outcome = within(limit, cluster.send(record, section, guard)).await;
         if !matches!(outcome, Outcome::Delivered) {
-            // Whatever it was, the next attempt finds out anew who leads which partition.
+            // Reconnect, because the partition leaders may have changed.
             cluster.connected.lock().await.take();
         }
         outcome
@@ -72,7 +70,7 @@ impl Producers {
         if let Some((_, cluster)) = clusters.iter().find(|(of, _)| of == section) {
             return cluster.clone();
         }
-        // One that was changed is not needed any more.
+        // Drop the previous version of this section.
         clusters.retain(|(of, _)| of.text("id") != section.text("id"));
         let cluster = Arc::<Cluster>::default();
         clusters.push((section.clone(), cluster.clone()));
@@ -116,7 +114,7 @@ impl Cluster {
 }
 
 impl Connected {
-    /// Those of a topic, in order; none if there is no such topic.
+    /// The partitions of a topic, in order. Empty if the topic does not exist.
     async fn partitions(&self, topic: &str) -> Result<Arc<[PartitionClient]>, Error> {
         let mut topics = self.topics.lock().await;
         if let Some(partitions) = topics.get(topic) {

@@ -1,4 +1,4 @@
-//! Lines of alert data appended to files, one after the other. One that hangs holds up nothing but its own lines.
+//! Appends alert data to files. A file that blocks delays only its own writes.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -15,20 +15,20 @@ use rustix::io::Errno;
 use super::{ATTEMPT_LIMIT, retryable, within};
 use crate::auth::host::is_log_file;
 
-/// The path of a file, and whether the author of the handler had the permission `exec`.
+/// The path of a file, and true if the author of the handler had the permission `exec`.
 type Target = (String, bool);
 
 /// The files that handlers write to.
 pub(crate) struct Files {
     data_dir: PathBuf,
-    /// Held by the one write to each.
+    /// Serializes the writes to each file.
     locks: Mutex<BTreeMap<Target, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 const NOT_A_LOG_FILE: &str = "the handler's author lacks the permission \"exec\", so the file must be a regular \
                               .log file outside the data directory, and not a link";
 
-/// Appends the data (it ends with a newline); creates the file with `mode`.
+/// Appends `data`, which ends with a newline. A new file gets `mode`.
 pub(super) async fn attempt(
     files: &Arc<Files>,
     target: Target,
@@ -60,10 +60,11 @@ impl Files {
         locks.entry(target.clone()).or_default().clone()
     }
 
-    /// Opens a file to append to, and creates it if there is none.
+    /// Opens or creates a file for appending.
     ///
-    /// Without the permission `exec` it must be a log file that is neither a link nor anything else that leads the lines
-    /// elsewhere. Links to its directory are followed. The directory is held open, so that it stays the one that was looked at.
+    /// Without the permission `exec`, it must be a regular log file and not a link. Links to its
+    /// directory are followed. The directory is held open, so that it cannot be replaced after the
+    /// check.
     fn open(&self, (path, privileged): &Target, mode: u32) -> io::Result<File> {
         let path = Path::new(path);
         if *privileged {
@@ -78,7 +79,7 @@ impl Files {
             return Err(refused());
         }
         let appends = OFlags::WRONLY | OFlags::APPEND | OFlags::CREATE | OFlags::CLOEXEC;
-        // Whatever it is, opening it neither waits nor has an effect.
+        // Opening must not block or have side effects, whatever the type of the file.
         let safely = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY;
         let opened =
             rustix::fs::openat(directory, name, appends | safely, Mode::from_raw_mode(mode));
@@ -105,7 +106,7 @@ mod tests {
         let mut waits = std::pin::pin!(write("hangs.log"));
         tokio::select! {
             biased;
-            _ = &mut waits => panic!("it is not its turn"),
+            _ = &mut waits => panic!("the file is locked"),
             other = write("other.log") => assert_eq!(other, Outcome::Delivered),
         }
         drop(hangs);
@@ -155,7 +156,7 @@ mod tests {
             let target = path(name).to_str().unwrap().to_owned();
             let opened = files.open(&(target.clone(), false), 0o600).map(drop);
             assert_eq!(opened.is_ok(), fits, "{name}: {opened:?}");
-            // Nobody reads from the pipe, and a dangling link was followed to "none".
+            // The pipe has no reader, and the dangling link created the file "none".
             if !["fifo.log", "none/alerts.log"].contains(&name) {
                 files.open(&(target, true), 0o600).expect(name);
             }

@@ -1,4 +1,5 @@
-//! One mail, over a connection of its own. Everybody whom the server takes gets it; the outcome names the others.
+//! Sends one email over a new connection. All recipients that the server accepts get it; the
+//! outcome lists the others.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -24,18 +25,19 @@ use uuid::Uuid;
 
 use super::{ATTEMPT_LIMIT, permanent, within};
 
-/// The port on which all is encrypted from the start.
+/// The port that uses TLS from the start.
 const IMPLICIT_TLS: u16 = 465;
 
-/// Bytes that a server may say in all: a thousand receivers are answered in that.
+/// Maximum total size of the server's responses; enough for a thousand recipients.
 const MAX_RESPONSES: usize = 64 << 10;
 
-/// Bytes of a word in the subject. A line of a mail has at most 998, and is folded between words only.
+/// Maximum size of a word in the subject. A line has at most 998 bytes and is only folded between
+/// words.
 const MAX_WORD: usize = 900;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// Sends a mail; `name` is what this host calls itself.
+/// `name` is the host name of this member.
 pub(super) async fn attempt(name: &str, mail: Mail, guard: &Guard) -> Outcome {
     within(ATTEMPT_LIMIT, deliver(name, mail, guard)).await
 }
@@ -66,7 +68,7 @@ fn mailbox(address: &str) -> Result<Mailbox, String> {
     address.trim().parse().map_err(|e| format!("invalid mail address {address:?}: {e}"))
 }
 
-/// The text of the mail with its headers.
+/// The complete message with its headers.
 fn message(name: &str, mail: &Mail, from: &Mailbox, to: &[Mailbox]) -> Result<Vec<u8>, String> {
     let message = Message::builder().from(from.clone());
     let message = to.iter().cloned().fold(message, MessageBuilder::to);
@@ -78,14 +80,14 @@ fn message(name: &str, mail: &Mail, from: &Mailbox, to: &[Mailbox]) -> Result<Ve
         .body(mail.html.clone())
         .map_err(|e| format!("failed to write the mail: {e}"))?;
     let mut text = message.formatted();
-    // The connection ends the last line.
+    // The SMTP client terminates the last line itself.
     if text.ends_with(b"\r\n") {
         text.truncate(text.len() - 2);
     }
     Ok(text)
 }
 
-/// The text in one line, with all its blanks, and words that fit into a line.
+/// Replaces line breaks with spaces, and truncates words that do not fit on a line.
 fn subject(text: &str) -> String {
     let text = text.replace("\r\n", " ").replace(['\r', '\n'], " ");
     let word = |word: &str| match word.floor_char_boundary(MAX_WORD) {
@@ -95,7 +97,7 @@ fn subject(text: &str) -> String {
     text.split(' ').map(word).collect::<Vec<_>>().join(" ")
 }
 
-/// Sends the mail to all whom the server takes; the others, with its reasons. An error if these are all.
+/// Sends the mail and returns the rejected recipients with the reasons. Fails if all are rejected.
 async fn send(
     mut server: AsyncSmtpConnection,
     from: Address,
@@ -115,7 +117,7 @@ async fn send(
         }
     }
     if refused.len() == to.len() {
-        // If one of them may be taken later, the mail is tried again.
+        // Report a transient error if there is one, so that the mail is retried.
         refused.sort_by_key(|(_, error)| error.is_permanent());
         let (_, error) = refused.swap_remove(0);
         return Err(error.into());
@@ -149,12 +151,12 @@ async fn open(name: &str, mail: &Mail, guard: &Guard) -> Result<AsyncSmtpConnect
         server.starttls(tls, &hello).await?;
         is_encrypted = true;
     }
-    // A password leaves the host encrypted or not at all. Then the server may still take the mail.
+    // Never send a password unencrypted to another host. The server may accept the mail without it.
     if let Some((user, password)) = mail.login.clone()
         && (is_encrypted || is_this_host(&mail.host))
     {
         match server.auth(DEFAULT_MECHANISMS, &Credentials::new(user, password)).await {
-            // It knows no logins.
+            // The server does not support authentication.
             Err(error) if error.is_client() => {}
             logged_in => drop(logged_in?),
         }
@@ -166,7 +168,7 @@ fn is_this_host(host: &str) -> bool {
     host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
-/// A connection that fails once the server has said too much: lettre reads a line to its end, however long it is.
+/// Limits the bytes read from the server, because lettre reads lines of any length.
 #[derive(Debug)]
 struct Limited<S> {
     stream: S,
@@ -212,7 +214,7 @@ where
     S: AsyncRead + AsyncWrite + Send + Sync + Unpin + std::fmt::Debug,
 {
     fn peer_addr(&self) -> io::Result<SocketAddr> {
-        // Nobody asks.
+        // Not used by lettre's client.
         Err(io::ErrorKind::Unsupported.into())
     }
 }

@@ -1,7 +1,7 @@
-//! One message for an MQTT broker, over a connection of its own.
+//! Sends one MQTT message over a new connection.
 //!
-//! A broker ends a connection when another one comes with the same client id, so a member has one at a time for
-//! each broker.
+//! A broker closes a connection when another one uses the same client id, so a member opens only
+//! one at a time per broker.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,24 +17,22 @@ use rumqttc::{
 use super::http::tls_config;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 
-/// How long a broker may take to hear that a connection ends.
+/// How long to wait for a clean disconnect.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Bytes of a packet of the broker, and of one for it: the largest event fits.
+/// Maximum sizes of incoming and outgoing packets. The largest event fits.
 const MAX_RESPONSE: usize = 10 << 10;
 const MAX_MESSAGE: usize = 8 << 20;
 
-/// Held by the one connection to a broker.
+/// Held by the current connection to a broker.
 type BrokerLock = Arc<tokio::sync::Mutex<()>>;
 
-/// Sends messages.
 #[derive(Default)]
 pub(crate) struct Publisher {
     locks: Mutex<BTreeMap<(String, u16), BrokerLock>>,
 }
 
 impl Publisher {
-    /// Makes one attempt.
     pub(super) async fn attempt(
         &self,
         message: MqttMessage,
@@ -89,7 +87,7 @@ async fn send(message: MqttMessage, section: &Options, guard: Guard) -> Result<(
     Ok(())
 }
 
-/// Keeps a connection going; relocks why it ended.
+/// Drives the connection until it ends, and returns the reason.
 async fn drive(events: &mut EventLoop) -> String {
     loop {
         if let Err(error) = events.poll().await {

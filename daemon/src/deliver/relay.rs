@@ -1,5 +1,5 @@
-//! Connects a client that does not look at addresses itself: the one of Kafka goes wherever a broker tells it to. To the
-//! client this is a SOCKS5 proxy (RFC 1928) on this host.
+//! A local SOCKS5 proxy (RFC 1928) that enforces `-blacklist-cidrs` for the Kafka client, which
+//! connects to any address that a broker advertises.
 
 use std::io;
 
@@ -8,15 +8,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// Works until it is dropped.
+/// Runs until it is dropped.
 pub(super) struct Relay {
-    /// Where the client finds it.
     pub(super) address: String,
     _listener: JoinSet<()>,
 }
 
 impl Relay {
-    /// Connects to what `guard` permits.
+    /// Connects only to addresses that `guard` permits.
     pub(super) async fn start(guard: Guard) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?.to_string();
@@ -33,10 +32,10 @@ impl Relay {
 }
 
 async fn connect(mut client: TcpStream, guard: &Guard) -> io::Result<()> {
-    // Version, number of methods, and the one method: no login.
+    // Version, number of methods, and the only method: no authentication.
     client.read_exact(&mut [0; 3]).await?;
     client.write_all(&[5, 0]).await?;
-    // Version, "connect", reserved, "a name follows", its length.
+    // Version, CONNECT, reserved, address type "domain name", and its length.
     let mut request = [0; 5];
     client.read_exact(&mut request).await?;
     let mut host = vec![0; usize::from(request[4])];
@@ -46,7 +45,7 @@ async fn connect(mut client: TcpStream, guard: &Guard) -> io::Result<()> {
     if let Err(error) = &server {
         tracing::warn!(service = "kafka", %error, "failed to connect to a broker");
     }
-    // Version, success or "not allowed", reserved, and an IPv4 address and port that nobody needs.
+    // Version, success or "not allowed", reserved, and an unused IPv4 address and port.
     let answer = [5, if server.is_ok() { 0 } else { 2 }, 0, 1, 0, 0, 0, 0, 0, 0];
     client.write_all(&answer).await?;
     copy_bidirectional(&mut client, &mut server?).await.map(drop)
@@ -61,7 +60,7 @@ mod tests {
 
     use super::*;
 
-    /// The first byte that a broker on this host gets of a client, with these networks refused.
+    /// The first byte that a local broker receives from a client when these networks are blocked.
     async fn asked(refused: &str) -> Option<u8> {
         let broker = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = broker.local_addr().expect("bound").to_string();

@@ -1,4 +1,4 @@
-//! What requests of handlers are made of and with: the configuration as it is now, clients, files.
+//! Builds the request of a handler from the current configuration and sends it.
 
 use std::sync::Arc;
 
@@ -15,31 +15,29 @@ use super::{exec, http, log, mail, permanent, tcp, udp};
 use crate::history::Recorder;
 use crate::overrides::Overrides;
 
-/// Everything that leads out of the process.
+/// The clients and other resources for outgoing requests.
 pub(crate) struct Services {
     pub(crate) overrides: Arc<Overrides>,
     pub(crate) guard: Guard,
     pub(crate) clients: Clients,
-    /// What this member calls itself in mails.
+    /// The host name for SMTP.
     pub(crate) hostname: String,
     pub(crate) kafka: Producers,
     pub(crate) mqtt: Publisher,
     pub(crate) crashes: CrashGuard,
-    /// What handlers write to.
     pub(crate) files: Arc<log::Files>,
-    /// What became of each alert.
     pub(crate) history: Recorder,
-    /// Root of this member's HTTP API.
+    /// Base URL of this member's HTTP API.
     pub(crate) api: String,
 }
 
 impl Services {
-    /// The sections of services with what the API changed of them.
+    /// The handler sections, including API overrides.
     pub(crate) fn sections(&self) -> Arc<Sections> {
         self.overrides.in_effect().sections.clone()
     }
 
-    /// Makes one attempt to hand an event over. `privileged`: the handler may write to any file.
+    /// Makes one attempt to deliver an event. A `privileged` handler may write to any file.
     pub(crate) async fn attempt(
         &self,
         kind: &HandlerKind,
@@ -104,7 +102,7 @@ impl Services {
         })
     }
 
-    /// A GET of a URL, or of an `[[httppost]]` endpoint by its name.
+    /// Builds a GET request for a URL or the name of an `[[httppost]]` endpoint.
     pub(crate) fn get(&self, source: &str) -> Result<(reqwest::Client, reqwest::Request), String> {
         let sections = self.sections();
         let is_url = source.starts_with("http://") || source.starts_with("https://");
@@ -121,7 +119,7 @@ impl Services {
         Ok((client, request))
     }
 
-    /// The request of an `httpPost` node, which the engine has rendered, and the client for it.
+    /// The client and request for an `httpPost` node.
     pub(crate) fn of_node(&self, request: HttpPost) -> Result<(reqwest::Client, Http), String> {
         let mut http = Http::text("", &request.url, request.body);
         if let Some(kind) = request.content_type {

@@ -1,4 +1,4 @@
-//! Bytes over a fresh TCP connection.
+//! Sends data over a new TCP connection.
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -7,10 +7,10 @@ use connect::Guard;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
 
-/// Bytes of another answer that are told.
+/// Bytes of an unexpected response to include in the error.
 const RESPONSE_LIMIT: usize = 512;
 
-/// Connects, writes the data, closes. With an `answer` that is what the other side must say.
+/// Connects, writes the data and closes. If `answer` is given, the peer must respond with it.
 pub(super) async fn attempt(
     address: &str,
     guard: &Guard,
@@ -23,7 +23,7 @@ pub(super) async fn attempt(
         stream.write_all(data).await.map_err(failed)?;
         stream.flush().await.map_err(failed)?;
         if let Some(answer) = answer {
-            // Nothing need follow it, not even the end of the connection.
+            // The peer may keep the connection open after its response.
             let mut response = vec![0; answer.len()];
             stream.read_exact(&mut response).await.map_err(failed)?;
             if response != answer.as_bytes() {

@@ -1,4 +1,4 @@
-//! One packet over UDP. Nobody says whether it arrived.
+//! Sends one UDP packet. There is no acknowledgement.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 

@@ -1,4 +1,4 @@
-//! `/config`: the options that the original lets the API override.
+//! `/config`: shows and changes the options that the API may override.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use crate::config::overrides::Update;
 use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
 use crate::link::Link;
-use crate::overrides::Refused;
+use crate::overrides::OverrideError;
 
-impl From<Refused> for Refusal {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Request(text) => Self::bad(text),
-            Refused::Failed(text) => Self::failed(text),
+impl From<OverrideError> for Refusal {
+    fn from(error: OverrideError) -> Self {
+        match error {
+            OverrideError::Request(text) => Self::bad(text),
+            OverrideError::Failed(text) => Self::failed(text),
         }
     }
 }
@@ -65,10 +65,10 @@ pub(crate) async fn update(
         let why = if error.is_eof() { "unexpected EOF".to_owned() } else { error.to_string() };
         Refusal::bad(format!("failed to decode JSON:{why}"))
     };
-    // A struct could be read from a list, too.
+    // Parse a map first, because serde would also accept a list for a struct.
     let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
-    // Goes on when whoever asked does not wait for the answer.
+    // Spawned, so that the change completes even if the client disconnects.
     let change = tokio::spawn(async move {
         app.overrides.change(&app.member, &app.subscription_syncs, &path, update).await
     });

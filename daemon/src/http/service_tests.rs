@@ -1,4 +1,4 @@
-//! `/service-tests`: one message to a service as it is configured now, and what came of it.
+//! `/service-tests`: sends a test message to a service with its current configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +16,13 @@ use crate::clock;
 use crate::influxdb::Clients;
 use crate::link::Link;
 
-/// What can be tested.
 #[derive(Clone, Copy)]
 enum Service {
     InfluxDb,
     Receiver(&'static HandlerKind),
 }
 
-/// All of it by name: that of its section.
+/// All services by the name of their section.
 fn services() -> BTreeMap<&'static str, Service> {
     let receiver =
         |kind: &&'static HandlerKind| Some((kind.section.as_ref()?.name, Service::Receiver(kind)));
@@ -61,7 +60,7 @@ pub(crate) async fn get(Path(name): Path<String>) -> Reply {
     Ok(compact(&shown(&name, find(&name)?)))
 }
 
-/// `POST /service-tests/NAME`: 200 also when the service refuses.
+/// `POST /service-tests/NAME`. The status is 200 even if the test fails.
 pub(crate) async fn run(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
@@ -92,7 +91,7 @@ pub(crate) async fn run(
     Ok(compact(&json!({"success": message.is_empty(), "message": message})))
 }
 
-/// Whether an `[[influxdb]]` answers; an empty name means the default one.
+/// Pings an `[[influxdb]]`. An empty name means the default one.
 async fn ask_influxdb(app: &App, name: &str) -> Result<(), String> {
     let clients = Clients::open(&app.overrides.in_effect().influxdb, &app.services.guard);
     let clients = clients.map_err(|e| e.to_string())?;

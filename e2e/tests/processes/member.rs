@@ -307,7 +307,7 @@ fn whoever_is_on_the_host_of_a_guarded_member_needs_no_password() {
     assert!(!status.success());
     let expect = "[auth] users-file: failed to read";
     assert!(
-        log.contains(expect) && log.contains("password that is no text: put it in quotes"),
+        log.contains(expect) && log.contains("password that is not a string: put it in quotes"),
         "{log}"
     );
 }

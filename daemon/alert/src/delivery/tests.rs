@@ -1,4 +1,4 @@
-//! Delivery as a machine: order, backoff, giving up.
+//! Tests of order, backoff and timeouts.
 
 use super::*;
 use crate::Level;
@@ -12,7 +12,7 @@ const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
 }
 
-/// Without stagger, so that everything that may start does so at once.
+/// Without stagger, so that all possible attempts start at once.
 fn limits() -> DeliveryLimits {
     DeliveryLimits {
         stagger: Duration::ZERO,
@@ -21,7 +21,7 @@ fn limits() -> DeliveryLimits {
     }
 }
 
-/// A machine and the keys that run, with what the tests ask of it.
+/// The state machine and a clock.
 struct World {
     machine: Delivery,
     now: Duration,
@@ -32,7 +32,7 @@ impl World {
         Self { machine: Delivery::new(limits, 1), now: secs(10) }
     }
 
-    /// Offers events `id` under keys 1, 2, … to handler h.
+    /// Offers an event to handler h.
     fn offer(&mut self, key: u128, id: &str) {
         let event = Arc::new(event("t", id, Level::Info, key as i64));
         self.machine.offer(self.now, &name("h"), key, event, self.now);
@@ -64,7 +64,7 @@ impl World {
         std::iter::from_fn(|| self.machine.poll_finished()).map(|f| (f.key, f.end)).collect()
     }
 
-    /// Goes to the next timer.
+    /// Advances to the next timer.
     fn wait(&mut self) {
         self.now = self.machine.poll_timeout().expect("a timer");
         self.machine.handle_timeout(self.now);
@@ -105,7 +105,8 @@ fn a_bounded_number_of_first_attempts_runs_at_a_time() {
     assert!(w.start().is_empty());
 }
 
-/// Events wait throughout; each attempt ends `answer` ms after its start. The most that ran at a time.
+/// The maximum number of concurrent attempts, if events are always waiting and each attempt takes
+/// `answer` ms.
 fn most_running(answer: u64, millis: u64) -> usize {
     let mut w = World::new(DeliveryLimits::default());
     for key in 0..3_000 {
@@ -301,7 +302,7 @@ fn an_event_is_given_up_after_the_timeout_and_the_next_one_comes() {
 }
 
 #[test]
-fn what_waits_behind_a_hanging_attempt_is_given_up_in_time() {
+fn an_event_behind_a_hanging_attempt_is_given_up_in_time() {
     let limits = DeliveryLimits { timeout: secs(60), ..limits() };
     let mut w = World::new(limits);
     w.offer(1, "a");
@@ -316,7 +317,7 @@ fn what_waits_behind_a_hanging_attempt_is_given_up_in_time() {
 }
 
 #[test]
-fn what_is_refused_while_it_is_cancelled_ends_as_refused() {
+fn an_event_refused_while_it_is_cancelled_ends_as_refused() {
     let mut w = World::new(limits());
     w.offer(1, "a");
     let running = w.start();
@@ -326,7 +327,7 @@ fn what_is_refused_while_it_is_cancelled_ends_as_refused() {
 }
 
 #[test]
-fn what_has_waited_elsewhere_for_long_is_tried_once_and_then_given_up() {
+fn an_event_that_has_waited_elsewhere_for_long_is_tried_once_and_then_given_up() {
     let mut w = World::new(limits());
     w.now = limits().timeout * 3;
     let event = Arc::new(event("t", "a", Level::Info, 1));
@@ -384,8 +385,7 @@ fn events_of_a_removed_handler_are_cancelled() {
     assert_eq!(w.machine.running(), 0);
 }
 
-/// Whatever the receiver does: per id the order of offers is kept, every event ends once, and
-/// nothing is left behind.
+/// For any outcomes: the order per id is kept, every event ends once, and nothing remains.
 #[test]
 fn any_mix_of_outcomes_keeps_the_order_per_id_and_ends_every_event() {
     for seed in 0..200u64 {
@@ -436,7 +436,7 @@ fn any_mix_of_outcomes_keeps_the_order_per_id_and_ends_every_event() {
     }
 }
 
-/// What a delivery costs; run under `valgrind --tool=cachegrind` with two sizes.
+/// Measures the cost of a delivery. Run it under `valgrind --tool=cachegrind` with two sizes.
 fn pace(number: u128) {
     let mut machine = Delivery::new(DeliveryLimits::default(), 1);
     let events: Vec<_> =

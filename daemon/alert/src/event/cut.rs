@@ -1,7 +1,7 @@
-//! What is left of an event that is too large.
+//! Truncates events that are too large.
 //!
-//! A window may be as long as a script says, and one field as long as a write: an event of such data must
-//! still fit into the journal and into a call to another member, else it would be lost.
+//! Windows and fields can be arbitrarily large, but an event must fit into the journal and into a
+//! call to another member, or it would be lost.
 
 use std::sync::Arc;
 
@@ -10,15 +10,15 @@ use model::{Str, Value};
 use super::Event;
 use crate::{Series, SeriesRow};
 
-/// Most bytes of an event, as [`Event::weight`] counts them.
+/// Maximum size of an event, measured by [`Event::weight`].
 pub const MAX_EVENT_BYTES: usize = 4 << 20;
 
-/// What each text and each list may keep of an event that is cut; rows keep three of these shares.
+/// The size to which each string and list is truncated. Rows get three shares.
 const SHARE: usize = MAX_EVENT_BYTES / 10;
 
 impl Event {
-    /// Makes the event fit into [`MAX_EVENT_BYTES`]: its texts are cut, and of tags, fields and rows the
-    /// first ones stay. Whether it was necessary.
+    /// Makes the event fit into [`MAX_EVENT_BYTES`] by truncating its strings, tags, fields and
+    /// rows. Returns true if that was necessary.
     pub fn cut(&mut self) -> bool {
         if self.weight() <= MAX_EVENT_BYTES {
             return false;
@@ -44,7 +44,7 @@ impl Event {
 }
 
 impl SeriesRow {
-    /// The row with as many of its lines as there is room for; nothing when not even its head fits.
+    /// The row with as many lines as fit into `room`, or `None` if not even its header fits.
     fn cut(&self, room: &mut usize) -> Option<Self> {
         if !fits(room, self.head_weight()) {
             return None;
@@ -61,17 +61,17 @@ fn fits(room: &mut usize, weight: usize) -> bool {
     left.is_some()
 }
 
-/// The first bytes of a text, whole characters.
+/// Truncates a string to `most` bytes, at a character boundary.
 pub(crate) fn head(text: &Str, most: usize) -> Str {
     if text.len() <= most { text.clone() } else { text[..text.floor_char_boundary(most)].into() }
 }
 
-/// Rough size of a tag or field in memory.
+/// Approximate size of a tag or field in memory.
 pub(crate) fn pair(name: &str, text: &str) -> usize {
     48 + name.len() + text.len()
 }
 
-/// The text of a value, which is all of it that may be long.
+/// The content of a string value. Other values have a fixed size.
 pub(crate) fn text_of(value: &Value) -> &str {
     if let Value::Str(text) = value { text } else { "" }
 }

@@ -1,4 +1,4 @@
-//! `aggregate`: collects one summary per interval under another topic. Its state is
+//! `aggregate`: publishes one summary per interval to another topic. Its state is
 //! [`crate::Aggregate`].
 
 use super::parameter::option;

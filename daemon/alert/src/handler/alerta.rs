@@ -58,7 +58,7 @@ pub(super) static ALERTA: HandlerKind = HandlerKind {
     ..HandlerKind::sender("alerta", render)
 };
 
-/// How long an alert lives unless it comes again, in seconds.
+/// Seconds after which Alerta expires an alert that is not repeated.
 const TIMEOUT: i64 = 24 * 3600;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {

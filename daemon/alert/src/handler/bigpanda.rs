@@ -84,7 +84,6 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(http.bearer(c.section.text("token")).into())
 }
 
-/// A field's value as text.
 fn shown(field: &model::Value) -> String {
     match field {
         model::Value::Str(text) => text.to_string(),
@@ -96,12 +95,11 @@ fn shown(field: &model::Value) -> String {
     }
 }
 
-/// A value as text.
 pub(super) fn text_of(value: Value) -> Value {
     if value.is_string() { value } else { value.to_string().into() }
 }
 
-/// Details are HTML, the service shows plain text.
+/// Details are HTML, but the service shows plain text.
 fn unescaped(html: &str) -> String {
     let entities = [("&lt;", "<"), ("&gt;", ">"), ("&#34;", "\""), ("&#39;", "'"), ("&amp;", "&")];
     entities.iter().fold(html.to_owned(), |text, (entity, c)| text.replace(entity, c))

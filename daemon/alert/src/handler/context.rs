@@ -1,4 +1,4 @@
-//! What the request of a handler is made of: the event, and what is set.
+//! The input from which a handler builds its request: the event, its options and its section.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,26 +10,23 @@ use super::Options;
 use crate::data::template_tags;
 use crate::{AlertData, Body, Event, template_value};
 
-/// An event on its way to one handler. Names read the handler's option and, where that is not set, the key of the
-/// same name of the section of `kapacitor.conf`.
+/// Accessors return the handler's option or, if that is not set, the key with the same name in its
+/// section of `kapacitor.conf`.
 pub struct Context<'a> {
-    /// The event.
     pub event: &'a Arc<Event>,
-    /// What is set of the handler.
+    /// The handler's options.
     pub options: &'a Options,
-    /// The element of its section; nothing if it has none.
+    /// The selected element of its section; empty if it has none.
     pub section: &'a Options,
-    /// Root of the HTTP API of this member, for links.
+    /// Base URL of this member's HTTP API, for links.
     pub api: &'a str,
 }
 
 impl<'a> Context<'a> {
-    /// What happened.
     pub(super) fn body(&self) -> &'a Body {
         &self.event.body
     }
 
-    /// A text.
     pub(super) fn text(&self, name: &str) -> &'a str {
         match self.options.text(name) {
             "" => self.section.text(name),
@@ -37,8 +34,8 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The address to send `secret` to. That of the section goes to the section's own host only: whoever defines
-    /// a handler may name another one, and need not know the secret.
+    /// The URL to send `secret` to. A secret from the section may only go to the section's host:
+    /// the author of a handler can choose another URL, and may not be allowed to know the secret.
     pub(super) fn url_for(&self, secret: &str) -> Result<&'a str, String> {
         let (url, own) = (self.text("url"), self.section.text("url"));
         let is_configured =
@@ -50,28 +47,27 @@ impl<'a> Context<'a> {
         Ok(url)
     }
 
-    /// A list of texts.
     pub(super) fn texts(&self, name: &str) -> Vec<&'a str> {
         self.texts_or(name, name)
     }
 
-    /// A list of texts whose key of the section has another name.
+    /// Like `texts`, but the key in the section has a different name.
     pub(super) fn texts_or(&self, name: &str, key: &str) -> Vec<&'a str> {
         let texts = self.options.texts(name);
         if texts.is_empty() { self.section.texts(key) } else { texts }
     }
 
-    /// A truth value: set here or there.
+    /// True if the handler or the section sets it.
     pub(super) fn flag(&self, name: &str) -> bool {
         self.options.flag(name) || self.section.flag(name)
     }
 
-    /// What the template of that name gives.
+    /// Renders the template in the option `name`.
     pub(super) fn rendered(&self, name: &str) -> Result<String, String> {
         self.render(name, self.text(name))
     }
 
-    /// What a template over the event gives.
+    /// Renders a template over the event.
     pub(super) fn render(&self, name: &str, template: &str) -> Result<String, String> {
         if !template.contains("{{") {
             return Ok(template.to_owned());
@@ -79,7 +75,7 @@ impl<'a> Context<'a> {
         Template::parse(name, template, Mode::Text)?.render(&HandlerData(self.event))
     }
 
-    /// The values of a map; texts are templates.
+    /// The entries of a map, with strings rendered as templates.
     pub(super) fn values(&self, name: &str) -> Result<Map<String, Json>, String> {
         let value = |(key, value): (&String, &Json)| {
             let value = match value.as_str() {
@@ -96,38 +92,38 @@ impl<'a> Context<'a> {
         values[self.body().level as usize]
     }
 
-    /// The same in seconds since 1970.
+    /// The event time as a Unix timestamp.
     pub(super) fn seconds(&self) -> i64 {
         self.body().time.0.div_euclid(1_000_000_000)
     }
 
-    /// The rows behind the event, as JSON text.
+    /// The event's rows as JSON text.
     pub(super) fn result_text(&self) -> String {
         let mut out = String::new();
         self.event.write_result(&mut out);
         out
     }
 
-    /// The rows behind the event.
+    /// The event's rows.
     pub(super) fn result(&self) -> Json {
         serde_json::from_str(&self.result_text()).unwrap_or_default()
     }
 }
 
-/// Scheme, host and port of an address, as written.
+/// Scheme, host and port of a URL, as written.
 fn origin(url: &str) -> &str {
     let host = url.find("://").map_or(0, |at| at + 3);
     let end = url[host..].find(['/', '?', '#']).unwrap_or(url.len() - host);
     &url[..host + end]
 }
 
-/// What is wrong with a template of a handler.
+/// Validates a template in a handler option.
 pub(super) fn check_template(name: &str, text: &str) -> Result<(), String> {
     let template = Template::parse(name, text, Mode::Text)?;
     Event::samples().try_for_each(|event| template.check(&HandlerData(&event)))
 }
 
-/// What the templates of handlers see.
+/// The data of templates in handler options.
 struct HandlerData<'a>(&'a Arc<Event>);
 
 impl Object for HandlerData<'_> {
@@ -156,7 +152,7 @@ impl Object for HandlerData<'_> {
             "Name" => Value::Str(data.name.clone()),
             "TaskName" => Value::Str(data.task.clone()),
             "Category" => Value::Str(data.category.clone()),
-            // Empty for data without groups, where the message has `nil`: receivers go by that.
+            // Empty for ungrouped data, although the message has `nil`. Receivers rely on that.
             "Group" => Value::Str(data.group.clone()),
             "Tags" => template_tags(&data.tags),
             "Fields" => {

@@ -1,4 +1,4 @@
-//! `discord`: an embed in a Discord channel, by webhook.
+//! `discord`: an embed in a Discord channel, sent by webhook.
 
 use serde_json::json;
 
@@ -48,7 +48,7 @@ pub(super) static DISCORD: HandlerKind = HandlerKind {
     ..HandlerKind::sender("discord", render)
 };
 
-/// The picture of a test's sender, as the original has it.
+/// The original's avatar for service tests.
 const AVATAR: &str =
     "https://influxdata.github.io/branding/img/downloads/influxdata-logo--symbol--pool-alpha.png";
 

@@ -1,14 +1,14 @@
-//! Texts that fit their receiver. A service refuses an alert with a text that is longer than it documents, and the alert
-//! would be lost. Each limit stands in its handler, beside the field that it is for.
+//! Truncates texts to the limits of a receiver, which would otherwise reject the alert. Each
+//! handler states its limits next to the fields they apply to.
 
 use std::borrow::Cow;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Characters of the hash that [`fit_key`] adds.
+/// Length of the hash that [`fit_key`] appends.
 const HASH: usize = 16;
 
-/// The first characters of a text. Those beyond U+FFFF count as two, as many services count them.
+/// The first `most` characters. Those above U+FFFF count as two, as they do for many services.
 pub(super) fn head(text: &str, most: usize) -> &str {
     let mut length = 0;
     let first_beyond = text.char_indices().find(|(_, c)| {
@@ -18,7 +18,7 @@ pub(super) fn head(text: &str, most: usize) -> &str {
     first_beyond.map_or(text, |(at, _)| &text[..at])
 }
 
-/// A text of at most so many characters. The end of a longer one is replaced by `…`.
+/// Truncates a text to `most` characters, ending it with `…`.
 pub(super) fn fit(text: &str, most: usize) -> Cow<'_, str> {
     if head(text, most).len() == text.len() {
         return text.into();
@@ -26,7 +26,7 @@ pub(super) fn fit(text: &str, most: usize) -> Cow<'_, str> {
     format!("{}…", head(text, most - 1)).into()
 }
 
-/// The same for a text that tells alerts apart: its end is replaced by a hash of the whole.
+/// Truncates a text that identifies an alert, ending it with a hash of the whole text.
 pub(super) fn fit_key(text: &str, most: usize) -> Cow<'_, str> {
     if head(text, most).len() == text.len() {
         return text.into();

@@ -1,4 +1,5 @@
-//! `hipchat`: a message in a room of HipChat, which is no more; servers of one's own may still run.
+//! `hipchat`: a message in a HipChat room. The service was discontinued, but self-hosted servers
+//! may still exist.
 
 use serde_json::json;
 

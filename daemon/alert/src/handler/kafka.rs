@@ -1,4 +1,5 @@
-//! `kafka`: the alert, or what a template makes of it, as a record of a Kafka topic, with the event's id as its key.
+//! `kafka`: a Kafka record with the event's id as its key, and the alert data or a rendered
+//! template as its value.
 
 use crc32fast::hash as crc32;
 use template::{Mode, Template};
@@ -58,7 +59,7 @@ pub(super) static KAFKA: HandlerKind = HandlerKind {
     ..HandlerKind::sender("kafka", render)
 };
 
-/// Mechanisms of SASL that can be spoken.
+/// Supported SASL mechanisms.
 const MECHANISMS: &[&str] = &["", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
 fn check_cluster(element: &Options) -> Result<(), String> {
@@ -97,7 +98,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }))
 }
 
-/// What is left of it after division by the number of partitions is the partition of a key.
+/// The partition of a key is this hash modulo the number of partitions.
 fn hash(algorithm: &str, key: &[u8]) -> u32 {
     match algorithm {
         "murmur2" => murmur2(key) & 0x7fff_ffff,
@@ -112,7 +113,7 @@ fn fnv_1a(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0x811c_9dc5, step)
 }
 
-/// As Kafka's own clients choose partitions.
+/// The hash that Kafka's own clients use.
 fn murmur2(bytes: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
     let (words, rest) = bytes.as_chunks::<4>();
@@ -127,7 +128,7 @@ fn murmur2(bytes: &[u8]) -> u32 {
     hash ^ hash >> 15
 }
 
-/// The one of 32 bits.
+/// The 32-bit variant.
 fn murmur3(bytes: &[u8]) -> u32 {
     let mix = |k: u32| k.wrapping_mul(0xcc9e_2d51).rotate_left(15).wrapping_mul(0x1b87_3593);
     let (words, rest) = bytes.as_chunks::<4>();

@@ -1,45 +1,45 @@
-//! What is known of a kind of handler, whatever a user sets of it.
+//! The static description of a kind of handler.
 
 use tick::Signature;
 
 use super::{ConfigSection, Context, HandlerRequest, Options, Parameter, Sample};
 
-/// A kind of handler. Begin with [`HandlerKind::new`].
+/// Create one with `HandlerKind::sender` or `HandlerKind::new`.
 #[derive(Debug)]
 pub struct HandlerKind {
     /// Its name in topic handlers, `-disable-handlers` and `service-tests`.
     pub name: &'static str,
-    /// How scripts call it; `None`: only topic handlers have it.
+    /// `None` if it is only available as a topic handler.
     pub script: Option<Script>,
-    /// What a user may set: an option of topic handlers, a property in scripts.
+    /// Options of topic handlers, and the corresponding properties in scripts.
     pub options: &'static [Parameter],
-    /// What is wrong with options that have the right types.
+    /// Validates options that already have the right types.
     pub check: fn(&Options) -> Result<(), String>,
     /// Its section of `kapacitor.conf`, if it has one.
     pub section: Option<ConfigSection>,
-    /// Options of its service's test, in the original's words; the test is named like the section.
+    /// The options of its service test, with the original's names. The test is named after the
+    /// section.
     pub(super) test: &'static [Sample],
-    /// What it does with an event.
     pub work: Work,
 }
 
-/// How a script calls a kind.
+/// How a script creates a handler of this kind.
 #[derive(Debug)]
 pub struct Script {
     /// The method of the alert node.
     pub method: Signature,
-    /// The options that its arguments set, in order; a last one that is a list takes the rest.
+    /// The options that the arguments set, in order. If the last is a list, it gets all remaining
+    /// arguments.
     pub arguments: &'static [&'static str],
-    /// Its name in messages and in the manual.
+    /// The type name in messages and in the original's manual.
     pub go_type: &'static str,
 }
 
-/// What is done with an event.
 #[derive(Clone, Copy, Debug)]
 pub enum Work {
-    /// It is handed over by the request that this makes of it. An error is for good.
+    /// Builds a request that delivers the event. An error is permanent.
     Send(Render),
-    /// It is collected under other topics.
+    /// Publishes to other topics.
     Collect,
 }
 
@@ -50,7 +50,7 @@ impl HandlerKind {
         Self::new(name, Work::Send(render))
     }
 
-    /// A kind that only topic handlers have, without options and section.
+    /// A kind without script method, options or section.
     pub(super) const fn new(name: &'static str, work: Work) -> Self {
         Self { name, script: None, options: &[], check: |_| Ok(()), section: None, test: &[], work }
     }
@@ -63,21 +63,15 @@ impl Script {
     }
 }
 
-/// Why a kind or its options were refused.
+/// An invalid kind, or invalid options.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KindError {
-    /// No handler has that name.
     #[error("unsupported action kind {0:?}")]
     Unknown(String),
-    /// An unknown option or one of the wrong type.
+    /// An unknown option, or one of the wrong type.
     #[error("failed to decode options into *{kind}.HandlerConfig: {text}")]
-    Options {
-        /// The kind.
-        kind: &'static str,
-        /// What is wrong.
-        text: String,
-    },
-    /// An option that has the right type, but not a value that can work.
+    Options { kind: &'static str, text: String },
+    /// An option with the right type but an invalid value.
     #[error("{0}")]
     Value(String),
 }

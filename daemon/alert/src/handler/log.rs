@@ -5,7 +5,7 @@ use tick::{ArgType, Signature};
 use super::parameter::{int, text};
 use super::{Context, HandlerKind, HandlerRequest, Options, Script};
 
-/// Mode of a file that the handler creates, when none is given.
+/// The default mode of a new file.
 const DEFAULT_MODE: u32 = 0o600;
 
 pub(super) static LOG: HandlerKind = HandlerKind {
@@ -27,7 +27,8 @@ fn check(options: &Options) -> Result<(), String> {
     mode(options).map(drop)
 }
 
-/// Permission bits of a file that is created, without set-user-ID and the like; the owner may always write.
+/// Permission bits of a new file, without set-user-ID and similar bits. The owner must be able to
+/// write.
 fn mode(options: &Options) -> Result<u32, String> {
     let mode = options.int("mode");
     match u32::try_from(mode) {

@@ -1,4 +1,4 @@
-//! `mqtt`: the message under a topic of an MQTT broker.
+//! `mqtt`: publishes the message to an MQTT topic.
 
 use tick::{ArgType, Signature};
 
@@ -8,7 +8,7 @@ use super::{
     ConfigSection, Context, Form, HandlerKind, HandlerRequest, MqttMessage, Options, Script,
 };
 
-/// Names of the qualities of service by number; the last is how the original spells the third.
+/// The names of the QoS levels, by number. The last is the original's spelling of the third.
 const QUALITIES: &[&str] = &["at-most-once", "at-least-once", "exactly-once", "exactly-one"];
 
 pub(super) static MQTT: HandlerKind = HandlerKind {
@@ -48,7 +48,7 @@ pub(super) static MQTT: HandlerKind = HandlerKind {
         ..ConfigSection::list("mqtt", "name", "Alerts to MQTT brokers.")
     }),
     test: &[
-        // Empty is the default broker, whatever its name.
+        // Empty selects the default broker.
         empty("broker-name", "broker-name"),
         sample("topic", "test", Sets::Option("topic")),
         sample("message", "test MQTT message", Sets::Message),
@@ -58,13 +58,13 @@ pub(super) static MQTT: HandlerKind = HandlerKind {
     ..HandlerKind::sender("mqtt", render)
 };
 
-/// Ports of brokers, plain and encrypted.
+/// Default ports without and with TLS.
 const PORTS: [u16; 2] = [1883, 8883];
 
-/// Host, port, and whether it is encrypted.
+/// Returns host, port, and true for TLS.
 fn address(section: &Options) -> Result<(String, u16, bool), String> {
     let url = section.text("url");
-    // Not repeated: there may be a password in it.
+    // The message omits the URL, which may contain a password.
     if url.contains('@') {
         return Err("url must not contain credentials: use username and password".to_owned());
     }

@@ -1,4 +1,5 @@
-//! `opsgenie`: an alert in Opsgenie by version 1 of its API, which it has switched off; use `opsgenie2`.
+//! `opsgenie`: an alert through version 1 of the Opsgenie API, which was shut down. Use
+//! `opsgenie2`.
 
 use serde_json::json;
 

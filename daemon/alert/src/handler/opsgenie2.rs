@@ -1,4 +1,5 @@
-//! `opsgenie2`: an alert in Opsgenie by version 2 of its API. A recovery adds a note or closes the alert.
+//! `opsgenie2`: an alert through version 2 of the Opsgenie API. A recovery adds a note or closes
+//! the alert.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;

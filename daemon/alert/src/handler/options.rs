@@ -1,4 +1,4 @@
-//! What is set: of a handler by its user, or of an element of a section of `kapacitor.conf`.
+//! The options of a handler, or of one element of a section of `kapacitor.conf`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,19 +9,18 @@ use serde_json::{Map, Value};
 
 use super::{HandlerKind, KindError};
 
-/// Values by name. What is absent reads as empty, false or 0.
+/// Values by name. A missing value reads as empty, false or 0. Durations are nanoseconds.
 #[derive(Clone, Default, PartialEq)]
 pub struct Options(pub Map<String, Value>);
 
 impl Options {
-    /// Nothing is set.
     pub fn none() -> &'static Self {
         static NONE: LazyLock<Options> = LazyLock::new(Options::default);
         &NONE
     }
 
-    /// Options of a handler: unknown names, wrong types and broken templates are refused. Names are found
-    /// in any case, as upstream.
+    /// Validates the options of a handler: names, types and templates. As in the original, names
+    /// are case-insensitive.
     pub(super) fn of_handler(
         kind: &'static HandlerKind,
         given: &Map<String, Value>,
@@ -44,27 +43,26 @@ impl Options {
         Ok(Self(options))
     }
 
-    /// The keys of an element of a section, which its schema has checked. Durations are nanoseconds.
+    /// An element of a section. The values are not validated.
     pub fn of_section(keys: BTreeMap<&'static str, Value>) -> Self {
         Self(keys.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
     }
 
-    /// The value as it was given.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.0.get(name)
     }
 
-    /// A text.
     pub fn text(&self, name: &str) -> &str {
         self.get(name).and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// An error with this text where a text is empty.
+    /// Fails with `otherwise` if the string is empty.
     pub(super) fn need(&self, name: &str, otherwise: &str) -> Result<(), String> {
         if self.text(name).is_empty() { Err(otherwise.to_owned()) } else { Ok(()) }
     }
 
-    /// An error with this text where an address is empty, or one that says what it lacks. Not for secrets.
+    /// Like `need`, and requires an HTTP or HTTPS URL. The error contains the URL, so do not use
+    /// this for secrets.
     pub(super) fn need_url(&self, name: &str, otherwise: &str) -> Result<(), String> {
         self.need(name, otherwise)?;
         let url = self.text(name);
@@ -75,34 +73,29 @@ impl Options {
         }
     }
 
-    /// A list of texts.
     pub fn texts(&self, name: &str) -> Vec<&str> {
         let list = self.get(name).and_then(Value::as_array);
         list.into_iter().flatten().filter_map(Value::as_str).collect()
     }
 
-    /// A truth value.
     pub fn flag(&self, name: &str) -> bool {
         self.get(name).and_then(Value::as_bool).unwrap_or_default()
     }
 
-    /// An integer.
     pub fn int(&self, name: &str) -> i64 {
         self.get(name).and_then(Value::as_i64).unwrap_or_default()
     }
 
-    /// A duration.
     pub fn duration(&self, name: &str) -> Duration {
         Duration(self.int(name))
     }
 
-    /// Values by name.
     pub fn map(&self, name: &str) -> impl Iterator<Item = (&String, &Value)> {
         self.get(name).and_then(Value::as_object).into_iter().flatten()
     }
 }
 
-/// Any of them may be a secret.
+/// Shows only the names, because any value may be a secret.
 impl fmt::Debug for Options {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.0.keys()).finish()

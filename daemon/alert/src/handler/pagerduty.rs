@@ -1,4 +1,5 @@
-//! `pagerduty`: an incident by version 1 of PagerDuty's events; new integrations take version 2, `pagerduty2`.
+//! `pagerduty`: an incident through version 1 of PagerDuty's Events API. New integrations use
+//! `pagerduty2`.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! `pagerduty2`: an incident by version 2 of PagerDuty's events.
+//! `pagerduty2`: an incident through version 2 of PagerDuty's Events API.
 
 use serde_json::{Value, json};
 use tick::{ArgType, Signature};
@@ -60,7 +60,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         Ok(json!({"href": &href, "text": if text.is_empty() { &href } else { &text }}))
     });
     let links = links.collect::<Result<Vec<Value>, String>>()?;
-    // An event has at most 512 KB, so it goes without the rows of a very long window.
+    // An event is limited to 512 KB, so the rows of a very long window are omitted.
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
     // Limits: developer.pagerduty.com/docs/events-api-v2/trigger-events
     let body = json!({

@@ -1,47 +1,44 @@
-//! What a user may set of a handler: one table for options of topic handlers and properties in scripts.
+//! The parameters of handlers. One table describes both the options of topic handlers and the
+//! properties in scripts.
 
 use serde_json::{Map, Value};
 use tick::{ArgType, Signature};
 
 use super::context::check_template;
 
-/// One thing that can be set. The constructors below make the usual ones.
+/// Create one with the functions below.
 #[derive(Debug)]
 pub struct Parameter {
-    /// The option of topic handlers; the key of the section that holds its default, if there is one, too.
+    /// The option name in topic handlers. A section key with the same name provides its default.
     pub name: &'static str,
-    /// What it holds.
     pub form: Form,
-    /// The property in scripts. Two parameters of one name are two properties that set the same.
+    /// The property in scripts. Two parameters with the same name are aliases.
     pub script: Option<Signature>,
 }
 
-/// What a parameter holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// A text.
     Text,
-    /// A text that is a template over the event.
+    /// A template over the event.
     Template,
-    /// Texts; a script may call the property several times.
+    /// A list of strings. A script may call the property repeatedly.
     Texts,
-    /// Texts that are templates over the event.
+    /// A list of templates over the event.
     Templates,
-    /// An integer.
     Int,
-    /// One of these words or its number, kept as the number.
+    /// One of these words or its index. It is stored as the index.
     Choice(&'static [&'static str]),
-    /// A truth value. In scripts a method without argument sets it.
+    /// In scripts, a method without arguments sets it.
     Bool,
     /// Nanoseconds.
     Duration,
-    /// Texts by name.
+    /// Strings by name.
     TextMap,
-    /// Values of any type by name. Texts are templates over the event.
+    /// Values of any type by name. Strings are templates over the event.
     Values,
-    /// Values of any type by name, as they are.
+    /// Values of any type by name, not rendered.
     Data,
-    /// Objects with these members, all templates over the event.
+    /// A list of objects with these members, which are templates over the event.
     Records(&'static [&'static str]),
 }
 
@@ -95,12 +92,12 @@ pub(super) const fn option(name: &'static str, form: Form) -> Parameter {
 }
 
 impl Parameter {
-    /// The same for a property that has another signature.
+    /// Sets the signature of the script property.
     pub(super) const fn called(self, script: Signature) -> Self {
         Self { name: self.name, form: self.form, script: Some(script) }
     }
 
-    /// Notes what a script sets.
+    /// Stores the arguments of a script property in `options`.
     pub fn set(&self, options: &mut Map<String, Value>, args: &[tick::Value]) {
         let old = options.remove(self.name);
         let new = match (self.form, args) {
@@ -126,7 +123,7 @@ impl Parameter {
         options.insert(self.name.to_owned(), new);
     }
 
-    /// The value, an integer as such; an error if it does not fit.
+    /// Checks the type of a value, and converts whole numbers to integers.
     pub(super) fn read(&self, value: &Value) -> Result<Value, String> {
         if let Form::Choice(words) = self.form {
             let number = whole_number(value).and_then(|n| usize::try_from(n).ok());
@@ -156,7 +153,7 @@ impl Parameter {
         Ok(whole_number(value).map_or_else(|| value.clone(), Value::from))
     }
 
-    /// What is wrong with the templates in a value that fits.
+    /// Validates the templates in a value of the right type.
     pub(super) fn check_templates(&self, value: &Value) -> Result<(), String> {
         let holds_templates =
             matches!(self.form, Form::Template | Form::Templates | Form::Values | Form::Records(_));
@@ -180,7 +177,7 @@ impl Form {
     }
 }
 
-/// What is wrong with a template in a value.
+/// Validates all strings in a value as templates.
 fn check_texts(name: &str, value: &Value) -> Result<(), String> {
     match value {
         Value::String(text) => check_template(name, text),
@@ -190,7 +187,7 @@ fn check_texts(name: &str, value: &Value) -> Result<(), String> {
     }
 }
 
-/// An integer, also written as `5.0`.
+/// Returns an integer, even if it is written as `5.0`.
 pub fn whole_number(value: &Value) -> Option<i64> {
     let whole = |f: f64| (f.trunc() == f && f.abs() < 9e18).then_some(f as i64);
     value.as_i64().or_else(|| value.as_f64().and_then(whole))
@@ -204,7 +201,7 @@ fn is_list(value: &Value, fits: impl Fn(&Value) -> bool) -> bool {
     value.as_array().is_some_and(|list| list.iter().all(fits))
 }
 
-/// A script's value as an option.
+/// Converts a script value.
 fn json(value: &tick::Value) -> Value {
     match value {
         tick::Value::Bool(b) => Value::Bool(*b),
@@ -217,7 +214,7 @@ fn json(value: &tick::Value) -> Value {
     }
 }
 
-/// The type of a value as users know it.
+/// The name of a value's type, for messages.
 fn shape(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",

@@ -1,4 +1,4 @@
-//! `post`: sends alert data, or what the template of an `[[httppost]]` endpoint makes of it, by HTTP POST.
+//! `post`: sends alert data by HTTP POST, or the rendered template of an `[[httppost]]` endpoint.
 
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ fn check_endpoint(element: &Options) -> Result<(), String> {
     if !element.text("url").starts_with("{{") {
         element.need_url("url", "must specify url")?;
     }
-    // Alerts and `httpPost` nodes render it over different data.
+    // Only parse it: alerts and `httpPost` nodes render it over different data.
     is_url(Template::parse("url", element.text("url"), Mode::TextWithJson).map(drop))?;
     for (key, file) in
         [("alert-template", "alert-template-file"), ("row-template", "row-template-file")]
@@ -107,7 +107,7 @@ fn check_endpoint(element: &Options) -> Result<(), String> {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let data = AlertData(Arc::clone(c.event));
-    // What comes with an endpoint is for its address. A handler may name another one, too.
+    // The endpoint's URL takes precedence, so that its credentials go nowhere else.
     let url = [c.section, c.options].map(|from| from.text("url"));
     let url = url.into_iter().find(|url| !url.is_empty()).unwrap_or_default();
     if url.is_empty() {
@@ -131,7 +131,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(http.into())
 }
 
-/// Neither the handler nor its endpoint says where to post.
+/// The error if neither the handler nor its endpoint has a URL.
 pub const NO_URL: &str =
     "An appropriately formatted url must be specified if an endpoint is not specified";
 
@@ -145,7 +145,7 @@ fn uncaptured(_: &str, status: u16, _: &str) -> String {
 }
 
 impl Http {
-    /// Adds what an `[[httppost]]` element adds to each request: headers and login.
+    /// Adds the headers and credentials of an `[[httppost]]` element.
     pub fn add_endpoint(&mut self, element: &Options) {
         let headers = element.map("headers");
         let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();

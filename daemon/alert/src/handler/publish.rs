@@ -1,4 +1,4 @@
-//! `publish`: collects the same event under other topics, in order.
+//! `publish`: republishes the event to other topics, in order.
 
 use super::parameter::option;
 use super::{Form, HandlerKind, Options, Work};

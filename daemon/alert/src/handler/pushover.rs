@@ -1,4 +1,4 @@
-//! `pushover`: a notification on phones.
+//! `pushover`: a push notification.
 
 use super::parameter::text;
 use super::sample::{Sets, empty, sample};
@@ -39,7 +39,7 @@ pub(super) static PUSHOVER: HandlerKind = HandlerKind {
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let priority = c.by_level(["-2", "-1", "0", "1"]);
     let message = fit(&c.body().message, 1024); // pushover.net/api#limits
-    // The section has a `url` of its own: that of the service.
+    // The handler's `url` is a link in the message; the section's `url` is the API endpoint.
     let mut fields = vec![
         ("token", c.section.text("token")),
         ("user", c.text("user-key")),

@@ -1,4 +1,4 @@
-//! Options of a service's test: what `service-tests` sends when nothing else is asked for.
+//! Service tests: their options, and the events that they send.
 
 use std::sync::Arc;
 
@@ -8,58 +8,51 @@ use serde_json::{Map, Value};
 use super::{HandlerKind, KindError, Options};
 use crate::{Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
 
-/// One option of a test.
+/// One option of a service test.
 #[derive(Debug)]
 pub(super) struct Sample {
-    /// Its name.
     name: &'static str,
-    /// JSON, or else a text.
+    /// JSON, or else a plain string.
     default: &'static str,
-    /// What it is of the test's event and handler.
     sets: Sets,
 }
 
-/// What an option of a test sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sets {
-    /// Id of the event.
+    /// The id of the event. `Message`, `Details` and `Level` also refer to the event.
     Id,
-    /// Its message.
     Message,
-    /// Its details.
     Details,
-    /// Its level.
     Level,
-    /// This option of the handler.
+    /// An option of the handler.
     Option(&'static str),
-    /// Nothing here; the original has it.
+    /// Has no effect, but the original accepts it.
     Nothing,
 }
 
-/// An option of the handler that is empty unless asked for.
+/// An option of the handler that is empty by default.
 pub(super) const fn empty(name: &'static str, option: &'static str) -> Sample {
     Sample { name, default: "", sets: Sets::Option(option) }
 }
 
-/// An option with a default.
 pub(super) const fn sample(name: &'static str, default: &'static str, sets: Sets) -> Sample {
     Sample { name, default, sets }
 }
 
 impl Sample {
-    /// The default.
     fn value(&self) -> Value {
         serde_json::from_str(self.default).unwrap_or_else(|_| self.default.into())
     }
 }
 
 impl HandlerKind {
-    /// The options of its test with their defaults.
+    /// The options of the service test with their defaults.
     pub fn samples(&self) -> Map<String, Value> {
         self.test.iter().map(|sample| (sample.name.to_owned(), sample.value())).collect()
     }
 
-    /// The event and the options that a test hands over at `now`. What `given` does not name is the default.
+    /// Builds the event and handler options of a service test. Options missing from `given` have
+    /// their defaults.
     pub fn sample(
         &'static self,
         given: &Map<String, Value>,
@@ -95,7 +88,7 @@ impl HandlerKind {
 }
 
 impl Event {
-    /// An event about nothing of each level, to try templates with.
+    /// One sample event per level, to validate templates.
     pub(crate) fn samples() -> impl Iterator<Item = Arc<Self>> {
         Level::ALL.into_iter().map(|level| {
             let body = Body { level, ..Body::sample("test", Time(0)) };
@@ -111,8 +104,7 @@ impl Body {
         Self { data: Data { name: name.into(), task: name.into(), series, ..body.data }, ..body }
     }
 
-    /// An event about nothing, as the node `alert2` of a task `t` would raise it: for tests and simulations, which
-    /// change what matters to them.
+    /// A sample event of the node `alert2` of task `t`, for tests and simulations.
     pub fn sample(id: &str, time: Time) -> Self {
         Self {
             id: id.into(),

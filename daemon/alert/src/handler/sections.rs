@@ -1,21 +1,18 @@
-//! Sections of `kapacitor.conf` that hold what a service needs, as far as their rules are the same for all.
+//! The handlers' sections of `kapacitor.conf`: selecting an element, and the rules that they all
+//! share.
 
 use std::collections::BTreeMap;
 
 use super::{HandlerKind, KINDS, Options};
 use crate::schema::{ConfigSection, KeyRule};
 
-/// All elements of the sections of handlers, by section.
+/// The elements of all handler sections, by section name.
 #[derive(Clone, Debug, Default)]
 pub struct Sections(pub BTreeMap<&'static str, Vec<Options>>);
 
-/// The key that switches an element on, where it has one.
 const ENABLED: &str = "enabled";
-/// The key of the element that is meant where none is named.
 const DEFAULT: &str = "default";
-/// The key that gives a handler to every alert.
 const GLOBAL: &str = "global";
-/// The key that lets alerts send changes of their level only.
 const CHANGES: &str = "state-changes-only";
 
 impl Sections {
@@ -23,7 +20,7 @@ impl Sections {
         self.0.get(section.name).map_or(&[], Vec::as_slice)
     }
 
-    /// The element that a handler with these options works with.
+    /// The element that a handler with these options uses.
     pub fn element(&self, kind: &HandlerKind, options: &Options) -> Result<&Options, String> {
         let Some(section) = &kind.section else { return Ok(Options::none()) };
         let elements = self.elements(section);
@@ -50,18 +47,18 @@ impl Sections {
         }
     }
 
-    /// The `[[httppost]]` element of that name.
+    /// The `[[httppost]]` element with this name.
     pub fn endpoint(&self, name: &str) -> Option<&Options> {
         self.0.get("httppost")?.iter().find(|element| element.text("endpoint") == name)
     }
 
-    /// The kinds that every alert has that names none of them.
+    /// The kinds that are added to every alert node that does not already use them.
     pub fn global(&self) -> impl Iterator<Item = &'static HandlerKind> {
         let is_global = |kind: &&HandlerKind| self.any(kind, |element| element.flag(GLOBAL));
         KINDS.iter().copied().filter(is_global)
     }
 
-    /// Whether every alert sends changes of its level only.
+    /// True if all alert nodes send only changes of level.
     pub fn state_changes_only(&self) -> bool {
         let asked = |element: &Options| element.flag(GLOBAL) && element.flag(CHANGES);
         KINDS.iter().any(|kind| self.any(kind, asked))
@@ -89,7 +86,7 @@ fn is_on(element: &Options) -> bool {
     element.get(ENABLED).is_none_or(|on| on == true)
 }
 
-/// The element that is meant where none is named: the default one, or the only one.
+/// The enabled element that is marked as the default, or the only enabled one.
 fn default_of(elements: &[Options]) -> Option<&Options> {
     let on = |element: &&Options| is_on(element) && element.get(DEFAULT).is_some();
     let named = elements.iter().filter(on).find(|element| element.flag(DEFAULT));

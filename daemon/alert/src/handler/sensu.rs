@@ -1,4 +1,4 @@
-//! `sensu`: a check result for the socket of a Sensu client.
+//! `sensu`: a check result, sent to the socket of a Sensu client.
 
 use serde_json::{Map, Value, json};
 use tick::{ArgType, Signature};
@@ -52,7 +52,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "handlers": handlers,
     });
     let metadata = c.options.map("metadata").map(|(key, value)| (key.clone(), value.clone()));
-    // What the check says of itself comes last: metadata replace none of it.
+    // Metadata must not replace the fields of the check itself.
     let mut check: Map<String, Value> = metadata.collect();
     check.extend(own.as_object().cloned().unwrap_or_default());
     Ok(HandlerRequest::Tcp {

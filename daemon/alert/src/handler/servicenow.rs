@@ -53,7 +53,7 @@ pub(super) static SERVICENOW: HandlerKind = HandlerKind {
     ..HandlerKind::sender("servicenow", render)
 };
 
-/// Longest text of most fields: servicenow.com/docs, "Event field format for event collection".
+/// Maximum length of most fields: servicenow.com/docs, "Event field format for event collection".
 const TEXT: usize = 100;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {

@@ -1,4 +1,4 @@
-//! `slack`: a message in a Slack channel, by incoming webhook.
+//! `slack`: a message in a Slack channel, sent by incoming webhook.
 
 use serde_json::json;
 
@@ -71,7 +71,7 @@ mod tests {
     use crate::handler::tests::sent;
 
     #[test]
-    fn what_is_not_set_comes_from_the_section() {
+    fn unset_options_come_from_the_section() {
         let section = json!({"enabled": true, "default": true, "url": "http://s", "token": "t", "channel": "#all", "username": "kap"});
         let body = |channel: &str, level: &str, color: &str| {
             format!(

@@ -1,4 +1,5 @@
-//! `smtp`, in scripts `.email()`: a mail with the message as subject and the details as HTML text.
+//! `smtp` (`.email()` in scripts): an email with the message as its subject and the details as its
+//! HTML body.
 
 use template::{Mode, Template};
 use tick::{ArgType, Signature};
@@ -16,7 +17,7 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
     options: &[
         texts("to", "to"),
         templates("to-templates", "toTemplates"),
-        // What the original calls it.
+        // The original's name for `to-templates`.
         option("to-field", Form::Templates),
     ],
     section: Some(ConfigSection {
@@ -53,7 +54,7 @@ pub(super) static SMTP: HandlerKind = HandlerKind {
     ..HandlerKind::sender("smtp", render)
 };
 
-/// The addresses of a text. Commas stand between them, but for those in quotes.
+/// Splits a list of addresses at commas outside of quotes.
 fn addresses(text: &str) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     let parts = text.split(move |c| {
@@ -111,7 +112,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }))
 }
 
-/// The addresses that are given, then those that templates make.
+/// The literal addresses, followed by the rendered ones.
 fn recipients(c: &Context<'_>, from: &Options, templates: &[&str]) -> Result<Vec<String>, String> {
     let given = from.texts("to").into_iter().map(|address| Ok(address.to_owned()));
     let templates = templates.iter().flat_map(|name| from.texts(name));
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused_when_the_handler_is_defined() {
+    fn invalid_addresses_are_refused_when_the_handler_is_defined() {
         for (to, wrong) in [("bob", "bob"), ("a@x, bob@", "bob@"), ("a@x,b@x", ""), ("", "")] {
             let options = json!({"to": ["c@x", to]});
             let parsed = Action::parse("smtp", options.as_object().expect("a map"));

@@ -1,4 +1,4 @@
-//! `snmptrap`: an SNMP v2c trap. The packet is made here, in ASN.1's basic encoding rules.
+//! `snmptrap`: an SNMP v2c trap, encoded with ASN.1's Basic Encoding Rules.
 
 use serde_json::Value;
 use tick::{ArgType, Signature};
@@ -45,7 +45,7 @@ pub(super) static SNMPTRAP: HandlerKind = HandlerKind {
     ..HandlerKind::sender("snmptrap", render)
 };
 
-/// Tags of ASN.1 and of SNMP.
+/// ASN.1 and SNMP tags.
 mod tag {
     pub(super) const INTEGER: u8 = 0x02;
     pub(super) const OCTET_STRING: u8 = 0x04;
@@ -57,11 +57,11 @@ mod tag {
     pub(super) const TRAP: u8 = 0xa7;
 }
 
-/// `sysUpTime.0`, and what Kapacitor says of it, in hundredths of a second.
+/// `sysUpTime.0` and the value that the original sends, in hundredths of a second.
 const UP_TIME: (&str, i128) = ("1.3.6.1.2.1.1.3.0", 1000);
 /// `snmpTrapOID.0`
 const TRAP_OID: &str = "1.3.6.1.6.3.1.1.4.1.0";
-/// What v2c calls itself.
+/// The version number of v2c.
 const VERSION: i128 = 1;
 
 fn check(options: &Options) -> Result<(), String> {
@@ -76,7 +76,7 @@ fn check(options: &Options) -> Result<(), String> {
     Ok(())
 }
 
-/// What goes with the trap: identifier, type, template of the value.
+/// The data entries: OID, type and value template.
 fn data(options: &Options) -> Vec<[&str; 3]> {
     let list = options.get("data-list").and_then(Value::as_array);
     let entry = |entry| ["oid", "type", "value"].map(|name| text_of(entry, name));
@@ -96,7 +96,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         let value = typed(kind, &text).map_err(|why| format!("{oid}: {text:?} {why}"))?;
         values.push(binding(oid, value)?);
     }
-    // Tells traps apart in what a receiver logs; nobody answers it.
+    // The request id only distinguishes traps in the receiver's log; traps have no response.
     let request = i128::from(c.body().time.0 & i64::from(i32::MAX));
     let pdu = [
         element(tag::INTEGER, &integer(request)),
@@ -117,7 +117,7 @@ fn binding(oid: &str, value: Vec<u8>) -> Result<Vec<u8>, String> {
     Ok(element(tag::SEQUENCE, &[identifier(oid)?, value].concat()))
 }
 
-/// The value of a rendered text; the error goes on after it.
+/// Encodes a rendered value. The error continues a sentence that starts with the value.
 fn typed(kind: &str, text: &str) -> Result<Vec<u8>, String> {
     let number = |tag, least: i128, most: i128| {
         let number = text.trim().parse().ok().filter(|n| (least..=most).contains(n));
@@ -149,7 +149,7 @@ fn element(tag: u8, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The fewest bytes that hold a number with its sign.
+/// The shortest two's complement encoding.
 fn integer(number: i128) -> Vec<u8> {
     let bytes = number.to_be_bytes();
     let is_spare = |pair: &&[u8]| matches!(pair, [0, 0..128] | [255, 128..=255]);
@@ -157,7 +157,7 @@ fn integer(number: i128) -> Vec<u8> {
     bytes[spare..].to_vec()
 }
 
-/// An object identifier such as `1.3.6.1`.
+/// Encodes an OID such as `1.3.6.1`.
 fn identifier(text: &str) -> Result<Vec<u8>, String> {
     let wrong = || format!("invalid OID {text:?}: expected numbers and dots, such as 1.3.6.1");
     let parts = text.trim_start_matches('.').split('.').map(str::parse::<u32>);
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_trap_is_refused() {
+    fn invalid_traps_are_refused() {
         let entry = |oid: &str, kind: &str| json!([{"oid": oid, "type": kind, "value": ""}]);
         for (trap, data, expected) in [
             ("", json!([]), r#"invalid SNMP trap "": you must supply a trap Oid"#),

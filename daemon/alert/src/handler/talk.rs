@@ -1,4 +1,4 @@
-//! `talk`: a message in Talk, by webhook.
+//! `talk`: a message in Talk, sent by webhook.
 
 use serde_json::json;
 

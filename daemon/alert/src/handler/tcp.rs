@@ -1,4 +1,4 @@
-//! `tcp`: one connection per event, the alert data line and one more newline; no answer is read.
+//! `tcp`: sends the alert data and an empty line over a new connection. No response is read.
 
 use tick::{ArgType, Signature};
 

@@ -1,5 +1,5 @@
-//! `teams`: a card in a channel of Microsoft Teams. Addresses of Workflows take adaptive cards only, those of the
-//! older connectors message cards.
+//! `teams`: a card in a Microsoft Teams channel. Workflows URLs accept only adaptive cards; the
+//! older connectors accept message cards.
 
 use serde_json::{Value, json};
 
@@ -28,10 +28,10 @@ pub(super) static TEAMS: HandlerKind = HandlerKind {
     ..HandlerKind::sender("teams", render)
 };
 
-/// Hosts of Workflows end so.
+/// Host suffixes of Workflows URLs.
 const WORKFLOWS: [&str; 3] = [".logic.azure.com", ".powerplatform.com", ".powerautomate.com"];
 
-/// Longest text. A message has at most 28 KB with all that belongs to it, whatever encoding they are counted in:
+/// Maximum length of the text. This keeps the whole message below 28 KB in any encoding:
 /// learn.microsoft.com/microsoftteams/limits-specifications-teams.
 const TEXT: usize = 6000;
 

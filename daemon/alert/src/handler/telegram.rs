@@ -1,4 +1,4 @@
-//! `telegram`: a message of a bot in a Telegram chat.
+//! `telegram`: a bot message in a Telegram chat.
 
 use serde_json::{Value, json};
 
@@ -58,7 +58,8 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "Markdown" | "MarkdownV2" | "HTML" => body["parse_mode"] = mode.into(),
         _ => return Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
     }
-    // A name such as `web_1` is no Markdown. The alert matters more than its looks.
+    // A name such as `web_1` is invalid Markdown. Fall back to plain text rather than lose the
+    // alert.
     let instead = Some(("can't parse entities", Box::new(plain)));
     Ok(Http { refusal, instead, ..Http::json("Telegram", &url, &body) }.into())
 }

@@ -1,4 +1,4 @@
-//! Kinds and their options; what each kind sends is tested in its file with [`sent`].
+//! Tests of kinds and their options. Requests are tested in each kind's file, with [`sent`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ pub(super) fn parse(kind: &str, options: Value) -> Result<Action, String> {
     Action::parse(kind, options).map_err(|e| e.to_string())
 }
 
-/// Options of an element of a section.
+/// An element of a section.
 pub(super) fn element(keys: &Value) -> Options {
     Options(keys.as_object().expect("object").clone())
 }
 
-/// What a handler makes of an event (of [`body`], at this level): for HTTP address, headers and body.
+/// The request for the event of [`body`] at this level. For HTTP: URL, headers and body.
 pub(super) fn sent(kind: &str, options: Value, section: &Value, level: Level) -> String {
     let message = format!("kiln:bay=a is {level}").into();
     sent_of(kind, options, section, Body { message, level, ..body() })
@@ -281,7 +281,7 @@ fn texts_are_cut_to_what_the_receiver_takes() {
         };
         let (one, other) = (text("a"), text("b"));
         assert_eq!(one.chars().count(), most, "{kind} {field}");
-        // What tells alerts apart still does.
+        // Truncated keys remain distinct.
         assert_eq!(one != other, !one.ends_with('…'), "{kind} {field}");
     }
 }

@@ -1,4 +1,4 @@
-//! `victorops`: an alert in Splunk On-Call, which was VictorOps.
+//! `victorops`: an alert in Splunk On-Call, formerly VictorOps.
 
 use serde_json::json;
 

@@ -81,7 +81,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "summary": fit(summary, 256),
         "severity": severity.cloned().unwrap_or_else(|| level.into()),
     });
-    // Zenoss wants the first four, even if they are empty.
+    // Zenoss requires the first four, even if they are empty.
     for (option, name, is_needed) in [
         ("device", "device", true),
         ("component", "component", true),
@@ -110,7 +110,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     Ok(http.login(c.section.text("username"), c.section.text("password")).into())
 }
 
-/// A text that is a JSON list or object stands for it.
+/// Parses a string that contains a JSON list or object.
 fn field(text: &str) -> Value {
     let structured = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok());
     structured.flatten().unwrap_or_else(|| text.into())

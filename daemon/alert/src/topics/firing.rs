@@ -1,4 +1,4 @@
-//! What is wrong now, over all topics.
+//! The alerts that are currently firing, across all topics.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -11,46 +11,38 @@ use crate::{Event, EventState, Level};
 /// The event ids that are not OK.
 #[derive(Clone, Debug, Default)]
 pub struct Firing {
-    /// How many there are of each level, from INFO to CRITICAL, without the silenced ones.
+    /// The counts for INFO, WARNING and CRITICAL, excluding silenced alerts.
     pub levels: [usize; 3],
-    /// How many are silenced.
     pub silenced: usize,
-    /// How many of them were asked for.
+    /// The number of alerts that match the filter.
     pub found: usize,
-    /// The first of those: worst and newest first, silenced ones last.
+    /// The first matching alerts: highest level and newest first, silenced ones last.
     pub shown: Vec<FiringEvent>,
 }
 
 /// An event id that is not OK.
 #[derive(Clone, Debug)]
 pub struct FiringEvent {
-    /// Its topic.
     pub topic: Str,
-    /// The event id.
     pub id: Str,
-    /// Its last state.
     pub state: EventState,
-    /// The event behind it; `None` if only the state is known, as after a restart.
+    /// `None` if only the state is known, for example after a restart.
     pub event: Option<Arc<Event>>,
 }
 
-/// The same, to be judged.
+/// A firing alert, as a filter sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct FiringEntry<'a> {
-    /// Its topic.
     pub topic: &'a str,
-    /// The event id.
     pub id: &'a str,
-    /// How bad it is.
     pub level: Level,
-    /// Its message.
     pub message: &'a str,
-    /// The event behind it, if it is known.
+    /// `None` if only the state is known.
     pub event: Option<&'a Event>,
 }
 
 impl FiringEvent {
-    /// Since when it is not OK, in event time.
+    /// The event time at which it started firing.
     pub fn since(&self) -> Time {
         self.state.time.minus(self.state.duration)
     }
@@ -73,7 +65,7 @@ impl Entry {
 }
 
 impl Topics {
-    /// The events behind the event ids that are not OK, as far as they are known.
+    /// The events of all firing alerts, except those that were restored.
     pub(crate) fn firing_events(&self) -> impl Iterator<Item = &Event> {
         let states = self.open.values().flat_map(|topic| topic.states.values());
         states.filter_map(|entry| match entry {
@@ -82,7 +74,7 @@ impl Topics {
         })
     }
 
-    /// What is not OK in the topics that are in the lists, and `limit` of it at most.
+    /// Counts the firing alerts in open topics, and returns at most `limit` of them.
     pub fn firing(
         &self,
         limit: usize,

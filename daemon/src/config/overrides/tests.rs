@@ -1,4 +1,4 @@
-//! Updates as users of the API send them.
+//! Tests of configuration updates through the API.
 
 use std::path::Path;
 
@@ -24,7 +24,7 @@ fn file(text: &str) -> Config {
     parse(Path::new("k.conf"), text).expect("a configuration")
 }
 
-/// What is kept, and the configuration with it, after one more update.
+/// The overrides and the configuration after one more update.
 fn change(
     base: &Config,
     kept: &Overrides,
@@ -156,7 +156,7 @@ fn options_are_set_over_the_file_and_given_back_to_it() {
     assert!(main.disable_subscriptions && main.excluded_subscriptions.is_empty());
     assert_eq!((main.http_port, main.timeout.map(|t| t.as_secs())), (Some(9000), Some(5)));
     assert_eq!(main.subscriptions["plant"], ["raw"]);
-    assert_eq!(main.urls, ["http://a:8086"], "what was not named stays");
+    assert_eq!(main.urls, ["http://a:8086"], "other options are unchanged");
     let delete = json!({"delete": ["disable-subscriptions", "http-port", "nosuch"]});
     let (kept, config) = change(&base, &kept, "influxdb/main", &delete).expect("taken");
     assert!(!config.influxdb[0].disable_subscriptions && config.influxdb[0].timeout.is_some());
@@ -244,14 +244,14 @@ fn secrets_are_sent_to_no_new_address() {
             }
         }
     }
-    // Nor are those that somebody else gave over the API.
+    // Secrets that were set through the API are protected too.
     let own = json!({"set": {"urls": ["http://b"], "password": "q"}});
     let (kept, _) = change(&base, &Overrides::new(), "influxdb/main", &own).expect("taken");
     let again = change(&base, &kept, "influxdb/main", &json!({"set": {"urls": ["http://c"]}}));
     assert!(again.err().is_some_and(|text| text.contains("setting password")));
     let same = json!({"set": {"urls": ["http://b"], "timeout": "5s"}});
     assert!(change(&base, &kept, "influxdb/main", &same).is_ok());
-    // Nor is what comes back when the caller's own is deleted.
+    // So is the file's secret, which returns when the override is deleted.
     let bare = change(&base, &kept, "influxdb/main", &json!({"delete": ["password"]}));
     assert!(bare.err().is_some_and(|text| text.contains("setting password")));
 }

@@ -1,4 +1,4 @@
-//! Attempts against a receiver that has moved, and one that is particular about texts.
+//! Tests of redirects and fallback requests.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,7 +11,7 @@ use super::*;
 
 type Heard = Arc<Mutex<Vec<String>>>;
 
-/// `/301` and the like have moved to `/new`. A text with `_` is refused.
+/// `/301` and similar paths redirect to `/new`. A body that contains `_` is rejected.
 async fn answer(State(heard): State<Heard>, method: Method, uri: Uri, body: String) -> Response {
     heard.lock().unwrap().push(format!("{method} {uri} {body}"));
     match uri.path()[1..].parse::<u16>() {
@@ -36,7 +36,7 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
     for (path, body, instead, expect, arrived) in [
         ("/301", "a", None, "", &["POST /301 a", "POST /new a"][..]),
         ("/308", "a", None, "", &["POST /308 a", "POST /new a"]),
-        // Often a page to log in.
+        // These often lead to a login page.
         ("/302", "a", None, &*moved, &["POST /302 a"]),
         ("/303", "a", None, &*moved, &["POST /303 a"]),
         ("/x", "a_b", None, "odd text", &["POST /x a_b"]),

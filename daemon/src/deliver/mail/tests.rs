@@ -1,5 +1,4 @@
-//! Mails to a server that is played here: encrypted before a login, refused without a good certificate, and to all whom
-//! the server takes.
+//! Tests against a fake SMTP server: STARTTLS, authentication and rejected recipients.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,10 +12,10 @@ use super::*;
 
 type Heard = Arc<Mutex<Vec<String>>>;
 
-/// What a server offers that never ends its line.
+/// The `offer` of a server that sends an endless line.
 const ENDLESS: &str = "";
 
-/// Answers commands until the other side leaves, or wants TLS.
+/// Responds to commands until the client disconnects or starts TLS.
 async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &str, heard: &Heard) {
     let (mut line, mut in_text) = (String::new(), false);
     let hello = format!("250-here\r\n250 {offer}");
@@ -50,8 +49,8 @@ async fn play(mut stream: TcpStream, tls: TlsAcceptor, offer: &str, heard: Heard
     }
 }
 
-/// Sends one mail to a server with a certificate of its own making, which offers this behind TLS; the outcome, and
-/// what it heard.
+/// Sends one mail to a server with a self-signed certificate, which offers this extension after
+/// STARTTLS. Returns the outcome and the lines that the server received.
 async fn send(any_certificate: bool, offer: &'static str) -> (Outcome, Vec<String>) {
     send_to(any_certificate, offer, &["a@x.example", "b@x.example"], "it is\nCRITICAL").await
 }
@@ -111,7 +110,7 @@ async fn a_login_follows_starttls() {
 }
 
 #[tokio::test]
-async fn nothing_is_said_to_a_server_with_an_unknown_certificate() {
+async fn nothing_is_sent_to_a_server_with_an_unknown_certificate() {
     let (outcome, heard) = send(false, "AUTH PLAIN").await;
     assert!(matches!(outcome, Outcome::Failed { retryable: true, .. }), "{outcome:?}");
     assert_eq!(heard.last().map(String::as_str), Some("STARTTLS"), "{heard:?}");
@@ -132,9 +131,9 @@ async fn a_server_that_never_ends_its_line_is_given_up() {
 }
 
 #[tokio::test]
-async fn whoever_can_be_reached_gets_the_mail_and_the_others_are_named() {
+async fn accepted_recipients_get_the_mail_and_the_others_are_reported() {
     const TRIES_AGAIN: bool = true;
-    // Whom it is for, who gets it, whether it is tried again, and what the outcome names.
+    // Recipients, those who receive it, and for a failure: retryable, and a part of the message.
     type Case = (&'static [&'static str], &'static [&'static str], Option<(bool, &'static str)>);
     let cases: [Case; 6] = [
         (
@@ -166,10 +165,10 @@ async fn whoever_can_be_reached_gets_the_mail_and_the_others_are_named() {
 }
 
 #[tokio::test]
-async fn a_subject_keeps_its_blanks_and_no_line_is_too_long() {
+async fn a_subject_keeps_its_spaces_and_no_line_is_too_long() {
     let to = ["a@x.example"];
     let (_, heard) = send_to(true, "AUTH PLAIN", &to, "[ops]  CRITICAL:  host ").await;
-    // The server that is played here cuts blanks at the ends of lines.
+    // The fake server trims the ends of lines.
     assert!(heard.iter().any(|said| said == "Subject: [ops]  CRITICAL:  host"), "{heard:?}");
     assert!(heard.iter().any(|said| said.starts_with("Message-ID: <") && said.ends_with("@box>")));
     let (outcome, heard) = send_to(true, "AUTH PLAIN", &to, &"x".repeat(1500)).await;
