@@ -64,7 +64,7 @@ impl Deliverer {
                 // Leave it to the next member, which may have the section or may not crash.
                 Err(text) => {
                     let event = Arc::clone(&attempt.event);
-                    let is_last = move |member: &Member| member.is_last_in_line(&event);
+                    let is_last = move |member: &Member| member.is_last_in_order(&event);
                     let is_last = member.look(is_last).await.unwrap_or(true);
                     if is_last { permanent(text) } else { retryable(text) }
                 }

@@ -122,7 +122,7 @@ mod armed {
             return;
         }
         reached(kind, request.call().name());
-        if let Request::Frame(frame) | Request::HandOver(frame) = request {
+        if let Request::Frame(frame) = request {
             frame.messages.iter().for_each(|message| reached(kind, message.name()));
         }
     }

@@ -180,7 +180,7 @@ fn read(
     caller: &Caller,
     body: Bytes,
 ) -> Result<(Header, Request), Refusal> {
-    let writes = matches!(call, Call::Frame | Call::HandOver | Call::PushEvents | Call::PushSpecs);
+    let writes = matches!(call, Call::Frame | Call::Push);
     if writes && !member.hears_peers() {
         refused.note("busy", &caller.address, call.path());
         return Err(Refusal::Busy { retry_after_ms: RETRY_AFTER_MS });
@@ -213,9 +213,7 @@ mod tests {
         let caller = Caller { address, visit: Arc::default() };
         for (bytes, behind) in [(0, false), (1 << 30, true)] {
             member.load().writes.store(bytes, Ordering::Relaxed);
-            for (call, writes) in
-                [(Call::Frame, true), (Call::PushEvents, true), (Call::Sync, false)]
-            {
+            for (call, writes) in [(Call::Frame, true), (Call::Push, true), (Call::Sync, false)] {
                 // Nothing can be read from it: that is found out only when it is looked at.
                 let answer = read(&member, &refused, call, &caller, Bytes::new());
                 let busy = matches!(answer, Err(Refusal::Busy { .. }));

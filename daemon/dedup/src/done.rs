@@ -1,7 +1,6 @@
-//! Up to which position each queue is done: one entry for each alert id and handler, whatever the number of alerts.
+//! The position up to which each queue is done: one entry per alert id and handler, regardless of the number of events.
 
 use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
 use alert::Position;
@@ -9,67 +8,59 @@ use model::Time;
 
 use crate::queue::QueueId;
 
-/// Queues of which this is remembered: 64 bytes each. Beyond it the half that was longest without an alert is forgotten;
-/// a member that comes back then with an alert of such a queue sends it again.
+/// Maximum number of positions, at 64 bytes each. Above it, the least recently updated half is dropped. A member that
+/// returns with an event of such a queue sends it again.
 pub const MAX_DONE: usize = 2_000_000;
 
-/// The positions.
-#[derive(Debug, Default)]
-pub(crate) struct Done {
+#[derive(Debug)]
+pub(crate) struct Positions {
     entries: BTreeMap<QueueId, Entry>,
-    most: usize,
+    limit: usize,
 }
 
+/// Holds the fields of a [`Position`], so that `updated` fits into its padding.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     time: Time,
     number: u32,
-    /// Second of the member's clock when it moved last.
-    moved: u32,
+    /// Seconds on the monotonic clock.
+    updated: u32,
 }
 
-impl Done {
-    pub(crate) fn new(most: usize) -> Self {
-        Self { entries: BTreeMap::new(), most }
+impl Entry {
+    fn position(&self) -> Position {
+        Position { time: self.time, number: self.number }
+    }
+}
+
+impl Positions {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self { entries: BTreeMap::new(), limit }
     }
 
     pub(crate) fn position(&self, queue: QueueId) -> Position {
-        let entry = self.entries.get(&queue);
-        entry.map_or(Position::FIRST, |e| Position { time: e.time, number: e.number })
+        self.entries.get(&queue).map_or(Position::FIRST, Entry::position)
     }
 
-    /// Notes that a queue is done up to there; false when that was known.
+    /// Moves a position forward. Returns false if it was already there or further.
     pub(crate) fn advance(&mut self, now: Duration, queue: QueueId, to: Position) -> bool {
         if to <= self.position(queue) {
             return false;
         }
-        let entry = Entry { time: to.time, number: to.number, moved: now.as_secs() as u32 };
+        let entry = Entry { time: to.time, number: to.number, updated: now.as_secs() as u32 };
         self.entries.insert(queue, entry);
-        if self.entries.len() > self.most {
-            self.forget_half();
+        if self.entries.len() > self.limit {
+            let mut updated: Vec<u32> = self.entries.values().map(|entry| entry.updated).collect();
+            let half = updated.len() / 2;
+            let median = *updated.select_nth_unstable(half).1;
+            // Many entries can share the median, hence the `take`.
+            self.entries.extract_if(.., |_, e| e.updated <= median).take(half).for_each(drop);
         }
         true
     }
 
-    fn forget_half(&mut self) {
-        let mut moved: Vec<u32> = self.entries.values().map(|entry| entry.moved).collect();
-        let half = moved.len() / 2;
-        let (_, middle, _) = moved.select_nth_unstable(half);
-        let middle = *middle;
-        let mut spare = half;
-        self.entries.retain(|_, entry| {
-            // Many may have moved in the same second.
-            let goes = entry.moved <= middle && spare > 0;
-            spare -= usize::from(goes);
-            !goes
-        });
-    }
-
-    /// Some entries in order, behind a queue.
-    pub(crate) fn page(&self, after: Option<QueueId>, most: usize) -> Vec<(QueueId, Position)> {
-        let from = after.map_or(Unbounded, Excluded);
-        let page = self.entries.range((from, Unbounded)).take(most);
-        page.map(|(id, e)| (*id, Position { time: e.time, number: e.number })).collect()
+    pub(crate) fn starting_at(&self, from: QueueId) -> impl Iterator<Item = (QueueId, Position)> {
+        self.entries.range(from..).map(|(id, entry)| (*id, entry.position()))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -87,7 +78,7 @@ mod tests {
 
     #[test]
     fn positions_only_move_forward() {
-        let (mut done, queue) = (Done::new(10), QueueId(1));
+        let (mut done, queue) = (Positions::new(10), QueueId(1));
         for (to, moves) in [(5, true), (5, false), (3, false), (6, true)] {
             assert_eq!(done.advance(Duration::ZERO, queue, at(to)), moves, "{to}");
         }
@@ -96,15 +87,15 @@ mod tests {
     }
 
     #[test]
-    fn the_half_that_was_longest_without_an_alert_is_forgotten() {
-        let mut done = Done::new(10);
+    fn the_least_recently_updated_half_is_dropped() {
+        let mut done = Positions::new(10);
         for n in 0..11 {
             done.advance(Duration::from_secs(n), QueueId(u128::from(n)), at(1));
         }
         assert_eq!(done.len(), 6);
         assert_eq!(done.position(QueueId(4)), Position::FIRST);
         assert_eq!(done.position(QueueId(10)), at(1));
-        let mut same = Done::new(10);
+        let mut same = Positions::new(10);
         for n in 0..11 {
             same.advance(Duration::ZERO, QueueId(n), at(1));
         }
@@ -112,25 +103,12 @@ mod tests {
     }
 
     #[test]
-    fn pages_follow_one_another() {
-        let mut done = Done::new(10);
-        for n in 0..5 {
-            done.advance(Duration::ZERO, QueueId(n), at(1));
-        }
-        let ids = |after| done.page(after, 2).iter().map(|(id, _)| id.0).collect::<Vec<_>>();
-        assert_eq!(
-            [ids(None), ids(Some(QueueId(1))), ids(Some(QueueId(3)))],
-            [vec![0, 1], vec![2, 3], vec![4]]
-        );
-    }
-
-    #[test]
     fn a_queue_takes_at_most_64_bytes() {
         let queues = 100_000;
         let used = allocation_counter::measure(|| {
-            let mut done = Done::new(queues);
+            let mut done = Positions::new(queues);
             for n in 0..queues as u64 {
-                // Ids are hashes: they come in no order.
+                // Ids are hashes: they arrive in random order.
                 let id = u128::from(xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes())) << 64;
                 done.advance(Duration::ZERO, QueueId(id), at(1));
             }

@@ -1,8 +1,9 @@
-//! De-duplication: each alert is sent once, however many members raise it, and by another one when a member fails.
+//! De-duplication: each alert is sent once, no matter how many members raise it, and another member takes over when
+//! the sender fails. `DEDUP.md` explains the protocol.
 //!
-//! Layer 3: may import `model` and `alert`. No clock, socket or disk: time is a value, effects come out as [`Output`]s.
-//! `DEDUP.md` explains the protocol; [`Dedup`] is the state machine, [`Message`] all that members say to each other.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Layer 3: may import `model` and `alert`. [`Dedup`] is a state machine without I/O: the time is passed in, and
+//! effects come out as [`Output`]s.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod done;
 mod message;
@@ -17,6 +18,4 @@ pub use done::MAX_DONE;
 pub use message::{Message, Offer, Progress};
 pub use queue::QueueId;
 pub use topic_hash::order;
-pub use turns::{
-    Cluster, Config, Counters, Dedup, MAX_WAITING, MAX_WAITING_BYTES, OFFER_AFTER, Output, Status,
-};
+pub use turns::{Cluster, Config, Counters, Dedup, MAX_WAITING, OFFER_AFTER, Output, PendingEvent};

@@ -1,6 +1,6 @@
-//! What members say to each other about alerts.
+//! The messages that members exchange about alerts.
 //!
-//! The caller repeats a message until its receiver has it. Order and repetition do no harm, because positions only move
+//! The caller resends a message until it arrives. Duplicates and reordering are harmless, because positions only move
 //! forward.
 
 use std::sync::Arc;
@@ -11,37 +11,31 @@ use serde::{Deserialize, Serialize};
 
 use crate::queue::QueueId;
 
-/// A message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// How far a queue is.
     Progress(Progress),
-    /// An event that others may not have.
     Offer(Offer),
 }
 
-/// The events of a queue are done up to this position.
+/// Reports how far a queue is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// The queue.
     pub queue: QueueId,
-    /// Everything up to here is over: delivered, refused, or given up.
+    /// All events up to here were delivered, refused or given up.
     pub position: Position,
-    /// The member that works on the rest; `None`: nobody does, as far as the sender knows.
+    /// The member that is sending the remaining events, if the sender knows of one.
     pub worker: Option<MemberId>,
 }
 
-/// The sender holds this event, and knows of no other member that works on it; or it leaves.
+/// Passes on an event that others may lack. Sent if no other member is known to be sending it, or on leaving.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Offer {
-    /// The event.
     pub event: Arc<Event>,
-    /// The handler that is to get it.
     pub handler: Str,
 }
 
 impl Message {
-    /// Its kind, for counters.
+    /// The label for metrics.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Progress(_) => "progress",
@@ -49,7 +43,7 @@ impl Message {
         }
     }
 
-    /// Rough size on the wire.
+    /// Approximate size on the wire, in bytes.
     pub fn weight(&self) -> usize {
         match self {
             Self::Progress(_) => 64,

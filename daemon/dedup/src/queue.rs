@@ -1,7 +1,6 @@
-//! A queue: the events of one alert id that wait for one handler, oldest first.
+//! A queue holds the events of one alert id that wait for one handler, oldest first.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,18 +9,17 @@ use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::message::{Message, Offer};
 use crate::turns::Cluster;
 
-/// Names a queue on all members: a hash over topic, event id, who raised it (with the version of the task) and handler.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// Identifies a queue on all members: a hash of topic, event id, source, task version and handler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QueueId(pub u128);
 
 impl QueueId {
-    /// The queue of an event for a handler of its topic.
     pub fn of(event: &Event, handler: &str) -> Self {
-        let texts = [&*event.topic, &*event.body.id, &*event.body.source.0, handler];
         let mut bytes = Vec::with_capacity(160);
-        for text in texts {
+        for text in [&*event.topic, &*event.body.id, &*event.body.source.0, handler] {
             bytes.extend_from_slice(&(text.len() as u32).to_le_bytes());
             bytes.extend_from_slice(text.as_bytes());
         }
@@ -30,61 +28,50 @@ impl QueueId {
     }
 }
 
-impl fmt::Debug for QueueId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", self.0)
-    }
-}
-
-/// The events that wait, and who works on them. Without events it is forgotten: the queue is idle.
+/// A queue exists only while it has events or a delivery is in progress.
 #[derive(Debug)]
 pub(crate) struct Queue {
     pub(crate) topic: Str,
     pub(crate) handler: Str,
     pub(crate) events: BTreeMap<Position, Waiting>,
-    /// When this member last heard of the queue. Its wait for its turn began then.
-    pub(crate) heard: Duration,
-    /// The member that works on it, as far as known here.
+    /// The last activity on this queue. The wait for this member's turn starts there.
+    pub(crate) last_activity: Duration,
+    /// The member that is sending the events, as far as this one knows.
     pub(crate) worker: Option<MemberId>,
-    /// This member works on it.
-    pub(crate) work: Option<Work>,
-    /// Events up to here were offered to others.
+    /// Set while this member is sending an event.
+    pub(crate) sending: Option<Sending>,
+    /// Events up to here were offered to other members.
     pub(crate) offered: Position,
-    /// Events up to here were handed over to another member, because this one leaves.
+    /// Events up to here were handed over, because this member is leaving.
     pub(crate) handed_over: Position,
-    /// When to look at it again.
     pub(crate) timer: Option<Duration>,
 }
 
-/// An event that waits.
 #[derive(Clone, Debug)]
 pub(crate) struct Waiting {
     pub(crate) event: Arc<Event>,
-    /// Since when it is here.
     pub(crate) since: Duration,
 }
 
-/// The event of a queue that is to be sent next.
+/// The event to send next.
 #[derive(Debug)]
 pub(crate) struct Next {
-    pub(crate) event: Arc<Event>,
-    /// Since when it is here.
-    pub(crate) since: Duration,
-    /// The wait for a turn begins no earlier.
+    pub(crate) waiting: Waiting,
+    /// The wait for this member's turn starts no earlier than this.
     pub(crate) not_before: Duration,
-    /// A silence has held it back, and the receiver knows its level.
-    pub(crate) is_known: bool,
+    /// True if a silence held the event back, and the receiver already has its level.
+    pub(crate) is_redundant: bool,
 }
 
-/// The event that this member is sending.
+/// The delivery that this member has in progress.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Work {
+pub(crate) struct Sending {
     pub(crate) position: Position,
     pub(crate) since: Duration,
-    /// When to tell the others that it still works on it.
-    pub(crate) tells_at: Duration,
-    /// The handler was asked to make no further attempt.
-    pub(crate) stops: bool,
+    /// The time of the next progress report.
+    pub(crate) report_at: Duration,
+    /// True once the handler was asked not to retry.
+    pub(crate) is_stopping: bool,
 }
 
 impl Queue {
@@ -93,81 +80,84 @@ impl Queue {
             topic,
             handler,
             events: BTreeMap::new(),
-            heard: now,
+            last_activity: now,
             worker: None,
-            work: None,
+            sending: None,
             offered: Position::FIRST,
             handed_over: Position::FIRST,
             timer: None,
         }
     }
 
-    /// The events at the head that a silence holds back, or has held back.
+    /// The leading events that are or were silenced, each with the end of its silence.
     fn silenced(&self, cluster: &impl Cluster) -> Vec<(&Waiting, Duration)> {
         let end = |waiting: &Waiting| cluster.silence_end(&waiting.event, waiting.since);
         self.events.values().map_while(|waiting| Some((waiting, end(waiting)?))).collect()
     }
 
-    /// The oldest event. Of those that a silence has held back it is the newest, as if the others had never been: it
-    /// changes the level that the receiver knows. One that is not silenced goes before those that still are.
+    /// Returns the oldest event. Silenced events collapse into the newest of them, which then changes the level that the
+    /// receiver saw last. An event that is not silenced overtakes those that still are.
     pub(crate) fn next(&self, now: Duration, cluster: &impl Cluster) -> Option<Next> {
         let silenced = self.silenced(cluster);
-        let behind = self.events.values().nth(silenced.len());
-        let held = match (silenced.first(), silenced.last()) {
-            (Some((first, _)), Some((last, end))) if *end <= now || behind.is_none() => {
-                Some((first.event.previous, *last, *end))
-            }
-            _ => None,
+        let unsilenced = self.events.values().nth(silenced.len());
+        let newest = silenced.last().filter(|(_, end)| *end <= now || unsilenced.is_none());
+        let Some(&(newest, end)) = newest else {
+            let waiting = unsilenced?.clone();
+            let not_before = cluster.not_before(&waiting.event);
+            return Some(Next { waiting, not_before, is_redundant: false });
         };
-        let Some((known, waiting, end)) = held else {
-            let Waiting { event, since } = behind?.clone();
-            let not_before = cluster.not_before(&event);
-            return Some(Next { event, since, not_before, is_known: false });
-        };
-        let Waiting { mut event, since } = waiting.clone();
-        if event.previous != known {
-            Arc::make_mut(&mut event).previous = known;
+        let (mut waiting, last_sent) = (newest.clone(), silenced[0].0.event.previous);
+        if waiting.event.previous != last_sent {
+            Arc::make_mut(&mut waiting.event).previous = last_sent;
         }
-        let not_before = cluster.not_before(&event).max(end);
-        Some(Next { is_known: event.body.level == known, event, since, not_before })
+        let not_before = cluster.not_before(&waiting.event).max(end);
+        Some(Next { is_redundant: waiting.event.body.level == last_sent, waiting, not_before })
     }
 
-    /// Drops all but the first and the last of the events that a silence holds back now.
-    pub(crate) fn drop_silenced(
-        &mut self,
-        now: Duration,
-        cluster: &impl Cluster,
-    ) -> Vec<Arc<Event>> {
-        if self.work.is_some() {
+    /// Removes and returns the currently silenced events, except for the first and the last.
+    pub(crate) fn drop_silenced(&mut self, now: Duration, cluster: &impl Cluster) -> Vec<Waiting> {
+        if self.sending.is_some() {
             return Vec::new();
         }
-        let silenced = self.silenced(cluster);
-        let held = silenced.iter().take_while(|(_, end)| *end > now);
+        let held = self.silenced(cluster).into_iter().take_while(|(_, end)| *end > now);
         let held: Vec<Position> = held.map(|(held, _)| held.event.body.position).collect();
         let [_, between @ .., _] = &*held else { return Vec::new() };
-        between.iter().filter_map(|at| Some(self.events.remove(at)?.event)).collect()
+        between.iter().filter_map(|at| self.events.remove(at)).collect()
     }
 
-    /// The rule: it is a member's turn when it has heard nothing of the queue for one delay for each member before it.
-    /// None: `me` is not in the line.
+    /// The core rule: a member's turn comes after the queue has been quiet for one delay per member ahead of it.
+    /// Returns `None` if `me` is not in the delivery order.
     pub(crate) fn turn(
         &self,
         me: MemberId,
-        line: &[MemberId],
+        order: &[MemberId],
         delay: Duration,
         not_before: Duration,
     ) -> Option<Duration> {
-        let before = self.before(me, line)?;
-        Some(self.heard.max(not_before).saturating_add(delay * before as u32))
+        let ahead = self.members_ahead(me, order)?;
+        Some(self.last_activity.max(not_before).saturating_add(delay * ahead as u32))
     }
 
-    /// How many members go before `me`: those before it in the line, and the one that works on the queue.
-    pub(crate) fn before(&self, me: MemberId, line: &[MemberId]) -> Option<usize> {
-        let place = line.iter().position(|id| *id == me)?;
+    /// Counts the members before `me` in the order, plus the current worker.
+    pub(crate) fn members_ahead(&self, me: MemberId, order: &[MemberId]) -> Option<usize> {
+        let rank = order.iter().position(|id| *id == me)?;
         if self.worker == Some(me) {
             return Some(0);
         }
-        let behind = self.worker.is_some_and(|worker| line[place..].contains(&worker));
-        Some(place + usize::from(behind))
+        Some(rank + usize::from(self.worker.is_some_and(|id| order[rank..].contains(&id))))
+    }
+
+    /// The worker, if it is another member and still in the order.
+    pub(crate) fn other_worker(&self, me: MemberId, order: &[MemberId]) -> Option<MemberId> {
+        self.worker.filter(|worker| *worker != me && order.contains(worker))
+    }
+
+    /// The delivery order of the oldest event.
+    pub(crate) fn order(&self, cluster: &impl Cluster) -> Vec<MemberId> {
+        self.events.values().next().map(|first| cluster.order(&first.event)).unwrap_or_default()
+    }
+
+    pub(crate) fn offer(&self, waiting: &Waiting) -> Message {
+        Message::Offer(Offer { event: Arc::clone(&waiting.event), handler: self.handler.clone() })
     }
 }

@@ -1,10 +1,10 @@
-//! Some members in a small world: messages take a millisecond, and a receiver answers as it is told.
+//! A small simulated cluster: messages take a millisecond, and each test decides how the receiver responds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, Level};
+use alert::{Body, Event, HandlerName, Level};
 use model::{MemberId, Str, Time};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -23,16 +23,16 @@ fn event(id: &str, at: i64) -> Arc<Event> {
     Arc::new(Event::new("cpu".into(), Arc::new(Body::sample(id, Time(at)))))
 }
 
-/// Who is up, as all see it: the line is in the order of numbers.
+/// The members that are up, as all of them see it. The delivery order is by member number.
 #[derive(Clone, Default)]
 struct Up {
     members: BTreeSet<usize>,
-    /// Until then all alerts are silenced that were not published on.
+    /// Until this time, all alerts are silenced except for published ones.
     silence: Duration,
 }
 
 impl Cluster for Up {
-    fn line(&self, _: &Event) -> Vec<MemberId> {
+    fn order(&self, _: &Event) -> Vec<MemberId> {
         self.members.iter().map(|n| member(*n)).collect()
     }
 
@@ -47,7 +47,7 @@ impl Cluster for Up {
 
 enum Happening {
     Message(usize, Message),
-    /// An attempt has ended; whether the receiver took the event.
+    /// An attempt has ended. The flag is true if the receiver accepted the event.
     Ended(usize, QueueId, Arc<Event>, bool),
 }
 
@@ -57,13 +57,13 @@ struct World {
     up: Up,
     agenda: BTreeMap<(Duration, u64), Happening>,
     number: u64,
-    /// How long the receiver takes for an event, and whether it takes it, by member.
+    /// For each member: the receiver's response time, and true if it accepts the event.
     receiver: fn(usize) -> (Duration, bool),
-    /// Members that do nothing, though the others take them for up.
+    /// Members that do nothing, although the others see them as up.
     paused: BTreeSet<usize>,
     /// Deliveries that were asked to stop.
     stopped: BTreeSet<(usize, QueueId)>,
-    /// What arrived: event id, event time, sender.
+    /// The received events: id, time, sender.
     arrived: Vec<(Str, i64, usize)>,
     messages: usize,
 }
@@ -154,12 +154,12 @@ impl World {
             {
                 return;
             }
-            Happening::Message(n, Message::Progress(told)) => {
-                self.members[n].heard(self.now, told, &self.up);
+            Happening::Message(n, Message::Progress(progress)) => {
+                self.members[n].handle_progress(self.now, progress, &self.up);
                 return self.carry_out(n);
             }
             Happening::Message(n, Message::Offer(Offer { event, handler })) => {
-                // From whom does not matter here: the answer goes to all.
+                // The sender does not matter here, because the response goes to all.
                 let from = self.up.members.iter().find(|from| **from != n).copied().unwrap_or(n);
                 self.members[n].add(self.now, &event, &handler, Some(member(from)), &self.up);
                 return self.carry_out(n);
@@ -172,7 +172,7 @@ impl World {
         if self.stopped.remove(&(n, queue)) || taken {
             self.members[n].ended(self.now, queue, taken, &self.up);
         } else {
-            // It is tried again, as delivery does.
+            // Retry, as delivery does.
             let taken = (self.receiver)(n).1;
             self.schedule(Duration::from_secs(1), Happening::Ended(n, queue, event, taken));
         }
@@ -207,7 +207,7 @@ fn one_alert_on_three_healthy_members_is_sent_once_at_once_with_two_messages() {
 }
 
 #[test]
-fn what_the_first_missed_it_is_offered_and_sends() {
+fn the_first_member_is_offered_an_event_that_it_missed_and_sends_it() {
     let mut world = World::new(3);
     world.raise(&[2], "a", 1);
     world.run(Duration::from_millis(200));
@@ -273,7 +273,7 @@ fn a_member_that_leaves_ends_its_request_and_passes_on_the_rest() {
     assert_eq!((world.times(), world.senders()), (vec![1, 2], vec![0, 1]));
     world.raise(&[0, 1], "a", 3);
     world.run(Duration::from_secs(5));
-    assert_eq!(world.senders(), [0, 1, 1], "what comes now, too");
+    assert_eq!(world.senders(), [0, 1, 1], "later events are handed over, too");
 }
 
 #[test]
@@ -288,7 +288,7 @@ fn an_event_that_a_newer_one_has_overtaken_is_not_sent() {
 }
 
 #[test]
-fn of_what_was_silenced_the_newest_is_sent_unless_the_receiver_knows_it() {
+fn the_newest_silenced_event_is_sent_unless_the_receiver_has_its_level() {
     use Level::{Critical, Ok, Warning};
     for (levels, expect) in [
         (vec![Ok, Critical, Warning, Critical], vec![3]),
@@ -298,7 +298,7 @@ fn of_what_was_silenced_the_newest_is_sent_unless_the_receiver_knows_it() {
     ] {
         let mut world = World::new(3);
         world.up.silence = world.now + 5 * DELAY;
-        // The first one is what the receiver knows.
+        // The receiver already has the first level.
         for (at, levels) in levels.windows(2).enumerate() {
             let mut event = Event::clone(&event("a", at as i64 + 1));
             (event.previous, Arc::make_mut(&mut event.body).level) = (levels[0], levels[1]);
@@ -317,9 +317,9 @@ fn of_what_was_silenced_the_newest_is_sent_unless_the_receiver_knows_it() {
     }
 }
 
-/// Events with the same id may have other tags.
+/// Events with the same id may have different tags.
 #[test]
-fn what_is_not_silenced_does_not_wait_for_what_is() {
+fn an_unsilenced_event_does_not_wait_for_silenced_ones() {
     let mut world = World::new(1);
     world.up.silence = world.now + 5 * DELAY;
     for (at, hops) in [(1, 0), (2, 1), (3, 0), (4, 1), (5, 0)] {
@@ -332,7 +332,7 @@ fn what_is_not_silenced_does_not_wait_for_what_is() {
 }
 
 #[test]
-fn a_handler_that_is_gone_takes_along_what_waits_for_it_alone() {
+fn deleting_a_handler_drops_only_its_events() {
     let mut world = World::new(2);
     let events = [event("a", 1), event("b", 1)];
     for event in &events {
@@ -341,14 +341,14 @@ fn a_handler_that_is_gone_takes_along_what_waits_for_it_alone() {
             world.members[1].add(world.now, event, &handler, None, &world.up);
         }
     }
-    world.members[1].forget_handler("cpu", "slack");
+    world.members[1].forget_handler(&HandlerName { topic: "cpu".into(), handler: "slack".into() });
     let left: Vec<Str> = world.members[1].waiting().map(|waiting| waiting.handler).collect();
     assert_eq!(left, ["mail".into(), "mail".into()]);
     assert!(!world.members[1].is_waiting(&events[0], "slack"));
 }
 
-/// Members miss events and end, messages get lost with them, the receiver is slow now and then: what a member holds that
-/// lives is sent, and each id in its order.
+/// Members miss events and crash, messages are lost with them, and the receiver is sometimes slow. Every event that a
+/// surviving member has is still sent, in order for each id.
 #[test]
 fn nothing_is_lost_that_a_living_member_holds() {
     for seed in 0..300 {

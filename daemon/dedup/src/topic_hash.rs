@@ -1,10 +1,10 @@
-//! Rendezvous hashing: all members put themselves into the same order for a topic, and a member that comes or goes
-//! changes the place of no other pair.
+//! Rendezvous hashing: all members compute the same order for a topic, and adding or removing a member does not
+//! reorder the others.
 
 use model::MemberId;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// `members` in the order of `topic`.
+/// Sorts `members` by their hash for `topic`.
 pub fn order(topic: &str, members: impl IntoIterator<Item = MemberId>) -> Vec<MemberId> {
     let topic = xxh3_64(topic.as_bytes());
     let weigh = |id: MemberId| (xxh3_64_with_seed(id.as_uuid().as_bytes(), topic), id);
@@ -23,15 +23,15 @@ mod tests {
     }
 
     #[test]
-    fn each_member_is_first_for_its_share_of_topics_and_who_leaves_moves_no_other() {
+    fn each_member_is_first_for_its_share_of_topics_and_a_removal_reorders_no_others() {
         let (all, mut first) = (members(3), [0; 3]);
         for topic in 0..3_000 {
             let topic = topic.to_string();
-            let line = order(&topic, all.iter().rev().copied());
-            assert_eq!(line, order(&topic, all.clone()), "whatever the order of the list");
-            first[all.iter().position(|id| *id == line[0]).expect("one of them")] += 1;
-            let without = order(&topic, line.iter().copied().filter(|id| *id != line[1]));
-            assert_eq!(without, [line[0], line[2]]);
+            let sorted = order(&topic, all.iter().rev().copied());
+            assert_eq!(sorted, order(&topic, all.clone()), "independent of the input order");
+            first[all.iter().position(|id| *id == sorted[0]).expect("one of them")] += 1;
+            let without = order(&topic, sorted.iter().copied().filter(|id| *id != sorted[1]));
+            assert_eq!(without, [sorted[0], sorted[2]]);
         }
         assert!(first.iter().all(|count| (800..1_200).contains(count)), "{first:?}");
     }

@@ -1,150 +1,138 @@
-//! The state machine. A queue on a member is *idle* (nothing waits), *waiting* for its turn, or *working*: it sends the
-//! oldest event and goes on until nothing waits.
+//! The state machine. On each member, a queue is *idle* (no events), *waiting* for this member's turn, or *sending*
+//! its events, oldest first.
 //!
-//! Whenever something has changed, [`Dedup::decide`] applies the rule of [`Queue::turn`].
+//! After every change, [`Dedup::decide`] applies the rule in [`Queue::turn`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Position};
+use alert::{Event, HandlerName, Position};
 use model::{MemberId, Str};
 
-use crate::done::{Done, MAX_DONE};
-use crate::message::{Message, Offer, Progress};
-use crate::queue::{Next, Queue, QueueId, Waiting, Work};
+use crate::done::{MAX_DONE, Positions};
+use crate::message::{Message, Progress};
+use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 
-/// An event that nobody is known to work on, or that only this member works on, is offered to others after this.
+/// An event is offered to other members after this time, unless one of them is known to be sending it.
 pub const OFFER_AFTER: Duration = Duration::from_millis(250);
-/// The others are told of work that takes longer than this, and then every quarter of `delay-per-member`.
-const TELL_AFTER: Duration = Duration::from_millis(100);
-/// Events that may wait; further ones are not taken, and counted.
+/// A delivery that takes longer than this is reported to the others, and again every quarter of `delay-per-member`.
+const REPORT_AFTER: Duration = Duration::from_millis(100);
+/// Maximum number of waiting events. Further events are dropped and counted.
 pub const MAX_WAITING: usize = 200_000;
-/// The same in bytes.
-pub const MAX_WAITING_BYTES: usize = 256 << 20;
+const MAX_WAITING_BYTES: usize = 256 << 20;
 
-/// Settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// This member.
     pub me: MemberId,
     /// `[alert] delay-per-member`.
     pub delay_per_member: Duration,
-    /// `[alert] redundancy`: how many members are offered an event; 0 = all.
+    /// `[alert] redundancy`: the number of members that are offered an event; 0 means all.
     pub redundancy: usize,
 }
 
-/// What the machine must know of the cluster whenever it decides.
+/// The facts about the cluster that decisions depend on.
 pub trait Cluster {
     /// The members that may deliver this event, in the order of their turns.
-    fn line(&self, event: &Event) -> Vec<MemberId>;
+    fn order(&self, event: &Event) -> Vec<MemberId>;
 
-    /// This member's wait for its turn begins no earlier: by then all know one another's places in the line.
+    /// The earliest start of this member's wait for its turn. By then, all members agree on the order.
     fn not_before(&self, event: &Event) -> Duration;
 
-    /// The end of the silence that holds back an event which waits since `since`. It may have passed.
+    /// The end of the silence, possibly in the past, for an event that has been waiting since `since`.
     fn silence_end(&self, event: &Event, since: Duration) -> Option<Duration>;
 }
 
-/// What the machine wants done.
+/// An effect for the caller to carry out.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// Write to disk that a queue is done up to this position, to be given back with [`Dedup::restore_done`].
+    /// Save that the queue is done up to this position, for [`Dedup::restore_done`].
     Done(QueueId, Position),
-    /// Send to a member; repeat until it has it.
+    /// Send the message to a member, and retry until it arrives.
     Send(MemberId, Message),
-    /// Give the event to its handler; [`Dedup::ended`] is told how that went.
-    Start {
-        /// Its queue.
-        queue: QueueId,
-        /// The handler's id in the event's topic.
-        handler: Str,
-        /// The event.
-        event: Arc<Event>,
-        /// Since when it waits here.
-        since: Duration,
-    },
-    /// Make no further attempt for this queue; [`Dedup::ended`] is told how the last one went.
-    Stop {
-        /// The queue.
-        queue: QueueId,
-        /// The topic of its events.
-        topic: Str,
-        /// The handler.
-        handler: Str,
-    },
+    /// Deliver the event, which has been waiting since `since`. Report the result with [`Dedup::ended`].
+    Start { queue: QueueId, handler: HandlerName, event: Arc<Event>, since: Duration },
+    /// Stop retrying. Report the result of the last attempt with [`Dedup::ended`].
+    Stop { queue: QueueId, handler: HandlerName },
 }
 
-/// What happened, since the machine was made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// `primary-handle-count`: events ended here by the first member of their line.
+    /// `primary-handle-count`: events that this member finished as the first in their order.
     pub primary_handled: u64,
-    /// `secondary-handle-count`: events ended here by another one.
+    /// `secondary-handle-count`: events that it finished in place of the first.
     pub secondary_handled: u64,
-    /// `notification_dropped`: this member was still at work when it heard that the event was done.
+    /// `notification_dropped`: events that another member finished while this one was still sending them.
     pub notification_dropped: u64,
-    /// Raised events that another member had done already.
+    /// Events that another member had finished before they were raised here.
     pub suppressed: u64,
-    /// Queues handed to the next member because delivery failed for a whole delay.
+    /// Queues passed to the next member because delivery failed for a whole delay.
     pub handed_on: u64,
-    /// Events that were not taken because too many waited.
+    /// Events dropped because too many were waiting.
     pub overflowed: u64,
 }
 
-/// A waiting event, for people and tests.
+/// An event that waits for a handler.
 #[derive(Clone, Debug)]
-pub struct Status {
-    /// The event.
+pub struct PendingEvent {
     pub event: Arc<Event>,
-    /// The handler that is to get it.
     pub handler: Str,
-    /// The member that works on it, as far as known here.
+    /// The member that is sending it, as far as this one knows.
     pub worker: Option<MemberId>,
 }
 
-/// Sees to it that each event is sent once. Deterministic: the simulator drives the same code as the daemon.
+/// Ensures that each event is sent once. It is deterministic, so the simulator runs the same code as the daemon.
 #[derive(Debug)]
 pub struct Dedup {
     config: Config,
     now: Duration,
     queues: BTreeMap<QueueId, Queue>,
     timers: BTreeSet<(Duration, QueueId)>,
-    done: Done,
-    /// Events that wait, and their bytes.
-    waiting: usize,
-    bytes: usize,
+    done: Positions,
+    backlog: Backlog,
     leaving: bool,
     outputs: VecDeque<Output>,
     counters: Counters,
 }
 
+/// The size of all queues together.
+#[derive(Debug, Default)]
+struct Backlog {
+    events: usize,
+    bytes: usize,
+}
+
+impl Backlog {
+    fn subtract(&mut self, removed: impl IntoIterator<Item = Waiting>) {
+        for waiting in removed {
+            self.events -= 1;
+            self.bytes -= waiting.event.weight();
+        }
+    }
+}
+
 impl Dedup {
-    /// A machine without events.
     pub fn new(config: Config) -> Self {
         Self {
             config,
             now: Duration::ZERO,
             queues: BTreeMap::new(),
             timers: BTreeSet::new(),
-            done: Done::new(MAX_DONE),
-            waiting: 0,
-            bytes: 0,
+            done: Positions::new(MAX_DONE),
+            backlog: Backlog::default(),
             leaving: false,
             outputs: VecDeque::new(),
             counters: Counters::default(),
         }
     }
 
-    /// Puts back what [`Output::Done`] had written.
+    /// Restores a position saved for [`Output::Done`]. Call it before adding events.
     pub fn restore_done(&mut self, queue: QueueId, position: Position) {
-        self.advance(queue, position);
-        self.outputs.clear();
+        self.done.advance(self.now, queue, position);
     }
 
-    /// An event is to be delivered to a handler: it was raised here, or `from` offers it. Whether it waits here now and
-    /// did not before.
+    /// Queues an event that was raised here, or offered by `from`. Returns true if it was added.
     pub fn add(
         &mut self,
         now: Duration,
@@ -156,435 +144,350 @@ impl Dedup {
         self.now = now;
         let (id, position) = (QueueId::of(event, handler), event.body.position);
         if position <= self.done.position(id) {
-            match from {
-                Some(from) => self.tell(from, id),
-                None => self.counters.suppressed += 1,
-            }
+            self.counters.suppressed += u64::from(from.is_none());
+            self.report(id, from.as_slice());
             return false;
         }
-        let is_known = self.queues.get(&id).is_some_and(|q| q.events.contains_key(&position));
-        if !is_known {
-            if self.waiting >= MAX_WAITING || self.bytes >= MAX_WAITING_BYTES {
+        let known = self.queues.get(&id).filter(|queue| queue.events.contains_key(&position));
+        let is_new = known.is_none();
+        if known.is_some_and(|queue| queue.sending.is_some()) {
+            self.report(id, from.as_slice());
+        } else if is_new {
+            if self.backlog.events >= MAX_WAITING || self.backlog.bytes >= MAX_WAITING_BYTES {
                 self.counters.overflowed += 1;
                 return false;
             }
-            self.waiting += 1;
-            self.bytes += event.weight();
+            self.backlog.events += 1;
+            self.backlog.bytes += event.weight();
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
             let queue = self.queues.entry(id).or_insert_with(new);
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
-        } else if let Some(from) = from
-            && self.queues.get(&id).is_some_and(|queue| queue.work.is_some())
-        {
-            self.tell(from, id);
         }
         self.decide(id, cluster);
-        !is_known
+        is_new
     }
 
-    /// A member tells how far a queue is.
-    pub fn heard(&mut self, now: Duration, told: Progress, cluster: &impl Cluster) {
+    /// Handles another member's progress report.
+    pub fn handle_progress(&mut self, now: Duration, progress: Progress, cluster: &impl Cluster) {
+        let (me, Progress { queue: id, position, worker }) = (self.config.me, progress);
         self.now = now;
-        self.advance(told.queue, told.position);
-        let me = self.config.me;
-        let Some(queue) = self.queues.get_mut(&told.queue) else { return };
-        queue.heard = now;
-        if let Some(work) = queue.work {
-            let is_done = work.position <= told.position;
-            self.counters.notification_dropped += u64::from(is_done && !work.stops);
-            // Of two that work on it the first in the line goes on.
-            let line = queue.events.values().next().map(|waiting| cluster.line(&waiting.event));
-            let place = |id: MemberId| line.as_ref()?.iter().position(|member| *member == id);
-            let rival = told.worker.and_then(place).filter(|_| told.worker != Some(me));
-            if is_done || rival.is_some_and(|rival| place(me).is_none_or(|own| rival < own)) {
-                queue.worker = told.worker;
-                self.stop(told.queue);
+        self.advance(id, position);
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        queue.last_activity = now;
+        if let Some(sending) = queue.sending {
+            let is_done = sending.position <= position;
+            self.counters.notification_dropped += u64::from(is_done && !sending.is_stopping);
+            // If two members are sending, the one that comes first in the order continues.
+            let first = queue.order(cluster).into_iter().find(|m| *m == me || Some(*m) == worker);
+            if is_done || first.is_some_and(|first| first != me) {
+                queue.worker = worker;
+                self.stop(id);
             }
         } else {
-            queue.worker = told.worker;
-            if told.worker.is_none() {
-                // The member that worked on it has nothing left, so it does not know what still waits here.
+            queue.worker = worker;
+            if worker.is_none() {
+                // The previous worker's queue is empty, so it lacks the events that still wait here.
                 queue.offered = Position::FIRST;
             }
         }
-        self.decide(told.queue, cluster);
+        self.decide(id, cluster);
     }
 
-    /// Another member has this in its [`Dedup::done_page`]: the queue is done up to there.
-    pub fn learn(&mut self, now: Duration, queue: QueueId, to: Position, cluster: &impl Cluster) {
+    /// Merges a position from a sync, which says nothing about the worker.
+    pub fn merge(&mut self, now: Duration, queue: QueueId, to: Position, cluster: &impl Cluster) {
         let worker = self.queues.get(&queue).and_then(|queue| queue.worker);
         let worker = worker.filter(|worker| *worker != self.config.me);
-        self.heard(now, Progress { queue, position: to, worker }, cluster);
+        self.handle_progress(now, Progress { queue, position: to, worker }, cluster);
     }
 
-    /// The delivery that [`Output::Start`] began has ended. `over`: the event is delivered, refused or given up; else
-    /// it was stopped, and may be tried again.
-    pub fn ended(&mut self, now: Duration, id: QueueId, over: bool, cluster: &impl Cluster) {
+    /// Ends the delivery begun by [`Output::Start`]. `is_final` is true if the event was delivered, refused or given up,
+    /// and false if the delivery was stopped and may be retried.
+    pub fn ended(&mut self, now: Duration, id: QueueId, is_final: bool, cluster: &impl Cluster) {
         self.now = now;
         let me = self.config.me;
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Some(work) = queue.work.take() else { return };
-        queue.heard = now;
-        if over {
-            let line = queue.events.get(&work.position).map(|waiting| cluster.line(&waiting.event));
-            if let Some(line) = line {
-                let count = if line.first() == Some(&me) {
-                    &mut self.counters.primary_handled
-                } else {
-                    &mut self.counters.secondary_handled
-                };
-                *count += 1;
-                self.advance(id, work.position);
-                self.tell_all(id, &line);
-            }
-        } else if queue.worker == Some(me) && !self.leaving {
+        let Some(sending) = queue.sending.take() else { return };
+        queue.last_activity = now;
+        if is_final && let Some(waiting) = queue.events.get(&sending.position) {
+            let order = cluster.order(&waiting.event);
+            let is_first = order.first() == Some(&me);
+            self.counters.primary_handled += u64::from(is_first);
+            self.counters.secondary_handled += u64::from(!is_first);
+            self.advance(id, sending.position);
+            self.report(id, &order);
+        } else if !is_final && queue.worker == Some(me) && !self.leaving {
+            // Pass the queue on, so that every member gets a turn while the receiver is unreachable.
             self.counters.handed_on += 1;
-            let line = queue.events.values().next().map(|waiting| cluster.line(&waiting.event));
-            self.name_next(id, &line.unwrap_or_default());
+            let order = queue.order(cluster);
+            let after_me = order.iter().skip_while(|member| **member != me);
+            queue.worker = after_me.chain(&order).copied().find(|m| *m != me).or(Some(me));
+            self.report(id, &order);
         }
         self.decide(id, cluster);
     }
 
-    /// Members or tasks have come, gone or become ready.
+    /// Reconsiders all queues after members or tasks have changed.
     pub fn cluster_changed(&mut self, now: Duration, cluster: &impl Cluster) {
         self.now = now;
-        for id in self.queues.keys().copied().collect::<Vec<_>>() {
-            if let Some(queue) = self.queues.get_mut(&id) {
-                // A new member has not been offered anything. When one has gone, the next one sends at once, and those
-                // behind it give it a delay for that.
-                (queue.offered, queue.handed_over, queue.heard) =
-                    (Position::FIRST, Position::FIRST, now);
-            }
+        for queue in self.queues.values_mut() {
+            // A new member has not been offered anything yet. If a member is gone, its successor sends at once, and the
+            // members after that give it one delay to do so.
+            (queue.offered, queue.handed_over) = (Position::FIRST, Position::FIRST);
+            queue.last_activity = now;
+        }
+        for id in self.queues_where(|_| true) {
             self.decide(id, cluster);
         }
     }
 
-    /// Time has passed; due when [`Dedup::poll_timeout`] says so.
+    /// Call this at the time given by [`Dedup::poll_timeout`].
     pub fn handle_timeout(&mut self, now: Duration, cluster: &impl Cluster) {
         self.now = now;
-        while let Some((at, id)) = self.timers.first().copied()
-            && at <= now
-        {
-            self.timers.pop_first();
-            if let Some(queue) = self.queues.get_mut(&id) {
-                queue.timer = None;
-            }
+        while let Some(&(_, id)) = self.timers.first().filter(|(at, _)| *at <= now) {
+            self.set_timer(id, None);
             self.decide(id, cluster);
         }
     }
 
-    /// The member is about to go: requests on their way end, nothing new begins, and what waits is handed over.
+    /// Prepares to leave: lets running requests finish, starts no new ones, and hands over the waiting events.
     pub fn leave(&mut self, now: Duration, cluster: &impl Cluster) {
-        self.now = now;
-        self.leaving = true;
-        for id in self.queues.keys().copied().collect::<Vec<_>>() {
+        (self.now, self.leaving) = (now, true);
+        for id in self.queues_where(|_| true) {
             self.stop(id);
             self.decide(id, cluster);
         }
     }
 
-    /// The member stays after all.
+    /// Undoes [`Dedup::leave`].
     pub fn stay(&mut self, now: Duration, cluster: &impl Cluster) {
         self.leaving = false;
         self.cluster_changed(now, cluster);
     }
 
-    /// The handler is gone, and with it what waited for it.
-    pub fn forget_handler(&mut self, topic: &str, handler: &str) {
-        let is_of = |queue: &Queue| *queue.topic == *topic && *queue.handler == *handler;
-        let gone: Vec<QueueId> =
-            self.queues.iter().filter(|(_, queue)| is_of(queue)).map(|(id, _)| *id).collect();
-        for id in gone {
-            self.set_timer(id, None);
-            let queue = self.queues.remove(&id).into_iter();
-            for waiting in queue.flat_map(|queue| queue.events.into_values()) {
-                self.waiting -= 1;
-                self.bytes -= waiting.event.weight();
-            }
+    /// Drops the queues of a deleted handler.
+    pub fn forget_handler(&mut self, name: &HandlerName) {
+        for id in self.queues_where(|q| q.topic == name.topic && q.handler == name.handler) {
+            self.remove_queue(id);
         }
     }
 
-    /// The next effect, in the order in which they must happen.
+    /// Reports all deliveries in progress to a member that may have just started.
+    pub fn report_deliveries(&mut self, to: MemberId) {
+        for id in self.queues_where(|queue| queue.sending.is_some()) {
+            self.report(id, &[to]);
+        }
+    }
+
+    /// Returns the next effect. Effects must be carried out in order.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When [`Dedup::handle_timeout`] is due.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// Up to where a queue is done.
+    /// The position up to which a queue is done.
     pub fn done(&self, queue: QueueId) -> Position {
         self.done.position(queue)
     }
 
-    /// The queues of which that is known, a page behind `after`.
-    pub fn done_page(&self, after: Option<QueueId>, most: usize) -> Vec<(QueueId, Position)> {
-        self.done.page(after, most)
+    /// All known positions, ordered by queue, starting at `from`.
+    pub fn done_from(&self, from: QueueId) -> impl Iterator<Item = (QueueId, Position)> {
+        self.done.starting_at(from)
     }
 
-    /// How many there are.
     pub fn done_count(&self) -> usize {
         self.done.len()
     }
 
-    /// Whether this event waits here for this handler.
     pub fn is_waiting(&self, event: &Event, handler: &str) -> bool {
         let queue = self.queues.get(&QueueId::of(event, handler));
         queue.is_some_and(|queue| queue.events.contains_key(&event.body.position))
     }
 
-    /// The events of a queue that wait here, up to a position, with their handler.
-    pub fn waiting_until(
-        &self,
-        queue: QueueId,
-        to: Position,
-    ) -> impl Iterator<Item = (&Arc<Event>, &Str)> {
-        self.queues.get(&queue).into_iter().flat_map(move |queue| {
-            queue.events.range(..=to).map(|(_, waiting)| (&waiting.event, &queue.handler))
-        })
+    /// The waiting events of one queue, oldest first.
+    pub fn waiting_in(&self, queue: QueueId) -> impl Iterator<Item = PendingEvent> {
+        self.queues.get(&queue).into_iter().flat_map(pending_events)
     }
 
-    /// Whether anything of a topic waits here.
+    pub fn waiting(&self) -> impl Iterator<Item = PendingEvent> {
+        self.queues.values().flat_map(pending_events)
+    }
+
+    pub fn waiting_count(&self) -> usize {
+        self.backlog.events
+    }
+
+    /// True if any event of the topic is waiting.
     pub fn is_busy(&self, topic: &str) -> bool {
         self.queues.values().any(|queue| *queue.topic == *topic)
     }
 
-    /// How many events wait.
-    pub fn waiting_count(&self) -> usize {
-        self.waiting
-    }
-
-    /// The events that wait.
-    pub fn waiting(&self) -> impl Iterator<Item = Status> {
-        self.queues.values().flat_map(|queue| {
-            queue.events.values().map(|waiting| Status {
-                event: Arc::clone(&waiting.event),
-                handler: queue.handler.clone(),
-                worker: queue.worker,
-            })
-        })
-    }
-
-    /// Whether this member sends nothing at the moment.
+    /// True if no delivery is in progress on this member.
     pub fn is_idle(&self) -> bool {
-        self.queues.values().all(|queue| queue.work.is_none())
+        self.queues.values().all(|queue| queue.sending.is_none())
     }
 
-    /// What happened so far.
     pub fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// Decides what is next for a queue, and when to decide anew.
+    /// Takes the next step for a queue, and sets its timer.
     fn decide(&mut self, id: QueueId, cluster: &impl Cluster) {
         let (now, delay, me) = (self.now, self.config.delay_per_member, self.config.me);
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        for dropped in queue.drop_silenced(now, cluster) {
-            self.waiting -= 1;
-            self.bytes -= dropped.weight();
-        }
+        self.backlog.subtract(queue.drop_silenced(now, cluster));
         let Some(next) = queue.next(now, cluster) else {
-            if queue.work.is_none() {
-                self.set_timer(id, None);
-                self.queues.remove(&id);
+            if queue.sending.is_none() {
+                self.remove_queue(id);
             }
             return;
         };
-        let line = cluster.line(&next.event);
-        let is_alone = line.iter().all(|member| *member == me);
-        let next = if queue.work.is_some() {
-            // Alone it tries for as long as it takes.
-            if is_alone { None } else { self.go_on(id, &line) }
+        let order = cluster.order(&next.waiting.event);
+        let is_alone = order.iter().all(|member| *member == me);
+        let wake_at = if queue.sending.is_some() {
+            // Without another member to pass the queue to, keep retrying.
+            if is_alone { None } else { self.keep_sending(id, &order) }
         } else if self.leaving {
-            self.hand_over(id, &line);
+            self.hand_over(id, &order);
             None
         } else {
-            let turn = queue.turn(me, &line, delay, next.not_before);
-            if turn.is_some() && next.is_known && next.not_before <= now {
-                self.advance(id, next.event.body.position);
-                self.tell_all(id, &line);
+            let turn = queue.turn(me, &order, delay, next.not_before);
+            if turn.is_some() && next.is_redundant && next.not_before <= now {
+                self.advance(id, next.waiting.event.body.position);
+                self.report(id, &order);
                 return self.decide(id, cluster);
             }
             if turn.is_some_and(|at| at <= now) {
                 self.start(id, next);
-                (!is_alone).then_some(now + TELL_AFTER)
+                (!is_alone).then_some(now + REPORT_AFTER)
             } else {
                 turn
             }
         };
-        let offers_at = if is_alone { None } else { self.offer(id, &line) };
-        self.set_timer(id, next.into_iter().chain(offers_at).min());
+        let offer_at = if is_alone { None } else { self.offer(id, &order) };
+        self.set_timer(id, wake_at.into_iter().chain(offer_at).min());
     }
 
-    /// Tells the others that this member still works on a queue, and stops when that takes longer than a delay. When to
-    /// do so next.
-    fn go_on(&mut self, id: QueueId, line: &[MemberId]) -> Option<Duration> {
+    /// Reports that the delivery is still in progress, and stops it after one delay. Returns the next time to check.
+    fn keep_sending(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
         let (now, delay) = (self.now, self.config.delay_per_member);
-        let work = self.queues.get_mut(&id)?.work.as_mut()?;
-        let stops_at = work.since + delay;
-        let tells = work.tells_at <= now;
-        if tells {
-            work.tells_at = now + (delay / 4).max(TELL_AFTER);
+        let sending = self.queues.get_mut(&id)?.sending.as_mut()?;
+        let (stop_at, mut report_at) = (sending.since + delay, sending.report_at);
+        if report_at <= now {
+            report_at = now + (delay / 4).max(REPORT_AFTER);
+            sending.report_at = report_at;
+            self.report(id, order);
         }
-        let tells_at = work.tells_at;
-        if tells {
-            self.tell_all(id, line);
-        }
-        if stops_at <= now {
+        if stop_at <= now {
             self.stop(id);
-            return Some(tells_at);
+            return Some(report_at);
         }
-        Some(tells_at.min(stops_at))
+        Some(report_at.min(stop_at))
     }
 
-    /// Sends the next event of a queue.
     fn start(&mut self, id: QueueId, next: Next) {
-        let (now, me) = (self.now, self.config.me);
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Next { event, since, not_before, .. } = next;
-        let (position, tells_at) = (event.body.position, now + TELL_AFTER);
-        queue.work = Some(Work { position, since: now, tells_at, stops: false });
-        queue.worker = Some(me);
-        self.outputs.push_back(Output::Start {
-            queue: id,
-            handler: queue.handler.clone(),
-            event,
-            // The time to deliver it does not run while it is silenced.
-            since: since.max(not_before),
-        });
+        let Waiting { event, since } = next.waiting;
+        let (position, report_at) = (event.body.position, self.now + REPORT_AFTER);
+        queue.sending = Some(Sending { position, since: self.now, report_at, is_stopping: false });
+        queue.worker = Some(self.config.me);
+        // Time spent in a silence does not count towards the delivery timeout.
+        let (handler, since) = (handler_name(queue), since.max(next.not_before));
+        self.outputs.push_back(Output::Start { queue: id, handler, event, since });
     }
 
-    /// Has no further attempt made for a queue.
     fn stop(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Some(work) = queue.work.as_mut().filter(|work| !work.stops) else { return };
-        work.stops = true;
-        let (topic, handler) = (queue.topic.clone(), queue.handler.clone());
-        self.outputs.push_back(Output::Stop { queue: id, topic, handler });
+        let Some(sending) = queue.sending.as_mut().filter(|s| !s.is_stopping) else { return };
+        sending.is_stopping = true;
+        self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
     }
 
-    /// Offers the events of a queue that have waited for long enough, unless another member is known to work on it. When
-    /// to do so next.
-    fn offer(&mut self, id: QueueId, line: &[MemberId]) -> Option<Duration> {
-        let (now, me) = (self.now, self.config.me);
-        let queue = self.queues.get_mut(&id)?;
-        if queue.worker.is_some_and(|worker| worker != me && line.contains(&worker)) {
-            return None;
-        }
-        let behind = (Excluded(queue.offered), Unbounded);
-        let mut due = Vec::new();
-        let mut next = None;
-        for (position, waiting) in queue.events.range(behind) {
-            if waiting.since + OFFER_AFTER > now {
-                next = Some(waiting.since + OFFER_AFTER);
-                break;
+    /// Offers the events that have waited long enough, unless another member is sending them. Returns the time of the
+    /// next offer.
+    fn offer(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
+        let Config { me, redundancy, .. } = self.config;
+        let queue = self.queues.get_mut(&id).filter(|q| q.other_worker(me, order).is_none())?;
+        let limit = if redundancy == 0 { usize::MAX } else { redundancy };
+        for (position, waiting) in queue.events.range((Excluded(queue.offered), Unbounded)) {
+            if waiting.since + OFFER_AFTER > self.now {
+                return Some(waiting.since + OFFER_AFTER);
             }
-            due.push((*position, Arc::clone(&waiting.event)));
-        }
-        if let Some((position, _)) = due.last() {
+            let others = order.iter().filter(|member| **member != me).take(limit);
+            self.outputs.extend(others.map(|to| Output::Send(*to, queue.offer(waiting))));
             queue.offered = *position;
         }
-        let handler = queue.handler.clone();
-        let others = line.iter().copied().filter(|member| *member != me);
-        let most = if self.config.redundancy == 0 { usize::MAX } else { self.config.redundancy };
-        for member in others.take(most) {
-            for (_, event) in &due {
-                let offer = Offer { event: Arc::clone(event), handler: handler.clone() };
-                self.outputs.push_back(Output::Send(member, Message::Offer(offer)));
-            }
-        }
-        next
+        None
     }
 
-    /// Names the next member as the worker of a queue, so that each has its turn while a receiver is away.
-    fn name_next(&mut self, id: QueueId, line: &[MemberId]) {
+    /// Gives the events to the member that takes over from this one. If the others are waiting for this member, they
+    /// learn of its successor.
+    fn hand_over(&mut self, id: QueueId, order: &[MemberId]) {
         let me = self.config.me;
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let behind = line.iter().position(|member| *member == me).map_or(0, |place| place + 1);
-        let mut others = line.iter().cycle().skip(behind).take(line.len());
-        let Some(next) = others.find(|member| **member != me) else { return };
-        queue.worker = Some(*next);
-        self.tell_all(id, line);
-    }
-
-    /// Gives the events of a queue to the member that is to send them once this one has gone, and tells the others of it if
-    /// they wait for this one.
-    fn hand_over(&mut self, id: QueueId, line: &[MemberId]) {
-        let me = self.config.me;
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        if queue.events.last_key_value().is_none_or(|(last, _)| *last <= queue.handed_over) {
-            return;
-        }
-        let is_first = queue.before(me, line) == Some(0);
-        let worker = queue.worker.filter(|worker| *worker != me && line.contains(worker));
-        let first = line.iter().find(|member| **member != me).copied();
-        let Some(next) = worker.or(first) else { return };
-        let behind = (Excluded(queue.handed_over), Unbounded);
-        for (position, waiting) in queue.events.range(behind) {
-            let (event, handler) = (Arc::clone(&waiting.event), queue.handler.clone());
-            self.outputs.push_back(Output::Send(next, Message::Offer(Offer { event, handler })));
+        let first_other = order.iter().copied().find(|member| *member != me);
+        let Some(successor) = queue.other_worker(me, order).or(first_other) else { return };
+        let before = queue.handed_over;
+        for (position, waiting) in queue.events.range((Excluded(before), Unbounded)) {
+            self.outputs.push_back(Output::Send(successor, queue.offer(waiting)));
             queue.handed_over = *position;
         }
-        if is_first {
-            queue.worker = Some(next);
-            self.tell_all(id, line);
+        if queue.handed_over > before && queue.members_ahead(me, order) == Some(0) {
+            queue.worker = Some(successor);
+            self.report(id, order);
         }
     }
 
-    fn tell_all(&mut self, id: QueueId, line: &[MemberId]) {
-        let me = self.config.me;
-        for member in line.iter().copied().filter(|member| *member != me) {
-            self.tell(member, id);
+    /// Sends the position and the worker of a queue to the other members among `to`.
+    fn report(&mut self, id: QueueId, to: &[MemberId]) {
+        for member in to.iter().filter(|member| **member != self.config.me) {
+            let worker =
+                self.queues.get(&id).and_then(|q| q.worker.filter(|_| !q.events.is_empty()));
+            let progress = Progress { queue: id, position: self.done.position(id), worker };
+            self.outputs.push_back(Output::Send(*member, Message::Progress(progress)));
         }
     }
 
-    /// Tells a member that may have just started what is being sent here.
-    pub fn tell_work(&mut self, to: MemberId) {
-        let working = self.queues.iter().filter(|(_, queue)| queue.work.is_some());
-        for id in working.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.tell(to, id);
-        }
-    }
-
-    /// Tells a member how far a queue is, and who works on it.
-    fn tell(&mut self, to: MemberId, queue: QueueId) {
-        let position = self.done.position(queue);
-        let worker = self.queues.get(&queue).filter(|queue| !queue.events.is_empty());
-        let worker = worker.and_then(|queue| queue.worker);
-        let progress = Progress { queue, position, worker };
-        self.outputs.push_back(Output::Send(to, Message::Progress(progress)));
-    }
-
-    /// A queue is done up to there.
+    /// Marks a queue as done up to a position, and drops the events up to there.
     fn advance(&mut self, id: QueueId, to: Position) {
         if self.done.advance(self.now, id, to) {
             self.outputs.push_back(Output::Done(id, to));
-            self.drop_events(id, to);
+            let Some(queue) = self.queues.get_mut(&id) else { return };
+            self.backlog
+                .subtract(queue.events.extract_if(..=to, |_, _| true).map(|(_, done)| done));
         }
     }
 
-    /// Drops the events of a queue up to there.
-    fn drop_events(&mut self, id: QueueId, to: Position) {
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        while let Some(first) = queue.events.first_entry()
-            && *first.key() <= to
-        {
-            self.waiting -= 1;
-            self.bytes -= first.remove().event.weight();
+    fn queues_where(&self, matches: impl Fn(&Queue) -> bool) -> Vec<QueueId> {
+        self.queues.iter().filter(|(_, queue)| matches(queue)).map(|(id, _)| *id).collect()
+    }
+
+    fn remove_queue(&mut self, id: QueueId) {
+        self.set_timer(id, None);
+        if let Some(queue) = self.queues.remove(&id) {
+            self.backlog.subtract(queue.events.into_values());
         }
     }
 
     fn set_timer(&mut self, id: QueueId, at: Option<Duration>) {
-        let Some(queue) = self.queues.get_mut(&id) else { return };
-        if queue.timer != at {
-            if let Some(old) = std::mem::replace(&mut queue.timer, at) {
-                self.timers.remove(&(old, id));
-            }
-            if let Some(at) = at {
-                self.timers.insert((at, id));
-            }
+        let Some(queue) = self.queues.get_mut(&id).filter(|q| q.timer != at) else { return };
+        if let Some(old) = std::mem::replace(&mut queue.timer, at) {
+            self.timers.remove(&(old, id));
         }
+        self.timers.extend(at.map(|at| (at, id)));
     }
+}
+
+fn handler_name(queue: &Queue) -> HandlerName {
+    HandlerName { topic: queue.topic.clone(), handler: queue.handler.clone() }
+}
+
+fn pending_events(queue: &Queue) -> impl Iterator<Item = PendingEvent> {
+    queue.events.values().map(|waiting| PendingEvent {
+        event: Arc::clone(&waiting.event),
+        handler: queue.handler.clone(),
+        worker: queue.worker,
+    })
 }

@@ -1,4 +1,4 @@
-//! What a member is told at its start: settings, identity, and what its disk held.
+//! The inputs to a member's start: settings, identity, and the contents of its disk.
 
 use std::time::Duration;
 
@@ -7,12 +7,11 @@ use model::{BootGeneration, ClusterId, MemberId, Str};
 
 use crate::persist::Row;
 
-/// Settings, validated by the daemon.
+/// Settings, already validated by the daemon.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Release this member runs, shown to others.
     pub release: Str,
-    /// Addresses told to peers.
+    /// The addresses advertised to other members.
     pub addresses: Addresses,
     /// `[cluster] roles`.
     pub roles: Vec<Str>,
@@ -22,29 +21,29 @@ pub struct Config {
     pub gossip_interval: Duration,
     /// `[cluster] gossip-sync-interval`; zero means 30 s.
     pub gossip_sync_interval: Duration,
-    /// `[cluster] keys`; without any the cluster's own key is used.
+    /// `[cluster] keys`. If empty, the key that the cluster generated is used.
     pub keys: KeyRing,
-    /// There are `[cluster] seeds`: the member takes no part before it has joined their cluster, or has begun it
+    /// True if `[cluster] seeds` is set. The member then stays passive until it joins their cluster or creates it
     /// ([`crate::Input::BeginCluster`]).
     pub has_seeds: bool,
-    /// `[alert] redundancy`; 0 means every member.
+    /// `[alert] redundancy`; 0 means all members.
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
     pub delay_per_member: Duration,
     /// `[alert] full-sync-interval`.
     pub full_sync_interval: Duration,
-    /// `[alert] delivery-timeout`: an event that could not be delivered for so long is given up.
+    /// `[alert] delivery-timeout`: an event that cannot be delivered within this time is given up.
     pub delivery_timeout: Duration,
-    /// `[alert] deduplicate-inline`: handlers written in a TICKscript are de-duplicated, too.
+    /// `[alert] deduplicate-inline`: also de-duplicate handlers defined in a TICKscript.
     pub deduplicate_inline: bool,
     /// `[alert] persist-topics`: event states survive a restart.
     pub persist_topics: bool,
-    /// Seed of everything random: from the operating system in production.
+    /// Seeds all randomness. In production it comes from the operating system.
     pub seed: u64,
 }
 
 impl Config {
-    /// The defaults, with these addresses.
+    /// Returns the defaults.
     pub fn new(addresses: Addresses) -> Self {
         Self {
             release: env!("CARGO_PKG_VERSION").into(),
@@ -66,36 +65,31 @@ impl Config {
     }
 }
 
-/// Who the member is when it starts: [`crate::stored_member`] and its like, or fresh ids where nothing
-/// was stored (the id files, or new UUIDs).
+/// The member's ids at startup: the stored ones ([`crate::stored_member`] and similar), or new ones.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// This member; never changes.
     pub member: MemberId,
-    /// Its cluster when the disk names none.
+    /// Used if no cluster is stored on disk.
     pub cluster: NewCluster,
-    /// The one it makes when it is removed.
+    /// Used after the member is removed from its cluster.
     pub next_cluster: NewCluster,
-    /// This start: `BootGeneration::next(stored, unix milliseconds)`. The machine writes it first and
-    /// says nothing before it is durable.
+    /// `BootGeneration::next(stored, unix milliseconds)`. The member sends nothing until this is on disk.
     pub boot: BootGeneration,
 }
 
-/// What a member makes to be a cluster of its own; both are random.
+/// The random id and key for a new single-member cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewCluster {
-    /// Its id.
     pub id: ClusterId,
-    /// Its key: who has it is a member, or may become one.
+    /// Possession of the key proves membership.
     pub key: Key,
 }
 
-/// What the disk held: rows of the definitions store and records of the journal, each exactly as a
-/// [`crate::Write`] gave them, journal records in the order written.
+/// The contents of the disk, exactly as each [`crate::Write`] supplied them.
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     /// Rows of the definitions store, in any order.
     pub rows: Vec<(Row, Vec<u8>)>,
-    /// Journal records, oldest first, from the last snapshot on.
+    /// Journal records, oldest first.
     pub journal: Vec<Vec<u8>>,
 }

@@ -1,42 +1,49 @@
-//! What a member counts. Every drop has a counter; those of the machines inside stand beside.
+//! A member's counters, all since its start. Everything that it drops is counted.
 
 use std::collections::BTreeMap;
 
-use crate::events::EventCounters;
-
-/// Counts since the start. The counters of the machines inside are copied when asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Of alert events.
     pub events: EventCounters,
-    /// Event states that were not remembered because their topic was full.
+    /// Event states that were not stored because their topic was full.
     pub unremembered: u64,
-    /// OK states that were forgotten because there were too many.
+    /// OK states that were dropped because there were too many.
     pub forgotten: u64,
-    /// Event states that were void: born before their topic was deleted.
-    pub void_states: u64,
-    /// Digests in push/pulls of gossip that could not be read.
+    /// Digests received by gossip that could not be decoded.
     pub unread_digests: u64,
-    /// Calls made.
     pub calls_out: u64,
-    /// Calls without an answer.
+    /// Outgoing calls that got no response.
     pub calls_failed: u64,
-    /// Calls answered.
+    /// Incoming calls that were accepted.
     pub calls_in: u64,
-    /// Calls refused.
+    /// Incoming calls that were refused.
     pub calls_refused: u64,
-    /// Messages given to peers' queues, by name.
+    /// De-duplication messages queued for peers, by kind.
     pub messages: BTreeMap<&'static str, u64>,
-    /// Messages to peers dropped because the peer's queue was full; they are repeated or synced.
+    /// Messages and pushes dropped because a peer's queue was full.
     pub messages_dropped: u64,
-    /// Syncs that ran to their end.
     pub syncs: u64,
-    /// Syncs broken off.
     pub syncs_failed: u64,
-    /// Concurrent edits of handlers that came to light.
+    /// Concurrent edits that were detected.
     pub conflicts: u64,
-    /// Counters of gossip.
     pub gossip: gossip::Counters,
-    /// Counters of dedup: `primary-handle-count` and its like.
     pub dedup: dedup::Counters,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EventCounters {
+    /// Events raised by local tasks, `publish` and `aggregate`.
+    pub raised: u64,
+    /// Events truncated to [`alert::MAX_EVENT_BYTES`].
+    pub cut: u64,
+    /// Events from partly filled windows, dropped because another member had full windows.
+    pub partial_dropped: u64,
+    /// Events that this member only got through another member's offer.
+    pub offered: u64,
+    /// Events for which a handler's `match` failed with an error.
+    pub match_errors: u64,
+    /// Events not published to a topic because they had already been there, or in too many others.
+    pub too_many_hops: u64,
+    /// Events whose messages and rows were left out of an `aggregate` summary.
+    pub omitted: u64,
 }

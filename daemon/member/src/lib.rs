@@ -1,18 +1,16 @@
-//! One member: gossip, dedup, alerts and replicated specs as one deterministic machine.
+//! One cluster member: gossip, de-duplication, alerts and shared tables, combined in a deterministic state machine.
 //!
-//! Layer 5. Sans-IO: no sockets, files, clocks, entropy or threads. The daemon and the
-//! simulator drive the same code.
+//! Layer 5. It uses no sockets, files, clocks, entropy or threads, so the daemon and the simulator run the same code.
 //!
-//! Start with [`Member`]: [`Member::handle`] takes an [`Input`], [`Member::poll_output`] gives an
-//! [`Output`], [`Member::next_timeout`] says when to come back.
+//! Start with [`Member`]: [`Member::handle`] accepts an [`Input`], [`Member::poll_output`] returns an [`Output`], and
+//! [`Member::next_timeout`] says when to call again.
 //!
-//! Invariant: what must be durable before somebody may know it comes out only after the write was
-//! reported durable. A driver executes outputs in order and holds nothing back.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Invariant: an output that depends on a write appears only after that write was reported durable. The driver executes
+//! outputs in order and never has to hold one back.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod config;
 mod counters;
-mod digest;
 mod error;
 mod events;
 mod input;
@@ -26,9 +24,8 @@ mod view;
 mod tests;
 
 pub use config::{Config, Identity, NewCluster, Stored};
-pub use counters::Counters;
+pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
-pub use events::EventCounters;
 pub use input::{
     CallError, CallId, Command, InboundId, Input, Now, Raise, SeenFile, SpecFile, TaskStarted,
     Ticket, Unanswered,

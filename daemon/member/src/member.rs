@@ -1,13 +1,13 @@
-//! The machine: one place that takes inputs, lets the parts below work, and drains them.
+//! The state machine: dispatches each input, runs the inner machines, and collects their outputs.
 
 mod calls;
 mod commands;
-mod edits;
+mod frames;
 mod gate;
 mod inbound;
 mod membership;
-mod outgoing;
 mod peers;
+mod periodic;
 mod pump;
 mod replicate;
 mod start;
@@ -15,113 +15,111 @@ mod sync;
 mod tasks;
 mod views;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use gossip::{Gossip, Key, KeyRing};
 use model::MemberId;
+use rand::rngs::StdRng;
+use rpc::Digests;
 
 use crate::config::Config;
 use crate::counters::Counters;
 use crate::events::Events;
-use crate::input::{Input, Now, Raise};
-use crate::output::{LogLine, Output, Severity};
+use crate::input::{Input, Now, Raise, Ticket};
+use crate::output::{LogFields, Output, Severity};
 use crate::persist::Write;
 use crate::specs::Specs;
 use calls::Calls;
-use edits::Edit;
 use gate::Gate;
 use membership::Membership;
 use peers::Peer;
+use periodic::Periodic;
 use sync::Syncs;
 
-/// One member of a cluster, or of a cluster of its own.
+/// One member of a cluster. A standalone member is a cluster of one.
 ///
-/// The driver's turn: [`Member::handle`] for each input that waits (packets before
-/// [`Input::Tick`]), then [`Member::poll_output`] until `None`, executing outputs in order, then wait
-/// for input or [`Member::next_timeout`]. Time must not go back. Getters change nothing.
+/// The driver calls [`Member::handle`] for each pending input (packets before [`Input::Tick`]), then
+/// [`Member::poll_output`] until it returns `None`, and then waits for more input or for [`Member::next_timeout`]. Time
+/// must not go backwards.
 ///
-/// Nothing but [`Output::Persist`] comes out before the boot generation of this start is durable.
+/// Nothing is sent until the boot generation of this start is durable.
 pub struct Member {
     config: Config,
     now: Now,
     id: MemberId,
     gossip: Gossip,
+    /// The digests that gossip currently carries.
+    gossip_digests: Digests,
     membership: Membership,
-    /// Somebody has come, gone, or become ready.
+    /// True if a member has appeared, disappeared or become ready since the delivery order was last updated.
     view_changed: bool,
-    /// Handlers and deletions of topics, as all members have them.
     specs: Specs,
     events: Events,
+    /// Counts the changes to the local tasks.
+    tasks_version: u64,
     peers: BTreeMap<MemberId, Peer>,
-    /// Peers that have something queued.
-    dirty: BTreeSet<MemberId>,
-    /// When the others are to be told of tasks that have changed here.
-    tasks_due: Option<Duration>,
-    /// When they were told last.
-    tasks_told: Duration,
     calls: Calls,
     gate: Gate,
     syncs: Syncs,
-    edits: VecDeque<Edit>,
-    disk: Option<String>,
+    periodic: Periodic,
+    /// Commands that wait for their edit to reach the other members, each with its deadline.
+    edits: VecDeque<(Ticket, Duration)>,
+    /// Set while disk writes are failing.
+    disk_error: Option<String>,
     outputs: VecDeque<Output>,
     counters: Counters,
-    rng: u64,
+    rng: StdRng,
 }
 
 impl Member {
-    /// Takes one input.
     pub fn handle(&mut self, now: Now, input: Input) {
         let before = self.now.elapsed;
-        self.now.elapsed = before.max(now.elapsed);
-        self.now.wall = now.wall;
+        self.now = Now { elapsed: before.max(now.elapsed), ..now };
         self.events.set_now(self.now);
-        self.notice_pause(before);
+        self.detect_pause(before);
+        let now = self.now.elapsed;
         match input {
             Input::Raise(Raise { event, partial }) => self.events.raise(event, partial),
-            Input::Committed(position) => self.committed(position),
+            Input::Committed(number) => self.committed(number),
             Input::Attempted { token, outcome } => {
-                self.events.delivery.handle_outcome(self.now.elapsed, token, outcome);
+                self.events.delivery.handle_outcome(now, token, outcome);
             }
-            Input::Datagram { from, bytes } => {
-                self.gossip.handle_datagram(self.now.elapsed, from, &bytes);
-            }
+            Input::Datagram { from, bytes } => self.gossip.handle_datagram(now, from, &bytes),
             Input::GossipSync { id, from, bytes } => {
-                if let Some(bytes) = self.gossip.handle_sync(self.now.elapsed, from, &bytes) {
-                    self.outputs.push_back(Output::GossipSyncReply { id, bytes });
-                }
+                let reply = self.gossip.handle_sync(now, from, &bytes);
+                self.outputs.extend(reply.map(|bytes| Output::GossipSyncReply { id, bytes }));
             }
             Input::GossipSyncReply(Some((from, bytes))) => {
-                self.gossip.handle_sync_reply(self.now.elapsed, from, &bytes);
+                self.gossip.handle_sync_reply(now, from, &bytes);
             }
             Input::GossipSyncReply(None) => self.gossip.handle_sync_failed(),
-            Input::Request { id, header, request } => self.request(id, header, request),
-            Input::Answer { id, result } => self.answered(id, result),
-            Input::Probed { id, result } => self.probed(id, result),
+            Input::Request { id, header, request } => self.handle_request(id, &header, request),
+            Input::Answer { id, result } => self.call_ended(id, result),
+            Input::Probed { id, result } => self.probe_ended(id, result),
             Input::HungUp { member } => self.direct_probe(member),
             Input::Command { ticket, command } => self.command(ticket, command),
-            Input::NextCluster(cluster) => self.membership.prepare(cluster),
+            Input::NextCluster(cluster) => self.membership.next_cluster = Some(cluster),
             Input::RestoreState { topic, id, state } => {
-                self.events.restore_state(&topic, id, state);
+                self.events.restore_state(&topic, &id, state);
             }
             Input::TaskStarted(task) => self.task_started(task),
             Input::TaskReady(id) => self.events.task_ready(&id),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),
-            Input::Disk(state) => self.disk_changed(state),
+            Input::Disk(error) => self.disk_changed(error),
             Input::Keys(keys) => {
                 self.config.keys = keys;
                 self.gossip.set_keys(key_ring(&self.config, self.key()));
             }
             Input::BeginCluster => self.begin_cluster(),
-            Input::Rewrite { ticket, records } => self.rewrite(ticket, &records),
+            Input::Rewrite { ticket, records } => self.compact_journal(ticket, &records),
             Input::Stop => self.stop(),
             Input::Tick => self.tick(),
         }
         self.pump();
     }
 
-    /// The next effect; poll until `None`. What several inputs have to say to one peer leaves in one frame.
+    /// Returns the next effect. Messages that several inputs produced for one peer are batched into one call.
     pub fn poll_output(&mut self) -> Option<Output> {
         if self.outputs.is_empty() {
             self.flush_peers();
@@ -129,76 +127,57 @@ impl Member {
         self.outputs.pop_front()
     }
 
-    /// When [`Input::Tick`] is due at the latest.
+    /// The time at which [`Input::Tick`] is due.
     pub fn next_timeout(&self) -> Option<Duration> {
-        [
+        let timeouts = [
             self.gossip.poll_timeout(),
             self.events.timeout(),
-            self.sync_timeout(),
             self.membership.timeout(),
-            self.edits_timeout(),
-            self.frames_timeout(),
-            self.tasks_due,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+            self.syncs.retry_at,
+            Some(self.periodic.timeout()),
+            self.edits.front().map(|(_, deadline)| *deadline),
+        ];
+        timeouts.into_iter().flatten().chain(self.peers.values().filter_map(Peer::due)).min()
     }
 
     fn tick(&mut self) {
-        let now = self.now.elapsed;
-        if self.gossip.poll_timeout().is_some_and(|at| at <= now) {
-            self.gossip.handle_timeout(now);
+        if self.gossip.poll_timeout().is_some_and(|at| at <= self.now.elapsed) {
+            self.gossip.handle_timeout(self.now.elapsed);
         }
         self.pump();
         self.events.tick();
-        self.sync_tick();
-        self.tasks_tick();
+        self.start_next_sync();
+        self.periodic_tick();
         self.membership_tick();
     }
 
-    /// Emits a write.
     fn persist(&mut self, write: Write) {
-        let output = self.gate.write(write);
-        self.outputs.push_back(output);
+        self.outputs.push_back(Output::Persist { number: self.gate.next_write(), write });
     }
 
-    /// Emits an output once everything written so far is durable.
+    /// Emits an output once all writes so far are durable.
     fn after_writes(&mut self, output: Output) {
-        let last = self.gate.last();
-        self.gate.hold(last, output);
+        self.gate.hold(self.gate.written, output);
     }
 
-    fn log(
-        &mut self,
-        severity: Severity,
-        message: &'static str,
-        fields: Vec<(&'static str, String)>,
-    ) {
-        self.outputs.push_back(Output::Log(LogLine { severity, message, fields }));
+    /// Emits a packet or call. These name the boot generation, so they wait for the first write, but for no other.
+    fn send(&mut self, output: Output) {
+        if self.gate.has_started() {
+            self.outputs.push_back(output);
+        } else {
+            self.gate.hold(gate::FIRST_WRITE, output);
+        }
     }
 
-    /// splitmix64, for jitter.
-    fn random(&mut self) -> u64 {
-        self.rng = self.rng.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.rng;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    /// Between `of` less a tenth and `of` plus a tenth.
-    fn jittered(&mut self, of: Duration) -> Duration {
-        let tenth = of / 10;
-        let spread = (tenth.as_nanos() as u64).saturating_mul(2).max(1);
-        of.saturating_sub(tenth) + Duration::from_nanos(self.random() % spread)
+    fn log(&mut self, severity: Severity, message: &'static str, fields: LogFields) {
+        self.outputs.push_back(Output::log(severity, message, fields));
     }
 }
 
-/// The keys in use: those of the configuration, else the cluster's own.
-fn key_ring(config: &Config, own: &Key) -> KeyRing {
+/// The keys in use: the configured ones, or else the cluster's generated key.
+fn key_ring(config: &Config, generated: &Key) -> KeyRing {
     if config.keys.all().is_empty() {
-        KeyRing::sealed(vec![own.clone()])
+        KeyRing::sealed(vec![generated.clone()])
     } else {
         config.keys.clone()
     }

@@ -1,5 +1,6 @@
-//! What comes out of a member.
+//! The outputs of a member.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,149 +13,82 @@ use crate::error::CommandError;
 use crate::input::{CallId, InboundId, Ticket};
 use crate::persist::{Write, WriteNumber};
 
-/// One effect. Outputs come in an order that may be executed as it is; what waits for a write comes
-/// out only after the write was reported durable, so the driver holds nothing back.
+/// An effect for the driver to execute, in order. Host names are resolved again on every use.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Write this. Start writing at once; report with [`crate::Input::Committed`].
-    Persist {
-        /// Its number.
-        number: WriteNumber,
-        /// What to write.
-        write: Write,
-    },
-    /// Send one UDP packet from the gossip port; resolve the name anew.
-    Datagram {
-        /// To whom.
-        to: Destination,
-        /// The whole packet.
-        bytes: Vec<u8>,
-    },
-    /// Open a TCP stream to the peer's gossip address and exchange a push/pull; report with
-    /// [`crate::Input::GossipSyncReply`].
-    GossipSync {
-        /// To whom.
-        to: Destination,
-        /// The request's body.
-        bytes: Vec<u8>,
-    },
-    /// Answer a push/pull and close its stream.
-    GossipSyncReply {
-        /// The stream.
-        id: InboundId,
-        /// The answer's body.
-        bytes: Vec<u8>,
-    },
-    /// Make a call; report with [`crate::Input::Answer`].
-    Call {
-        /// Its number.
-        id: CallId,
-        /// `host:port` of the RPC listener; resolve the name anew.
-        to: Str,
-        /// Goes into the body.
-        header: Header,
-        /// Goes into the body.
-        request: Box<Request>,
-        /// How long to wait, connecting included.
-        deadline: Duration,
-    },
-    /// Answer a call.
-    Answer {
-        /// Which.
-        id: InboundId,
-        /// With what.
-        answer: Answer,
-    },
-    /// Dial an advertised address: connect to the gossip port; say hello on the RPC port
-    /// and compare the member's id; `GET /kapacitor/v1/ping` on the API port. Report with
-    /// [`crate::Input::Probed`].
-    Probe {
-        /// Its number.
-        id: CallId,
-        /// Which listener.
-        service: Service,
-        /// `host:port`.
-        address: Str,
-        /// Who should answer there.
-        member: MemberId,
-        /// How long to wait.
-        deadline: Duration,
-    },
-    /// Make one attempt to hand an event to its handler; report with [`crate::Input::Attempted`].
-    Attempt {
-        /// What to attempt, and its token.
-        attempt: Attempt,
-        /// What the handler does.
-        handler: Arc<Handler>,
-    },
-    /// A command has ended.
-    Completed {
-        /// Which.
-        ticket: Ticket,
-        /// How; durable where that matters.
-        result: Result<Done, CommandError>,
-    },
-    /// The cluster's own key is another one from now on: calls that follow are made and taken with it.
+    /// Start this write now, and report it with [`crate::Input::Committed`].
+    Persist { number: WriteNumber, write: Write },
+    /// Send a UDP packet from the gossip port.
+    Datagram { to: Destination, bytes: Vec<u8> },
+    /// Run a gossip push/pull over TCP, and report it with [`crate::Input::GossipSyncReply`].
+    GossipSync { to: Destination, bytes: Vec<u8> },
+    /// Respond to a push/pull, and close its stream.
+    GossipSyncReply { id: InboundId, bytes: Vec<u8> },
+    /// Call the RPC port at `to`, and report the result with [`crate::Input::Answer`].
+    Call { id: CallId, to: Str, header: Header, request: Box<Request>, deadline: Duration },
+    /// Respond to a call.
+    Answer { id: InboundId, answer: Answer },
+    /// Check an advertised address, and report the result with [`crate::Input::Probed`]. For the gossip port, connect.
+    /// For the RPC port, call `hello` and compare the id with `member`. For the API, `GET /kapacitor/v1/ping`.
+    Probe { id: CallId, service: Service, address: Str, member: MemberId, deadline: Duration },
+    /// Try once to deliver an event, and report the result with [`crate::Input::Attempted`].
+    Attempt { attempt: Attempt, handler: Arc<Handler> },
+    /// A command has finished, and its writes are durable.
+    Completed { ticket: Ticket, result: Result<Done, CommandError> },
+    /// The cluster's generated key changed. Use it for all later calls, in both directions.
     ClusterKey(Key),
-    /// This member is part of another cluster now: rewrite `cluster.id`, link subscriptions anew.
-    ClusterChanged {
-        /// The cluster.
-        cluster: ClusterId,
-        /// Its state.
-        state: ClusterState,
-    },
-    /// A task, a template or settings that members share have changed, or are gone ([`crate::Member::specs`] has it).
+    /// This member's cluster changed: rewrite `cluster.id`, and recreate the subscriptions.
+    ClusterChanged { cluster: ClusterId, state: ClusterState },
+    /// A shared task, template or setting was changed or deleted. Read it from [`crate::Member::specs`].
     DefinitionChanged(SpecKey),
-    /// This member was removed: save what the cluster shared beside the data, each as the map had it.
+    /// This member was removed: save the cluster's shared definitions in the data directory.
     SaveSpecs(Vec<(SpecKey, Str)>),
-    /// This member is in the cluster that it had made: give another ([`crate::Input::NextCluster`]).
+    /// This member has used up its spare cluster id. Supply another with [`crate::Input::NextCluster`].
     NeedCluster,
-    /// After [`crate::Input::Stop`]: nothing is in flight any more.
+    /// Follows [`crate::Input::Stop`] once nothing is in flight.
     Stopped,
-    /// Something for the history of alerts.
+    /// Add this to the alert history.
     Record(AlertUpdate),
-    /// Something worth a line in the log.
+    /// Write this to the log.
     Log(LogLine),
 }
 
-/// How a command ended well.
+/// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done {
-    /// It is so now.
+    /// The change was made.
     Ok,
-    /// It was so already.
+    /// There was nothing to change.
     Unchanged,
     /// The member was added.
     Added(MemberId),
-    /// The member was removed; `handed_over` tells whether it could hand over its pending events first.
-    Removed {
-        /// It handed over, or it was this member.
-        handed_over: bool,
-    },
-    /// A file was not loaded, because a later write replaced what it says.
+    /// The member was removed. `handed_over` is true if it handed over its pending events first.
+    Removed { handed_over: bool },
+    /// A file was skipped because a later edit replaced its definition.
     FileReplaced,
 }
 
-/// How important a line is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// For developers.
     Debug,
-    /// What happens in normal operation.
     Info,
-    /// Someone should look.
     Warn,
-    /// Something was lost or refused.
     Error,
 }
 
-/// A structured log line. Never holds secrets.
+/// A structured log line. It never contains secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLine {
-    /// How important.
     pub severity: Severity,
-    /// What happened, a fixed text.
     pub message: &'static str,
-    /// Details as key and value.
     pub fields: Vec<(&'static str, String)>,
+}
+
+pub(crate) type LogFields<'a> = &'a [(&'static str, &'a dyn Display)];
+
+impl Output {
+    pub(crate) fn log(severity: Severity, message: &'static str, fields: LogFields) -> Self {
+        let fields = fields.iter().map(|(name, value)| (*name, value.to_string())).collect();
+        Self::Log(LogLine { severity, message, fields })
+    }
 }

@@ -1,4 +1,4 @@
-//! Members that exchange over a network in memory: the machine as a whole.
+//! Tests of complete members on an in-memory network.
 
 mod direct_probe;
 mod history;

@@ -1,4 +1,4 @@
-//! What a member shows of itself and its cluster.
+//! Snapshots of a member and its cluster, for the API, metrics and the status page.
 
 use std::time::Duration;
 
@@ -8,143 +8,114 @@ use rpc::{ClusterState, Header};
 
 use crate::specs::Conflict;
 
-/// `GET /kapacitor/v1/cluster`.
+/// The data behind `GET /kapacitor/v1/cluster`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterView {
-    /// Whether this is a cluster that `member add` made.
     pub state: ClusterState,
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The member that answers.
+    /// The member that made this snapshot.
     pub member: MemberId,
-    /// Its release.
     pub release: Str,
-    /// It has synced since its start.
     pub ready: bool,
-    /// Its clock when it was asked: what began so long ago began then.
+    /// The time of the snapshot. All ages in it count back from here.
     pub now: Time,
-    /// All members that are not removed, in the order they joined.
+    /// The current members, in the order in which they joined.
     pub members: Vec<MemberView>,
-    /// Edits that lost against a concurrent one and that nobody has edited over since, in order of key;
-    /// the first [`MAX_CONFLICTS`](crate::specs::MAX_CONFLICTS).
+    /// The first 100 unresolved edit conflicts, ordered by key.
     pub conflicts: Vec<Conflict>,
 }
 
-/// One member in a [`ClusterView`].
+/// A member as this one sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
-    /// Its id.
     pub id: MemberId,
-    /// What it advertises.
     pub addresses: Addresses,
-    /// Its roles.
     pub roles: Vec<Str>,
-    /// As seen from here.
     pub status: Status,
-    /// How long it has had that status.
+    /// The age of that status.
     pub since: Duration,
-    /// Its release, once it has told.
     pub release: Option<Str>,
-    /// It has synced since its start, as far as known here.
+    /// True if it has synced since its start.
     pub ready: bool,
-    /// Its boot generation, once heard of.
     pub boot: Option<BootGeneration>,
-    /// Others say that it is there, but for long no gossip packet has come from itself.
+    /// True if others report it alive, but no gossip packet has come directly from it for a long time.
     pub unheard: bool,
-    /// The last full sync with it; none with itself.
+    /// The last sync with it; `None` for this member.
     pub sync: Option<PeerSync>,
 }
 
-/// Another member, and how to call it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Callee {
-    /// Its id.
-    pub member: MemberId,
-    /// Where it takes calls.
-    pub address: Str,
-    /// What a call to it says of the caller.
-    pub header: Header,
-    /// Whether it is there, as far as known here.
-    pub is_up: bool,
-}
-
-/// A topic: who delivers its events, and what waits here.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicView {
-    /// Its name.
-    pub topic: Str,
-    /// Its owners in their line, as seen from here.
-    pub owners: Vec<MemberId>,
-    /// Events that are pending on the member that answers.
-    pub pending: usize,
-}
-
-/// A task and the members that run it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TaskView {
-    /// Its id.
-    pub id: Str,
-    /// Who runs it, as far as known here, by member id.
-    pub runs: Vec<TaskRun>,
-}
-
-/// A task on a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TaskRun {
-    /// Where it runs.
-    pub member: MemberId,
-    /// Its windows have filled since it started.
-    pub ready: bool,
-}
-
-/// A list that is cut at a limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cut<T> {
-    /// What is shown.
-    pub shown: Vec<T>,
-    /// How many there are.
-    pub total: usize,
-}
-
-/// How what is replicated stands here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReplicationView {
-    /// Topic handlers and deletions of topics, tombstones included.
-    pub specs: usize,
-    /// Event ids whose state is known.
-    pub states: usize,
-    /// Queues (event ids by handler) of which it is known how far they are done.
-    pub done: usize,
-    /// Pending events.
-    pub pending: usize,
-    /// Full syncs that ran to their end since the start.
-    pub syncs: u64,
-    /// Full syncs broken off.
-    pub syncs_failed: u64,
-    /// Concurrent edits that came to light.
-    pub conflicts: u64,
-}
-
-/// The last full sync with a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerSync {
-    /// How long ago it ended well.
+    /// The time since the last successful sync.
     pub ago: Duration,
-    /// The digests were equal when last compared.
+    /// False if the members differ and syncing has not fixed that.
     pub equal: bool,
 }
 
-/// Whether this member takes its full part.
+/// Another member, with everything needed to call it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Callee {
+    pub member: MemberId,
+    /// Its RPC address.
+    pub address: Str,
+    pub header: Header,
+    pub is_up: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicView {
+    pub topic: Str,
+    /// The members that deliver its events, in delivery order.
+    pub owners: Vec<MemberId>,
+    /// The number of events pending on this member.
+    pub pending: usize,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TaskView {
+    pub id: Str,
+    /// The members that run the task, ordered by id.
+    pub runs: Vec<TaskRun>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TaskRun {
+    pub member: MemberId,
+    /// True once the task's windows have filled on that member.
+    pub ready: bool,
+}
+
+/// A truncated list, with its full length.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cut<T> {
+    pub shown: Vec<T>,
+    pub total: usize,
+}
+
+/// The sizes of the shared tables, and counters of syncs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicationView {
+    /// Includes tombstones.
+    pub specs: usize,
+    pub states: usize,
+    /// The number of queues with a known position.
+    pub done: usize,
+    pub pending: usize,
+    pub syncs: u64,
+    pub syncs_failed: u64,
+    pub conflicts: u64,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readiness {
     /// Alone, or synced with a peer since its start.
     Ready,
-    /// No sync ended in time; it works with what it has.
+    /// No sync finished in time, so it works with the data it has.
     Unsynced,
-    /// Waiting to join the cluster of its seeds, or to begin it.
+    /// Waiting to join or create the cluster of its seeds.
     Joining,
-    /// Still waiting for its first sync.
+    /// Waiting for its first sync.
     Syncing,
-    /// It is leaving its cluster or going down.
+    /// Leaving its cluster or shutting down.
     Leaving,
 }

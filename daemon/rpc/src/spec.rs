@@ -1,86 +1,58 @@
-//! Replicated specs on the wire: what one key of the last-writer-wins map looks like between members.
+//! The wire format of specs: handlers, shared tasks and templates, silences, settings and topic deletions.
 //!
-//! The rules of merging live in `member::specs`; here is only the shape.
+//! `member::specs` has the rules for merging them.
 
 use std::fmt;
 
 use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
 
-/// Stamps a write: the version counts writes over all keys (highest seen + 1), ties go by member id.
-/// No wall clock is in it.
+/// Orders writes without a wall clock: by version, then by member id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Stamp {
-    /// Highest version the writer had seen, plus one.
+    /// The highest version that the writer had seen for any key, plus one.
     pub version: u64,
-    /// The writer.
     pub member: MemberId,
 }
 
-/// What is replicated under one name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SpecKey {
-    /// A handler of a topic.
-    Handler {
-        /// Topic the handler listens on.
-        topic: Str,
-        /// Id of the handler, unique within its topic.
-        id: Str,
-    },
-    /// The latest deletion of a topic: event states that were born under an older one are void.
-    Deletion {
-        /// The deleted topic.
-        topic: Str,
-    },
-    /// A template that all members have.
-    Template {
-        /// Its id.
-        id: Str,
-    },
-    /// A task that all members run.
-    Task {
-        /// Its id.
-        id: Str,
-    },
+    /// A topic handler. Its id is unique within the topic.
+    Handler { topic: Str, id: Str },
+    /// The latest deletion of a topic. It invalidates all earlier event states.
+    Deletion { topic: Str },
+    /// A shared template.
+    Template { id: Str },
+    /// A shared task.
+    Task { id: Str },
     /// A silence.
-    Silence {
-        /// Its id.
-        id: Str,
-    },
-    /// What the API changed of the settings of a receiver.
-    Override {
-        /// Section and element: `slack/ops`.
-        path: Str,
-    },
+    Silence { id: Str },
+    /// Receiver settings that were changed through the API. The path is section and element: `slack/ops`.
+    Override { path: Str },
 }
 
 impl SpecKey {
-    /// The key of a topic's handler.
     pub fn handler(topic: &str, id: &str) -> Self {
         Self::Handler { topic: topic.into(), id: id.into() }
     }
 
-    /// The key of a shared template.
     pub fn template(id: &str) -> Self {
         Self::Template { id: id.into() }
     }
 
-    /// The key of a shared task.
     pub fn task(id: &str) -> Self {
         Self::Task { id: id.into() }
     }
 
-    /// The id, if it is a template.
     pub fn template_id(&self) -> Option<&Str> {
         if let Self::Template { id } = self { Some(id) } else { None }
     }
 
-    /// The id, if it is a task.
     pub fn task_id(&self) -> Option<&Str> {
         if let Self::Task { id } = self { Some(id) } else { None }
     }
 
-    /// Whether it is a task or template: the member keeps those for the daemon, and makes nothing of them.
+    /// True for tasks and templates, which the member stores for the daemon without interpreting them.
     pub fn is_definition(&self) -> bool {
         matches!(self, Self::Template { .. } | Self::Task { .. })
     }
@@ -99,29 +71,27 @@ impl fmt::Display for SpecKey {
     }
 }
 
-/// A write that a key has seen, kept so that concurrent edits are noticed and a file is not loaded
-/// over what replaced it.
+/// An entry in the history of a key. The history detects concurrent edits, and keeps an old file from overwriting a
+/// later edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Past {
-    /// Stamp of the write.
+pub struct PastWrite {
     pub stamp: Stamp,
-    /// Hash of the file the write was loaded from, if it was.
+    /// Hash of the file that the value was loaded from, if any.
     pub file: Option<u64>,
-    /// Hash of what was written; 0 for a deletion.
+    /// Hash of the value; 0 for a deletion.
     pub value: u64,
 }
 
-/// One key of the map: the write that holds and the writes known before it.
+/// The current write of a key, and its history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpecState {
-    /// Stamp of the write that holds.
     pub stamp: Stamp,
-    /// The value as JSON text; `None` is a tombstone. Always `None` for a [`SpecKey::Deletion`].
+    /// JSON; `None` is a tombstone. Always `None` for a [`SpecKey::Deletion`].
     pub value: Option<Str>,
-    /// Wall time of the write in ns since 1970, for showing only.
+    /// Wall time of the write, in nanoseconds since 1970. It never decides which write wins.
     pub written: i64,
-    /// Latest known writes of this key, the holding one included, newest first.
-    pub history: Vec<Past>,
-    /// The latest write that lost against the holding one: neither writer knew the other's.
+    /// The latest writes, including the current one, newest first.
+    pub history: Vec<PastWrite>,
+    /// The latest concurrent write that lost to the current one.
     pub lost: Option<Stamp>,
 }

@@ -1,101 +1,116 @@
-//! Full sync of topic states, and what members tell of the tasks they run.
+//! Messages of the sync procedure, and the rows of the shared tables. See `daemon/member/SYNC.md`.
 
 use alert::{EventState, Level, Position};
+use dedup::QueueId;
 use model::{BootGeneration, Str};
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Stamp;
+use crate::spec::{SpecKey, SpecState, Stamp};
 
-/// One number per replicated thing; equal numbers mean equal content. Also the blob that gossip's
-/// push/pull carries.
+/// The tables that members share, in the order in which they are synced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SharedTable {
+    /// The position up to which each queue is done.
+    Positions,
+    /// Handlers, shared tasks and templates, silences, settings and topic deletions.
+    Specs,
+    /// One row: the tasks that run on the sender.
+    Tasks,
+    /// Event states that are not OK.
+    States,
+    /// Event states that are OK.
+    OkStates,
+}
+
+/// Identifies a row within its table: a hash of the row's name.
+pub type RowKey = u128;
+
+/// A summary of a member's tables. Gossip carries it, too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digests {
-    /// Boot generation of the sender.
     pub boot: BootGeneration,
-    /// Handler specs and topic deletions.
     pub specs: u64,
-    /// Event states of all topics that are not OK.
+    /// Event states that are not OK.
     pub events: u64,
-    /// Those that are; none when the sender had too many to keep them all.
+    /// Event states that are OK; `None` if the sender had too many to keep them all.
     pub ok: Option<u64>,
-    /// The tasks the sender runs.
+    /// Counts the changes to the sender's running tasks since it started.
     pub tasks: u64,
-    /// The sender has synced since its start, or gave up waiting for it.
+    /// True once the sender has synced, or has given up waiting for a sync.
     pub ready: bool,
 }
 
-impl Digests {
-    /// Whether both have the same content, as far as it can be compared. Tasks may differ.
-    pub fn is_equal(&self, other: &Self) -> bool {
-        self.specs == other.specs && self.has_states_of(other)
-    }
-
-    /// The same of event states alone.
-    pub fn has_states_of(&self, other: &Self) -> bool {
-        let both = self.ok.zip(other.ok);
-        self.events == other.events && both.is_none_or(|(own, theirs)| own == theirs)
-    }
-
-    /// Without what is no content.
-    pub fn content(self) -> Self {
-        let (boot, ready) = (BootGeneration::default(), false);
-        Self { boot, ready, tasks: 0, ..self }
-    }
+/// Asks for the rows in all key ranges where the callee's digest differs from the caller's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pull {
+    pub table: SharedTable,
+    /// The start of the first range. Every other range starts after the previous one.
+    pub from: RowKey,
+    pub ranges: Vec<RangeDigest>,
 }
 
-/// Identifies an event state: hash over length-prefixed topic and event id.
-pub type StateKey = u64;
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RangeDigest {
+    /// The end of the range, inclusive.
+    pub last: RowKey,
+    /// XOR of the hashes of the caller's rows in the range.
+    pub digest: u64,
+}
 
-/// The last state of an event id in a topic, as all members keep it.
+/// The response to a [`Pull`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    pub rows: Rows,
+    /// The start of the next pull; `None` at the end of the table.
+    pub next: Option<RowKey>,
+}
+
+/// Rows of the shared tables.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rows {
+    pub positions: Vec<(QueueId, Position)>,
+    pub specs: Vec<(SpecKey, SpecState)>,
+    pub tasks: Option<TaskList>,
+    pub states: Vec<TopicState>,
+}
+
+/// All tasks that run on a member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskList {
+    /// [`Digests::boot`] and [`Digests::tasks`]. The list with the higher version wins.
+    pub version: (BootGeneration, u64),
+    pub tasks: Vec<RunningTask>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunningTask {
+    pub id: Str,
+    /// Hash of the script and vars. Tasks with the same id but different versions are different tasks.
+    pub version: u64,
+    /// True once its windows have filled.
+    pub ready: bool,
+}
+
+/// The latest state of an event id in a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicState {
-    /// Topic.
     pub topic: Str,
-    /// Event id.
     pub id: Str,
-    /// The deletion of the topic that this state was born after; with a newer deletion it is void.
-    pub born: Option<Stamp>,
-    /// Where its event stands among those of the id: the last one holds.
+    /// The latest deletion of the topic that the sender knows. A newer deletion invalidates the state.
+    pub after_deletion: Option<Stamp>,
     pub position: Position,
-    /// The state.
     pub state: EventState,
 }
 
 impl TopicState {
-    /// What tells it from other states of its event id.
-    pub fn mark(&self) -> StateMark {
-        StateMark { position: self.position, level: self.state.level }
+    pub fn new(topic: &Str, id: &Str, position: Position, state: EventState) -> Self {
+        Self { topic: topic.clone(), id: id.clone(), after_deletion: None, position, state }
+    }
+
+    pub fn version(&self) -> StateVersion {
+        (self.position, self.state.level)
     }
 }
 
-/// What tells two states of one event id apart: the greater one holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct StateMark {
-    /// Where the event stands among those of its id.
-    pub position: Position,
-    /// Level.
-    pub level: Level,
-}
-
-/// Keys of event states with the hash of what is stored under each.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EventKeys {
-    /// In order of key.
-    pub keys: Vec<(StateKey, StateMark)>,
-    /// The answerer's bucket digests, on the first page: what the caller has in those that still differ
-    /// once it has merged, it pushes.
-    pub buckets: Vec<u64>,
-    /// The page was full: ask again for keys after this one.
-    pub next: Option<StateKey>,
-}
-
-/// A task as its member tells of it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Task {
-    /// Id of the task.
-    pub id: Str,
-    /// Hash of its script and vars: tasks of one id that differ in it are different tasks.
-    pub version: u64,
-    /// Its windows have filled since it started.
-    pub ready: bool,
-}
+/// Orders the states of one event id. The higher version wins.
+pub type StateVersion = (Position, Level);

@@ -1,4 +1,4 @@
-//! The wire: golden bytes, limits, and that nothing from outside panics.
+//! The wire format: golden bytes, limits, and no panics on any input.
 
 use alert::{Body, Data, Details, Event, EventState, Level, Position, Series, Source};
 use dedup::{Message, Offer, Progress, QueueId};
@@ -45,7 +45,7 @@ fn spec() -> (SpecKey, SpecState) {
             stamp,
             value: Some("{}".into()),
             written: 9,
-            history: vec![Past { stamp, file: Some(6), value: 8 }],
+            history: vec![PastWrite { stamp, file: Some(6), value: 8 }],
             lost: Some(Stamp { version: 4, member: member(2) }),
         },
     )
@@ -59,7 +59,7 @@ fn state() -> TopicState {
     TopicState {
         topic: "cpu".into(),
         id: "host=a".into(),
-        born: None,
+        after_deletion: None,
         position: position(),
         state: EventState {
             time: Time(1),
@@ -96,12 +96,23 @@ fn event() -> Event {
     Event::new("cpu".into(), body.into())
 }
 
-/// One message of each kind, and a topic state.
+/// One message of each kind.
 fn frame() -> Frame {
     let progress = Progress { queue: QueueId(7), position: position(), worker: Some(member(1)) };
     let offer = Offer { event: event().into(), handler: "h".into() };
     let messages = vec![Message::Progress(progress), Message::Offer(offer)];
-    Frame { messages, states: vec![state()] }
+    Frame { messages, is_handover: false }
+}
+
+/// One row of each table.
+fn rows() -> Rows {
+    let tasks = vec![RunningTask { id: "t".into(), version: 3, ready: true }];
+    Rows {
+        positions: vec![(QueueId(7), position())],
+        specs: vec![spec()],
+        tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks }),
+        states: vec![state()],
+    }
 }
 
 fn requests() -> Vec<Request> {
@@ -114,22 +125,21 @@ fn requests() -> Vec<Request> {
             specs: vec![spec()],
             highest: 5,
         })),
-        Request::PushRoster(PushRoster { entries: vec![(member(1), entry())] }),
-        Request::PushSpecs(vec![spec()]),
-        Request::PullSpecs(vec![1, 2]),
+        Request::TakeKey(gossip::Key::new([9; 32])),
+        Request::AddMe("a:9091".into()),
+        Request::Roster(vec![(member(1), entry())]),
+        Request::Drain,
         Request::Frame(frame()),
-        Request::Sync(Digests { specs: 1, ready: true, ..Digests::default() }),
-        Request::EventKeys { buckets: vec![1], ok: Some(vec![2]), after: Some(4) },
-        Request::PullEvents(vec![1, 2, 3]),
-        Request::PushEvents(vec![state()]),
-        Request::PullDone(Some(QueueId(7))),
-        Request::PushTasks(vec![Task { id: "t".into(), version: 3, ready: true }]),
-        Request::Drain(Drain { within_ms: 10_000 }),
-        Request::Removed(Box::new(Removed {
-            cluster: cluster(),
-            roster: vec![(member(1), entry())],
-        })),
-        Request::HandOver(frame()),
+        Request::Sync {
+            digests: Digests { specs: 1, ready: true, ..Digests::default() },
+            pull_back: true,
+        },
+        Request::Pull(Pull {
+            table: SharedTable::States,
+            from: 4,
+            ranges: vec![RangeDigest { last: 9, digest: 2 }],
+        }),
+        Request::Push(Box::new(rows())),
         Request::Write(Write {
             database: "telegraf".into(),
             retention_policy: "autogen".into(),
@@ -138,8 +148,6 @@ fn requests() -> Vec<Request> {
             packed: false,
             lines: "cpu,host=a usage=91".into(),
         }),
-        Request::AddMe("a:9091".into()),
-        Request::TakeKey(gossip::Key::new([9; 32])),
         Request::Ask(Question { about: "history".into(), json: "{}".into() }),
     ]
 }
@@ -157,22 +165,13 @@ fn answers() -> Vec<Answer> {
                 roles: vec!["worker".into()],
             },
             release: "0.1.0".into(),
-            ready: true,
             epoch: 2,
         }))),
-        Ok(Reply::Joined(Joined { specs: vec![spec()], lost: 1 })),
-        Ok(Reply::Specs { differing: vec![7], states: vec![spec()] }),
+        Ok(Reply::Joined(vec![spec()])),
         Ok(Reply::Digests(Digests::default())),
-        Ok(Reply::EventKeys(EventKeys {
-            keys: vec![(1, StateMark { position: position(), level: Level::Info })],
-            buckets: vec![3],
-            next: Some(1),
-        })),
-        Ok(Reply::Events(vec![state()])),
-        Ok(Reply::Done(vec![(QueueId(7), position())])),
-        Ok(Reply::Drained(Drained { complete: true })),
+        Ok(Reply::Page(Box::new(Page { rows: rows(), next: Some(1) }))),
         Ok(Reply::Text("[]".into())),
-        Err(Refusal::Removed { epoch: 3, cluster: cluster() }),
+        Err(Refusal::Removed { epoch: 3 }),
         Err(Refusal::Busy { retry_after_ms: 5 }),
         Err(Refusal::Version { got: 2 }),
     ]
@@ -202,7 +201,7 @@ fn every_call_comes_back_as_it_was_sent() {
     }
 }
 
-/// Some bytes of a body are others: numbers, texts, lengths, kinds.
+/// Changes some bytes of a body, which may be numbers, texts, lengths or tags.
 fn changed(mut body: Vec<u8>, changes: &[(prop::sample::Index, u8)]) -> Vec<u8> {
     for (at, byte) in changes {
         let at = at.index(body.len());
@@ -213,7 +212,7 @@ fn changed(mut body: Vec<u8>, changes: &[(prop::sample::Index, u8)]) -> Vec<u8> 
 
 proptest! {
     #[test]
-    fn whatever_is_read_is_written_so_that_it_reads_the_same(
+    fn every_decoded_message_survives_a_round_trip(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4)
     ) {
         for request in requests() {
@@ -236,7 +235,7 @@ proptest! {
     }
 }
 
-/// A digest instead of the bytes: they are long, and any change of them needs a new version.
+/// Compares digests, because the bytes are long. Any change to them needs a new version.
 #[test]
 fn the_bytes_of_this_version_do_not_change() {
     fn check(bytes: Vec<Vec<u8>>, expected: Expect) {
@@ -251,47 +250,36 @@ fn the_bytes_of_this_version_do_not_change() {
         expect![[r#"
             55   2769a6db4d8f605d
             245  e6cf06ba8165cda3
-            123  db716c856615561b
-            127  ce09e7be0dd4b155
-            58   6c48c65b99490b07
-            176  c762e9096170bc72
-            61   d2584319c7d0f310
-            62   a7b951f457439de5
-            59   6eb3a3088aa33c3a
-            77   f2b339157448f82c
-            57   0fd1061b66919fe1
-            60   547ed7e511641267
-            57   7395c8e64bb874b9
-            140  ea5e287ef8bb4019
-            176  b98ec18e6388602c
-            95   bbe397c1641864ec
-            62   fb5b7946392cffba
-            87   ded569c8f9deb4c9
-            66   9d1d2284da593af0"#]],
+            87   e11050064a093eca
+            62   34db31c1a2660c82
+            123  1fee7ea3bd9d4278
+            55   603d9645c5da481a
+            155  bc1e88960de7ae7a
+            62   289b98a2a0e536f8
+            60   8cc8dd57d89a7797
+            161  cf6b96b6a4c5a22d
+            95   50a6a16a4fb40d49
+            66   cfc24e8491e9ced1"#]],
     );
     check(
         answers().iter().map(encode_answer).collect(),
         expect![[r#"
             3    bac0c69c15810e04
-            76   28d283ddadc0bbd7
-            76   3a7854a70c08b05d
-            77   c720591b82be27fb
-            9    8cdd91bc9c38af66
-            12   2909f2b6e891833b
-            25   5d722e289f5227da
-            7    88b225e72c16cdd4
-            4    66067da4db291e74
-            6    c0823146d3482bcd
-            21   b6321af1368fa3e5
-            4    346afce7a8af1572
-            4    69c5f76e6a66d15d"#]],
+            75   25a405fe1b8a7a39
+            75   db901d6a78d8eca7
+            9    6ae1955bebe84c4c
+            111  da61d6a0a0353918
+            6    857dae8c70573206
+            4    4ee6b1804449074e
+            4    0c63f2287b067770
+            4    1e386799706b4cb3"#]],
     );
     let hello = encode_request(&header(), &requests()[0]);
     expect!["01100000000000004000800000000000000107101111111111114111811111111111111101100000000000004000800000000000000200"].assert_eq(&hex(&hello));
 }
 
 #[test]
-fn what_is_too_large_unknown_or_cut_is_refused_by_name() {
+fn oversized_unknown_and_truncated_requests_are_refused_with_a_reason() {
     let hello = encode_request(&header(), &requests()[0]);
     let path = Call::Hello.path();
     let mut newer = hello.clone();
@@ -308,7 +296,7 @@ fn what_is_too_large_unknown_or_cut_is_refused_by_name() {
         ),
         (path, &longer[..], "1 bytes follow the message"),
         (path, &large[..], "the body has 4097 bytes, the limit of this call is 4096"),
-        (Call::Join.path(), &hello[..], "a body of /rpc/v1/hello came to /rpc/v1/join"),
+        (Call::Join.path(), &hello[..], "a request for /rpc/v1/hello was sent to /rpc/v1/join"),
         ("/rpc/v1/x", &hello[..], "no such call: /rpc/v1/x"),
     ] {
         let error = decode_request(path, body).expect_err("refused");
@@ -320,7 +308,7 @@ fn what_is_too_large_unknown_or_cut_is_refused_by_name() {
 }
 
 #[test]
-fn members_of_different_releases_hear_what_is_wrong() {
+fn members_of_different_releases_get_a_clear_error() {
     let refusal = Refusal::Version { got: 2 };
     let mut request = encode_request(&header(), &Request::Hello);
     request[0] = 2;
@@ -331,7 +319,7 @@ fn members_of_different_releases_hear_what_is_wrong() {
     assert_eq!(decode_answer(Call::Hello, &answer), Ok(Err(refusal.clone())));
     assert_eq!(
         refusal.to_string(),
-        "version 2 is known to one of us only; run the same release on all members"
+        "protocol version 2 is not supported by both members; run the same release on all"
     );
 }
 

@@ -1,57 +1,79 @@
-//! The wire form of a call: the version, then postcard; limits; what is refused and why.
+//! The wire format: a version byte followed by postcard, decoded within limits on size and memory.
 
 use model::wire::{Unopened, begin, open};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Why a body could not be read.
+use crate::call::Call;
+use crate::message::{Answer, Header, Request};
+use crate::refusal::Refusal;
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Empty, or of another release.
+    /// The data is empty, or another release wrote it.
     #[error(transparent)]
     Unopened(#[from] Unopened),
-    /// Not a message, or cut short.
-    #[error("the body is damaged: {0}")]
+    #[error("the data is damaged: {0}")]
     Malformed(String),
-    /// Bytes after the end of the message.
     #[error("{0} bytes follow the message")]
     Trailing(usize),
-    /// More bytes than this call may have.
     #[error("the body has {got} bytes, the limit of this call is {limit}")]
-    TooLarge {
-        /// Bytes of the body.
-        got: usize,
-        /// Most bytes allowed.
-        limit: usize,
-    },
-    /// The message is of another call than the path says.
-    #[error("a body of {got} came to {path}")]
-    OtherCall {
-        /// Path of the request.
-        path: String,
-        /// Name of the message.
-        got: &'static str,
-    },
-    /// No call has this path.
+    TooLarge { got: usize, limit: usize },
+    #[error("a request for {got} was sent to {path}")]
+    OtherCall { path: &'static str, got: &'static str },
     #[error("no such call: {0}")]
     UnknownPath(String),
 }
 
-/// Writes a message.
-pub(crate) fn encode<T: Serialize>(message: &T) -> Vec<u8> {
+impl From<WireError> for Refusal {
+    fn from(error: WireError) -> Self {
+        match error {
+            WireError::Unopened(Unopened::Version(got)) => Self::Version { got },
+            other => Self::Malformed(other.to_string().into()),
+        }
+    }
+}
+
+pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     postcard::to_extend(message, begin()).expect("messages are plain data of known length")
 }
 
-/// Reads a message of at most `limit` bytes, for `factor` times their memory at most.
-pub(crate) fn decode<T: DeserializeOwned>(
-    body: &[u8],
-    limit: usize,
-    factor: usize,
-) -> Result<T, WireError> {
-    if body.len() > limit {
-        return Err(WireError::TooLarge { got: body.len(), limit });
-    }
-    let (message, rest) = model::wire::take_for(factor, open(body)?)
+/// Decodes a message, using at most `factor` bytes of memory per input byte.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8], factor: usize) -> Result<T, WireError> {
+    let (message, rest) = model::wire::take_for(factor, open(bytes)?)
         .map_err(|e| WireError::Malformed(e.to_string()))?;
     if rest.is_empty() { Ok(message) } else { Err(WireError::Trailing(rest.len())) }
+}
+
+pub fn encode_request(header: &Header, request: &Request) -> Vec<u8> {
+    encode(&(header, request))
+}
+
+/// Decodes the body of a request that was sent to `path`.
+pub fn decode_request(path: &str, body: &[u8]) -> Result<(Header, Request), WireError> {
+    let call = Call::of_path(path).ok_or_else(|| WireError::UnknownPath(path.to_owned()))?;
+    check_size(body, call.request_limit())?;
+    // Requests can contain events, which need the higher factor.
+    let (header, request): (Header, Request) = decode(body, alert::MEMORY_FACTOR)?;
+    if request.call() != call {
+        return Err(WireError::OtherCall { path: call.path(), got: request.call().path() });
+    }
+    Ok((header, request))
+}
+
+pub fn encode_answer(answer: &Answer) -> Vec<u8> {
+    encode(answer)
+}
+
+/// Decodes the response to `call`. A response in an unknown version counts as [`Refusal::Version`].
+pub fn decode_answer(call: Call, body: &[u8]) -> Result<Answer, WireError> {
+    check_size(body, call.answer_limit())?;
+    match decode(body, model::wire::FACTOR) {
+        Err(WireError::Unopened(Unopened::Version(got))) => Ok(Err(Refusal::Version { got })),
+        decoded => decoded,
+    }
+}
+
+fn check_size(body: &[u8], limit: usize) -> Result<(), WireError> {
+    if body.len() > limit { Err(WireError::TooLarge { got: body.len(), limit }) } else { Ok(()) }
 }

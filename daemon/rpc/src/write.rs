@@ -1,22 +1,20 @@
-//! Points that one member got for all.
+//! Points that one member forwards to the others.
 
 use bytes::Bytes;
 use model::line::Precision;
 use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
-/// A write as it came to a member.
+/// A write request as the member received it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
-    /// Database of the points.
     pub database: Str,
-    /// Their retention policy. Empty: the default one of whoever takes them.
+    /// If empty, the receiving member uses its default.
     pub retention_policy: Str,
-    /// Unit of their times.
     pub precision: Precision,
-    /// Time of the points that come without one, the same on all members.
+    /// The timestamp for points that have none, so that all members use the same one.
     pub time: Time,
-    /// Whether the lines are packed by gzip.
+    /// True if `lines` is compressed with gzip.
     pub packed: bool,
     /// Line protocol.
     pub lines: Bytes,

@@ -107,7 +107,7 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
         rpc::SpecKey::Override { path } => ("settings", "", Some(&**path)),
     };
     // Settings may hold secrets.
-    let lost = conflict.lost.value().filter(|_| kind != "settings");
+    let lost = conflict.lost.as_deref().filter(|_| kind != "settings");
     let writer = |stamp: &rpc::Stamp| stamp.member.to_string();
     json!({
         "kind": kind,

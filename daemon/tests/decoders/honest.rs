@@ -9,8 +9,8 @@ use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, KeyRing, Output, Roster};
 use model::line::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
-use rpc::{Call, EventKeys, Frame, Header, Past, PushRoster, Reply, Request, StateMark};
-use rpc::{SpecKey, SpecState, Stamp, Task, TopicState, Write};
+use rpc::{Call, Frame, Header, Page, PastWrite, Pull, RangeDigest, Reply, Request, Rows};
+use rpc::{RunningTask, SharedTable, SpecKey, SpecState, Stamp, TaskList, TopicState, Write};
 use uuid::Uuid;
 
 use crate::decoders::{KEY, SPEAKER, gossip};
@@ -81,7 +81,7 @@ fn state(n: usize) -> TopicState {
     TopicState {
         topic: "t".into(),
         id: format!("{n}").into(),
-        born: None,
+        after_deletion: None,
         position: POSITION,
         state: EventState {
             time: Time(1_600_000_000_000_000_000),
@@ -96,7 +96,7 @@ fn state(n: usize) -> TopicState {
 fn spec(n: usize) -> (SpecKey, SpecState) {
     let stamp = Stamp { version: n as u64, member: member(1) };
     let history = (1..=n as u64 % 16)
-        .map(|version| Past { stamp: Stamp { version, ..stamp }, file: None, value: 0 })
+        .map(|version| PastWrite { stamp: Stamp { version, ..stamp }, file: None, value: 0 })
         .collect();
     let key = SpecKey::Handler { topic: "t".into(), id: format!("{n}").into() };
     (key, SpecState { stamp, value: None, written: 0, history, lost: None })
@@ -122,24 +122,36 @@ fn write(lines: String) -> Write {
     }
 }
 
+/// Many rows of each table.
+fn rows() -> [Rows; 4] {
+    let task =
+        |n: usize| RunningTask { id: format!("t{n}").into(), version: hash(n) as u64, ready: true };
+    let tasks = TaskList { version: (BootGeneration(7), 1), tasks: (0..500).map(task).collect() };
+    [
+        Rows {
+            positions: (0..1000).map(|n| (QueueId(hash(n)), POSITION)).collect(),
+            ..Rows::default()
+        },
+        Rows { specs: (0..500).map(spec).collect(), ..Rows::default() },
+        Rows { tasks: Some(tasks), ..Rows::default() },
+        Rows { states: (0..2000).map(state).collect(), ..Rows::default() },
+    ]
+}
+
 fn requests() -> Vec<Request> {
-    let task = |n: usize| Task { id: format!("t{n}").into(), version: hash(n) as u64, ready: true };
+    let ranges = (0..2000).map(|n| RangeDigest { last: hash(n) >> 64, digest: hash(n) as u64 });
     let entries = roster(300).live_members().map(|(id, entry)| (*id, entry.clone())).collect();
     let frames = messages()
         .into_iter()
-        .map(|messages| Request::Frame(Frame { messages, states: (0..50).map(state).collect() }));
+        .map(|messages| Request::Frame(Frame { messages, is_handover: false }));
     [
         Request::Hello,
-        Request::PushRoster(PushRoster { entries }),
-        Request::PushSpecs((0..500).map(spec).collect()),
-        Request::PullSpecs(vec![0; 256]),
-        Request::EventKeys { buckets: vec![0; 256], ok: Some(vec![0; 256]), after: None },
-        Request::PullEvents((0..5000).map(|n| hash(n) as u64).collect()),
-        Request::PushEvents((0..2000).map(state).collect()),
-        Request::PushTasks((0..500).map(task).collect()),
+        Request::Roster(entries),
+        Request::Pull(Pull { table: SharedTable::States, from: 0, ranges: ranges.collect() }),
         Request::Write(write("cpu,host=a usage=1.5 1000\n".repeat(300))),
     ]
     .into_iter()
+    .chain(rows().map(|rows| Request::Push(Box::new(rows))))
     .chain(frames)
     .collect()
 }
@@ -150,16 +162,8 @@ fn request(request: &Request) -> Vec<u8> {
 }
 
 fn replies() -> Vec<(Call, Reply)> {
-    let mark = StateMark { position: POSITION, level: Level::Info };
-    let keys = (0..1000).map(|n| (hash(n) as u64, mark)).collect();
-    let differing = (0..=255).collect();
-    vec![
-        (Call::PushSpecs, Reply::Ok),
-        (Call::PullSpecs, Reply::Specs { differing, states: (0..300).map(spec).collect() }),
-        (Call::PullEvents, Reply::Events((0..1000).map(state).collect())),
-        (Call::PullDone, Reply::Done((0..1000).map(|n| (QueueId(hash(n)), POSITION)).collect())),
-        (Call::EventKeys, Reply::EventKeys(EventKeys { keys, buckets: vec![0; 256], next: None })),
-    ]
+    let pages = rows().map(|rows| (Call::Pull, Reply::Page(Box::new(Page { rows, next: None }))));
+    [(Call::Push, Reply::Ok)].into_iter().chain(pages).collect()
 }
 
 fn answer((call, reply): (Call, Reply)) -> Vec<u8> {

@@ -1,64 +1,72 @@
-//! Between de-duplication, which says whose turn it is, and delivery, which says when to try.
+//! Connects de-duplication, which decides which member sends, with delivery, which decides when to retry.
 
-use std::sync::Arc;
-
-use alert::{End, HandlerName};
-use dedup::{Output as Deduped, QueueId};
+use alert::{Attempt, End, Finished, HandlerName, HandlerSpec, Position};
+use dedup::QueueId;
+use model::MemberId;
 
 use super::{Effect, Events};
+use crate::output::Output;
 use crate::persist::Record;
 
 impl Events {
-    /// Takes what de-duplication wants; whether it wanted anything.
-    pub(super) fn pump_dedup(&mut self) -> bool {
-        let mut any = false;
-        while let Some(output) = self.dedup.poll_output() {
-            any = true;
-            match output {
-                Deduped::Done(queue, position) => {
-                    self.effects.push_back(Effect::Write(Record::Done(queue, position)));
+    pub(super) fn handle_dedup_output(&mut self, output: dedup::Output) {
+        let now = self.now.elapsed;
+        match output {
+            dedup::Output::Done(queue, position) => {
+                self.effects.push_back(Effect::Write(Record::Done(queue, position)));
+            }
+            dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
+            dedup::Output::Start { queue, handler, event, since } => {
+                if self.handlers.get(&handler).is_some() {
+                    // A queue sends one event at a time, so its id is a unique key.
+                    self.delivery.offer(now, &handler, queue.0, event, since);
+                } else {
+                    self.dedup.ended(now, queue, true, &self.order);
                 }
-                Deduped::Send(to, message) => self.effects.push_back(Effect::Tell(to, message)),
-                Deduped::Start { queue, handler, event, since } => {
-                    let name = HandlerName { topic: event.topic.clone(), handler };
-                    if self.handlers.has(&name) {
-                        // One event of a queue at a time: its name is enough. There is no limit that it could exceed.
-                        self.delivery.offer(self.now.elapsed, &name, queue.0, event, since);
-                    } else {
-                        self.dedup.ended(self.now.elapsed, queue, true, &self.lines);
-                    }
-                }
-                Deduped::Stop { queue, topic, handler } => {
-                    let name = HandlerName { topic, handler };
-                    if !self.delivery.cancel(&name, queue.0) {
-                        self.dedup.ended(self.now.elapsed, queue, false, &self.lines);
-                    }
+            }
+            dedup::Output::Stop { queue, handler } => {
+                if !self.delivery.cancel(&handler, queue.0) {
+                    self.dedup.ended(now, queue, false, &self.order);
                 }
             }
         }
-        any
     }
 
-    /// A handler has ended with an event.
-    pub(super) fn finished(&mut self, finished: alert::Finished) {
-        self.record_end(&finished);
-        let over = finished.end != End::Cancelled;
-        self.dedup.ended(self.now.elapsed, QueueId(finished.key), over, &self.lines);
+    pub(super) fn delivery_finished(&mut self, finished: &Finished) {
+        self.record_finished(finished);
+        let is_final = finished.end != End::Cancelled;
+        self.dedup.ended(self.now.elapsed, QueueId(finished.key), is_final, &self.order);
     }
 
-    pub(super) fn attempt(&mut self, attempt: alert::Attempt) {
-        match self.handlers.get(&attempt.handler) {
-            Some(handler) => {
-                let handler = Arc::clone(handler);
-                self.effects.push_back(Effect::Attempt(attempt, handler));
-            }
+    pub(super) fn attempt(&mut self, attempt: Attempt) {
+        match self.handlers.get(&attempt.handler).cloned() {
+            Some(handler) => self.output(Output::Attempt { attempt, handler }),
             None => self.delivery.remove_handler(&attempt.handler),
         }
     }
 
-    /// The handler is gone, and with it what waits for it.
-    pub(super) fn forget_handler(&mut self, name: &HandlerName) {
-        self.dedup.forget_handler(&name.topic, &name.handler);
+    /// Merges a position from a sync with `peer`.
+    pub(crate) fn merge_position(&mut self, peer: MemberId, queue: QueueId, position: Position) {
+        self.record_done(peer, queue, position);
+        self.dedup.merge(self.now.elapsed, queue, position, &self.order);
+    }
+
+    /// Adds or replaces a handler. If it does not compile, the old one is still removed.
+    pub(crate) fn put_handler(
+        &mut self,
+        name: &HandlerName,
+        spec: HandlerSpec,
+    ) -> Result<(), String> {
+        let handler = self.handlers.put(name, spec)?;
+        self.delivery.set_parallel(name, handler.action().parallel());
+        self.topics.touch(&name.topic);
+        Ok(())
+    }
+
+    /// Removes a handler along with its pending events.
+    pub(crate) fn remove_handler(&mut self, name: &HandlerName) {
+        self.handlers.remove(name);
+        self.dedup.forget_handler(name);
         self.delivery.remove_handler(name);
     }
 }

@@ -1,161 +1,102 @@
-//! The handlers that hold here, compiled: those of topics (replicated) and those of scripts (local).
+//! The compiled handlers: topic handlers, which all members share, and inline handlers from local scripts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Aggregate, Handler, HandlerName, HandlerSpec};
+use alert::{Aggregate, Event, Handler, HandlerName, HandlerSpec};
 use model::{Str, Time};
 
-/// All handlers by topic.
+/// Handlers by topic and id.
+type ByTopic = BTreeMap<Str, BTreeMap<Str, Arc<Handler>>>;
+
 #[derive(Default)]
 pub(crate) struct Handlers {
-    topics: BTreeMap<Str, Topic>,
-    /// Handlers in scripts of tasks that were stopped or changed. They are kept until the last event that waits for them is
-    /// done.
-    retired: BTreeMap<Str, Vec<Arc<Handler>>>,
-}
-
-/// The handlers of one topic.
-#[derive(Default)]
-pub(crate) struct Topic {
-    /// Those that send something out, in order of id.
-    pub(crate) external: Vec<Arc<Handler>>,
-    /// `publish` and `aggregate`, in order of id.
-    pub(crate) internal: Vec<Internal>,
-}
-
-impl Topic {
-    fn handlers(&self) -> impl Iterator<Item = &Arc<Handler>> {
-        self.external.iter().chain(self.internal.iter().map(|i| &i.handler))
-    }
-}
-
-/// A handler that only moves events between topics.
-pub(crate) struct Internal {
-    pub(crate) handler: Arc<Handler>,
-    /// The targets of a `publish`.
-    pub(crate) targets: Vec<Str>,
-    /// The window of an `aggregate`.
-    pub(crate) aggregate: Option<Aggregate>,
+    active: ByTopic,
+    /// Inline handlers of tasks that were stopped or changed. They are kept until their last pending event is done.
+    retired: ByTopic,
+    /// The open window of each `aggregate` handler.
+    pub(super) aggregates: BTreeMap<HandlerName, Aggregate>,
 }
 
 impl Handlers {
-    pub(crate) fn topic_mut(&mut self, topic: &str) -> Option<&mut Topic> {
-        self.topics.get_mut(topic)
-    }
-
-    /// The handlers that send out what is pending in a topic.
-    pub(crate) fn external(&self, topic: &str) -> &[Arc<Handler>] {
-        let current = self.topics.get(topic).map(|topic| &topic.external);
-        current.or_else(|| self.retired.get(topic)).map_or(&[], Vec::as_slice)
-    }
-
     pub(crate) fn get(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
-        let is = |h: &&Arc<Handler>| h.spec().id == *name.handler;
-        let current = self.topics.get(&name.topic).and_then(|topic| {
-            let internal = topic.internal.iter().map(|i| &i.handler);
-            topic.external.iter().chain(internal).find(is)
-        });
-        current.or_else(|| self.retired.get(&name.topic)?.iter().find(is))
+        [&self.active, &self.retired]
+            .into_iter()
+            .find_map(|all| all.get(&name.topic)?.get(&name.handler))
     }
 
-    /// No new event goes to the handlers of the topic; those that are pending do.
-    pub(crate) fn retire(&mut self, topic: &str) {
-        let Some((name, topic)) = self.topics.remove_entry(topic) else { return };
-        let retired = self.retired.entry(name).or_default();
-        retired.retain(|old| topic.external.iter().all(|new| new.spec().id != old.spec().id));
-        retired.extend(topic.external);
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Handler>> {
+        self.active.values().flat_map(BTreeMap::values)
     }
 
-    pub(crate) fn is_retired(&self, topic: &str) -> bool {
+    /// The active handlers of a topic, ordered by id.
+    pub(crate) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
+        self.active.get(topic).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// The handlers that deliver a topic's events to receivers. Late events of a stopped task use its retired handlers.
+    pub(super) fn external(&self, topic: &str) -> impl Iterator<Item = (&Str, &Arc<Handler>)> {
+        let handlers = self.active.get(topic).or_else(|| self.retired.get(topic));
+        handlers.into_iter().flatten().filter(|(_, handler)| !handler.action().is_internal())
+    }
+
+    /// Adds or replaces a handler. If it does not compile, the old one is still removed.
+    pub(super) fn put(
+        &mut self,
+        name: &HandlerName,
+        spec: HandlerSpec,
+    ) -> Result<Arc<Handler>, String> {
+        self.remove(name);
+        let handler = Arc::new(Handler::compile(Arc::new(spec)).map_err(|why| why.to_string())?);
+        if let Some(aggregate) = Aggregate::of(&handler) {
+            self.aggregates.insert(name.clone(), aggregate);
+        }
+        let topic = self.active.entry(name.topic.clone()).or_default();
+        topic.insert(name.handler.clone(), Arc::clone(&handler));
+        Ok(handler)
+    }
+
+    pub(crate) fn remove(&mut self, name: &HandlerName) {
+        self.aggregates.remove(name);
+        for all in [&mut self.active, &mut self.retired] {
+            let Some(topic) = all.get_mut(&name.topic) else { continue };
+            topic.remove(&name.handler);
+            if topic.is_empty() {
+                all.remove(&name.topic);
+            }
+        }
+    }
+
+    /// Deactivates the handlers of a topic, but keeps them for their pending events.
+    pub(super) fn retire(&mut self, topic: &Str) {
+        self.aggregates.retain(|name, _| name.topic != *topic);
+        if let Some(handlers) = self.active.remove(topic) {
+            self.retired.entry(topic.clone()).or_default().extend(handlers);
+        }
+    }
+
+    pub(super) fn has_retired(&self, topic: &str) -> bool {
         self.retired.contains_key(topic)
     }
 
-    /// Topics with retired handlers.
-    pub(crate) fn retired(&self) -> impl Iterator<Item = &Str> {
-        self.retired.keys()
+    /// The retired handlers of the topics that match.
+    pub(super) fn retired_in(&self, matches: impl Fn(&str) -> bool) -> Vec<HandlerName> {
+        let topics = self.retired.iter().filter(|(topic, _)| matches(topic));
+        topics.flat_map(|(_, handlers)| handlers.values()).map(|handler| name_of(handler)).collect()
     }
 
-    /// Forgets the retired handlers of a topic; the names that nothing goes by any more.
-    pub(crate) fn end_retired(&mut self, topic: &str) -> Vec<HandlerName> {
-        let Some((topic, retired)) = self.retired.remove_entry(topic) else { return Vec::new() };
-        let names = retired
-            .iter()
-            .map(|h| HandlerName { topic: topic.clone(), handler: h.spec().id.as_str().into() });
-        names.filter(|name| !self.has(name)).collect()
+    /// The time at which the next `aggregate` window closes.
+    pub(super) fn next_window(&self) -> Option<Time> {
+        self.aggregates.values().filter_map(Aggregate::poll_timeout).min()
     }
 
-    pub(crate) fn has(&self, name: &HandlerName) -> bool {
-        self.get(name).is_some()
-    }
-
-    /// Puts or replaces a handler. `Err` when it does not compile; then the old one is gone all the same.
-    pub(crate) fn put(&mut self, spec: Arc<HandlerSpec>) -> Result<(), String> {
-        let name =
-            HandlerName { topic: spec.topic.as_str().into(), handler: spec.id.as_str().into() };
-        self.remove(&name);
-        let handler = Arc::new(Handler::compile(spec).map_err(|why| why.to_string())?);
-        let topic = self.topics.entry(name.topic.clone()).or_default();
-        let id = |h: &Handler| h.spec().id.clone();
-        if handler.action().is_internal() {
-            let at = topic.internal.partition_point(|i| id(&i.handler) < id(&handler));
-            topic.internal.insert(at, Internal::new(handler));
-        } else {
-            let at = topic.external.partition_point(|h| id(h) < id(&handler));
-            topic.external.insert(at, handler);
-        }
-        Ok(())
-    }
-
-    /// Removes a handler.
-    pub(crate) fn remove(&mut self, name: &HandlerName) {
-        if let Some(retired) = self.retired.get_mut(&name.topic) {
-            retired.retain(|h| h.spec().id != *name.handler);
-        }
-        let Some(topic) = self.topics.get_mut(&name.topic) else { return };
-        topic.external.retain(|h| h.spec().id != *name.handler);
-        topic.internal.retain(|i| i.handler.spec().id != *name.handler);
-        if topic.external.is_empty() && topic.internal.is_empty() {
-            self.topics.remove(&name.topic);
-        }
-    }
-
-    /// When the first window of an aggregate closes.
-    pub(crate) fn next_window(&self) -> Option<Time> {
-        self.topics
-            .values()
-            .flat_map(|t| &t.internal)
-            .filter_map(|i| i.aggregate.as_ref()?.poll_timeout())
-            .min()
-    }
-
-    /// Closes the windows that are over; their summaries.
-    pub(crate) fn close_windows(&mut self, now: Time) -> Vec<alert::Event> {
-        self.topics
-            .values_mut()
-            .flat_map(|t| &mut t.internal)
-            .filter_map(|i| i.aggregate.as_mut()?.handle_timeout(now))
-            .collect()
-    }
-
-    /// All compiled handlers.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Handler>> {
-        self.topics.values().flat_map(Topic::handlers)
-    }
-
-    /// Those of a topic.
-    pub(crate) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
-        self.topics.get(topic).into_iter().flat_map(Topic::handlers)
+    /// Closes the windows that have ended, and returns their summaries.
+    pub(super) fn close_windows(&mut self, now: Time) -> impl Iterator<Item = Event> {
+        self.aggregates.values_mut().filter_map(move |aggregate| aggregate.handle_timeout(now))
     }
 }
 
-impl Internal {
-    fn new(handler: Arc<Handler>) -> Self {
-        let aggregate = Aggregate::of(&handler);
-        let targets = match aggregate {
-            Some(_) => Vec::new(),
-            None => handler.action().targets().into_iter().map(Str::from).collect(),
-        };
-        Self { handler, targets, aggregate }
-    }
+pub(super) fn name_of(handler: &Handler) -> HandlerName {
+    let HandlerSpec { topic, id, .. } = &**handler.spec();
+    HandlerName { topic: topic.as_str().into(), handler: id.as_str().into() }
 }

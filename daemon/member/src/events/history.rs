@@ -1,63 +1,58 @@
-//! What the history of alerts learns here.
+//! Produces the records for the alert history.
 
 use std::sync::Arc;
 
 use alert::{AlertUpdate, DeliveryRecord, DeliveryState, End, Event, Finished, Position};
-use dedup::QueueId;
+use dedup::{PendingEvent, QueueId};
 use model::{MemberId, Str};
 
 use super::{Effect, Events};
+use crate::output::Output;
 
 impl Events {
-    /// An event was raised here; `deliveries` has what follows at each handler.
+    /// Records an event raised here, with its first state at each handler.
     pub(super) fn record_raised(&mut self, event: &Event, mut deliveries: Vec<DeliveryRecord>) {
         if deliveries.is_empty() {
-            deliveries.push(self.delivery_record(event, "".into(), DeliveryState::Unhandled));
+            deliveries.push(self.new_record(event, "".into(), DeliveryState::Unhandled));
         }
-        self.record(event, true, deliveries);
+        self.effects.push_back(update(event, true, deliveries));
     }
 
-    /// What follows for an event at a handler that wants it.
-    pub(super) fn record_wanted(&self, event: &Event, handler: Str) -> DeliveryRecord {
+    /// The first state of an event at a handler that matches it.
+    pub(super) fn matched_record(&self, event: &Event, handler: Str) -> DeliveryRecord {
         let is_done = event.body.position <= self.dedup.done(QueueId::of(event, &handler));
-        let silenced = self.lines.silenced_until(event);
-        let state = match silenced {
-            _ if is_done => DeliveryState::Done,
-            Some(_) => DeliveryState::Silenced,
-            None => DeliveryState::Waiting,
+        let (state, reason) = match self.order.silenced_until(event) {
+            _ if is_done => (DeliveryState::Done, String::new()),
+            Some(end) => (DeliveryState::Silenced, format!("until {end}")),
+            None => (DeliveryState::Waiting, String::new()),
         };
-        let reason = silenced.filter(|_| !is_done).map(|end| format!("until {end}"));
-        let record = self.delivery_record(event, handler, state);
-        DeliveryRecord { reason: reason.unwrap_or_default(), ..record }
+        DeliveryRecord { reason, ..self.new_record(event, handler, state) }
     }
 
-    /// A delivery of this member has ended.
-    pub(super) fn record_end(&mut self, finished: &Finished) {
+    /// Records the end of a delivery by this member.
+    pub(super) fn record_finished(&mut self, finished: &Finished) {
         let (state, reason) = match &finished.end {
-            End::Delivered => (DeliveryState::Sent, ""),
-            End::Refused(why) => (DeliveryState::Refused, why.as_str()),
-            End::GivenUp(why) => (DeliveryState::GivenUp, why.as_str()),
+            End::Delivered => (DeliveryState::Sent, String::new()),
+            End::Refused(why) => (DeliveryState::Refused, why.clone()),
+            End::GivenUp(why) => (DeliveryState::GivenUp, why.clone()),
             End::Cancelled => return,
         };
-        let record = self.delivery_record(&finished.event, finished.handler.handler.clone(), state);
-        let record =
-            DeliveryRecord { attempts: finished.attempts, reason: reason.to_owned(), ..record };
-        self.record(&finished.event, false, vec![record]);
+        let record = self.new_record(&finished.event, finished.handler.handler.clone(), state);
+        let record = DeliveryRecord { attempts: finished.attempts, reason, ..record };
+        self.effects.push_back(update(&finished.event, false, vec![record]));
     }
 
-    /// Another member says that a queue is done up to there.
-    pub(crate) fn record_done(&mut self, by: MemberId, queue: QueueId, to: Position) {
-        let done = self.dedup.waiting_until(queue, to);
-        let done: Vec<(Arc<Event>, Str)> =
-            done.map(|(event, handler)| (Arc::clone(event), handler.clone())).collect();
-        for (event, handler) in done {
-            let record = self.delivery_record(&event, handler, DeliveryState::Done);
+    /// Records the pending events that another member reports as done.
+    pub(super) fn record_done(&mut self, by: MemberId, queue: QueueId, to: Position) {
+        let done = self.dedup.waiting_in(queue).take_while(|p| p.event.body.position <= to);
+        for PendingEvent { event, handler, .. } in done {
+            let record = self.new_record(&event, handler, DeliveryState::Done);
             let record = DeliveryRecord { member: by.to_string().into(), ..record };
-            self.record(&event, false, vec![record]);
+            self.effects.push_back(update(&event, false, vec![record]));
         }
     }
 
-    pub(super) fn delivery_record(
+    pub(super) fn new_record(
         &self,
         event: &Event,
         handler: Str,
@@ -65,9 +60,9 @@ impl Events {
     ) -> DeliveryRecord {
         DeliveryRecord::new(&event.topic, handler, state, self.now.wall)
     }
+}
 
-    fn record(&mut self, event: &Event, is_raised: bool, deliveries: Vec<DeliveryRecord>) {
-        let body = Arc::clone(&event.body);
-        self.effects.push_back(Effect::Record(AlertUpdate { body, is_raised, deliveries }));
-    }
+fn update(event: &Event, is_raised: bool, deliveries: Vec<DeliveryRecord>) -> Effect {
+    let body = Arc::clone(&event.body);
+    Effect::Output(Output::Record(AlertUpdate { body, is_raised, deliveries }))
 }

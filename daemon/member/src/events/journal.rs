@@ -1,113 +1,82 @@
-//! What the journal holds of events, and what of it still matters.
+//! Restores events from the journal, and compacts it.
 //!
-//! Its records may be read in any order: of each event id the last state stays, and queues only move forward.
+//! Compaction may reorder records. That is safe: the latest state of each event id wins, and positions only move
+//! forward.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use alert::{Event, Level, Position, Topics};
-use dedup::QueueId;
-use model::Str;
-use rpc::{StateMark, TopicState};
+use alert::{Level, Topics};
+use rpc::{RowKey, StateVersion, TopicState, encode};
 
-use super::{Events, states};
-use crate::persist::{Damaged, Record, decode, encode};
-
-/// The records of a journal, read.
-#[derive(Default)]
-pub(crate) struct Journal {
-    states: BTreeMap<(Str, Str), (Position, alert::EventState)>,
-    waiting: Vec<(Arc<Event>, Vec<Str>)>,
-    done: Vec<(QueueId, Position)>,
-}
-
-impl Journal {
-    pub(crate) fn read(records: &[Vec<u8>]) -> Result<Self, Damaged> {
-        let mut journal = Self::default();
-        for bytes in records {
-            match decode("a journal record", bytes)? {
-                Record::Event { event, handlers, shown } => {
-                    if shown {
-                        let (topic, id) = (event.topic.clone(), event.body.id.clone());
-                        journal.state(topic, id, event.body.position, || event.body.state());
-                    }
-                    if !handlers.is_empty() {
-                        journal.waiting.push((event, handlers));
-                    }
-                }
-                Record::EventState(TopicState { topic, id, position, state, .. }) => {
-                    journal.state(topic, id, position, || state);
-                }
-                Record::Done(queue, position) => journal.done.push((queue, position)),
-                Record::Dropped(topic) => journal.states.retain(|(t, _), _| *t != topic),
-                Record::Forget => journal = Self { states: journal.states, ..Self::default() },
-            }
-        }
-        Ok(journal)
-    }
-
-    fn state(
-        &mut self,
-        topic: Str,
-        id: Str,
-        at: Position,
-        state: impl FnOnce() -> alert::EventState,
-    ) {
-        let key = (topic, id);
-        if self.states.get(&key).is_none_or(|(position, _)| *position <= at) {
-            self.states.insert(key, (at, state()));
-        }
-    }
-}
+use super::Events;
+use super::states::row_key;
+use crate::persist::{Damaged, Record};
 
 impl Events {
-    /// Takes over what a journal held, once the handlers are known. What waited goes on.
-    pub(crate) fn restore(&mut self, journal: Journal) {
-        for (queue, position) in journal.done {
+    /// Restores states and positions, and resumes the pending events. The handlers must be loaded first.
+    pub(crate) fn restore(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
+        let mut states: BTreeMap<RowKey, TopicState> = BTreeMap::new();
+        let (mut pending, mut positions) = (Vec::new(), Vec::new());
+        for bytes in journal {
+            let mut state = None;
+            match Record::decode(bytes)? {
+                Record::Event { event, handlers, is_state } => {
+                    let (topic, body) = (&event.topic, &event.body);
+                    state = is_state
+                        .then(|| TopicState::new(topic, &body.id, body.position, body.state()));
+                    pending.extend(handlers.into_iter().map(|handler| (event.clone(), handler)));
+                }
+                Record::EventState(stored) => state = Some(stored),
+                Record::Done(queue, position) => positions.push((queue, position)),
+                Record::Dropped(topic) => states.retain(|_, state| state.topic != topic),
+                Record::Forget => (pending, positions) = (Vec::new(), Vec::new()),
+            }
+            let Some(state) = state else { continue };
+            let key = row_key(&state.topic, &state.id);
+            if states.get(&key).is_none_or(|known| known.position <= state.position) {
+                states.insert(key, state);
+            }
+        }
+        for (queue, position) in positions {
             self.dedup.restore_done(queue, position);
         }
-        for ((topic, id), (position, state)) in journal.states {
-            let mark = states::mark(position, state.level);
+        for TopicState { topic, id, position, state, .. } in states.into_values() {
             if state.level == Level::Ok {
-                self.states.put_without_texts(&topic, &id, mark);
+                self.states.put_without_texts(&topic, &id, (position, state.level));
             } else if self.persist_topics {
-                self.states.put(&topic, &id, mark);
+                self.states.put(&topic, &id, (position, state.level));
                 self.topics.restore(&topic, id, state);
                 if Topics::is_anonymous(&topic) {
                     self.topics.close(&topic);
                 }
             }
         }
-        for (event, handlers) in journal.waiting {
-            for handler in handlers {
-                self.dedup.add(self.now.elapsed, &event, &handler, None, &self.lines);
-            }
+        for (event, handler) in pending {
+            self.dedup.add(self.now.elapsed, &event, &handler, None, &self.order);
         }
+        Ok(())
     }
 
-    /// What is to be kept of a journal record whose segment is dropped.
-    pub(crate) fn kept(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        match decode("a journal record", bytes).ok()? {
-            Record::Event { event, mut handlers, shown } => {
+    /// Returns the part of a record that is still needed when its segment is dropped.
+    pub(crate) fn compact(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+        let is_needed = match Record::decode(bytes).ok()? {
+            Record::Event { event, mut handlers, is_state } => {
                 handlers.retain(|handler| self.dedup.is_waiting(&event, handler));
-                let mark = states::mark(event.body.position, event.body.level);
-                let shown = shown && self.is_current(&event.topic, &event.body.id, mark);
-                let matters = shown || !handlers.is_empty();
-                matters.then(|| encode(&Record::Event { event, handlers, shown }))
+                let version = (event.body.position, event.body.level);
+                let is_state = is_state && self.is_current(&event.topic, &event.body.id, version);
+                let is_needed = is_state || !handlers.is_empty();
+                return is_needed.then(|| encode(&Record::Event { event, handlers, is_state }));
             }
-            Record::EventState(state) => {
-                self.is_current(&state.topic, &state.id, state.mark()).then(|| bytes.to_vec())
-            }
-            Record::Done(queue, position) => {
-                (self.dedup.done(queue) == position).then(|| bytes.to_vec())
-            }
-            Record::Dropped(_) | Record::Forget => None,
-        }
+            Record::EventState(state) => self.is_current(&state.topic, &state.id, state.version()),
+            Record::Done(queue, position) => self.dedup.done(queue) == position,
+            Record::Dropped(_) | Record::Forget => false,
+        };
+        is_needed.then(|| bytes.to_vec())
     }
 
-    /// Whether a state is what its topic shows of the id. OK needs no record: older ones are gone.
-    fn is_current(&self, topic: &str, id: &str, mark: StateMark) -> bool {
-        let slot = self.states.get(states::key_of(topic, id));
-        mark.level != Level::Ok && slot.is_some_and(|slot| slot.mark == mark)
+    /// True for the current state of an event id, unless it is OK. An OK state needs no record once all older records
+    /// are gone.
+    fn is_current(&self, topic: &str, id: &str, version: StateVersion) -> bool {
+        version.1 != Level::Ok && self.states.version(topic, id) == Some(version)
     }
 }

@@ -1,28 +1,30 @@
-//! The tasks that run on this member, with the handlers in their scripts.
+//! The tasks that run on each member, and the inline handlers of the local ones.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use alert::{HandlerName, HandlerSpec, Topics};
+use alert::{HandlerName, Topics};
 use model::{MemberId, Str};
-use rpc::Task;
+use rpc::RunningTask;
 
-use super::lines::{Run, SPREAD_TIME};
+use super::delivery_order::TaskInstance;
 use super::{Effect, Events};
 use crate::input::TaskStarted;
-use crate::output::Severity;
+use crate::output::{Output, Severity};
 
-/// A task that runs here, or ran until just now.
+/// After becoming ready or starting a task, a member sends nothing for this long, so that all others learn its new
+/// place in the delivery order first.
+const SPREAD_TIME: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
-pub(crate) struct OwnTask {
-    /// Topics of the handlers in its script.
+pub(super) struct LocalTask {
+    /// The topics of its inline handlers.
     inline: Vec<Str>,
-    /// It was stopped, and something that it had raised is still to be delivered: for the others it runs until then.
+    /// True if it was stopped but still has pending events. Until they are done, other members see it as running.
     stopped: bool,
 }
 
 impl Events {
-    /// A task runs, with these handlers in its script.
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
         let TaskStarted { id, inline, version, ready } = task;
         let topics = inline.keys().cloned().collect();
@@ -30,98 +32,70 @@ impl Events {
             self.topics.touch(&topic);
             for spec in specs {
                 let name = HandlerName { topic: topic.clone(), handler: spec.id.as_str().into() };
-                if let Err(reason) = self.put_handler(&name, spec) {
-                    let fields = vec![("handler", name.to_string()), ("reason", reason)];
-                    self.log(Severity::Error, "a handler of a task does not work", fields);
+                if let Err(why) = self.put_handler(&name, spec) {
+                    let message = "failed to load a handler of a task";
+                    self.output(Output::log(
+                        Severity::Error,
+                        message,
+                        &[("handler", &name), ("reason", &why)],
+                    ));
                 }
             }
         }
-        let run = Run { version, ready, not_before: self.known_at() };
-        self.lines.put(self.me, &id, run);
-        self.tasks.insert(id, OwnTask { inline: topics, stopped: false });
-        self.end_retired();
+        let instance = TaskInstance { version, ready, not_before: self.spread_at() };
+        self.order.put_task(self.me, &id, instance);
+        self.tasks.insert(id, LocalTask { inline: topics, stopped: false });
+        self.drop_retired();
         self.tasks_changed();
     }
 
-    /// The windows of a task have filled.
+    /// Notes that the windows of a local task have filled.
     pub(crate) fn task_ready(&mut self, id: &Str) {
-        if let Some(run) = self.lines.run(self.me, id).filter(|run| !run.ready) {
-            let not_before = self.known_at();
-            self.lines.put(self.me, id, Run { ready: true, not_before, ..run });
+        if let Some(task) = self.order.task(self.me, id).filter(|task| !task.ready) {
+            let not_before = self.spread_at();
+            self.order.put_task(self.me, id, TaskInstance { ready: true, not_before, ..task });
             self.tasks_changed();
         }
     }
 
-    /// A task was stopped, or starts anew. The handlers in its script deliver what it has raised, and nothing else; the
-    /// topics that they are of.
+    /// Retires the inline handlers of a task that stops or restarts. Returns their topics.
     pub(crate) fn stop_task(&mut self, id: &str) -> Vec<Str> {
         let Some(task) = self.tasks.get_mut(id) else { return Vec::new() };
         task.stopped = true;
         let topics = task.inline.clone();
         for topic in &topics {
             self.handlers.retire(topic);
-            self.close_unless_it_runs(topic);
+            self.hide_unless_running(topic);
         }
         topics
     }
 
-    /// When all others know what this member tells them now.
-    pub(crate) fn known_at(&self) -> Duration {
+    /// The time by which all other members know about a change that is announced now.
+    pub(crate) fn spread_at(&self) -> Duration {
         if self.alone_from.is_some() { Duration::ZERO } else { self.now.elapsed + SPREAD_TIME }
     }
 
-    /// Puts or replaces a handler.
-    pub(crate) fn put_handler(
-        &mut self,
-        name: &HandlerName,
-        spec: HandlerSpec,
-    ) -> Result<(), String> {
-        self.handlers.put(Arc::new(spec))?;
-        if let Some(handler) = self.handlers.get(name) {
-            let parallel = handler.action().parallel();
-            self.delivery.set_parallel(name, parallel);
-            self.topics.touch(&name.topic);
-        }
-        Ok(())
-    }
-
-    /// A handler was deleted.
-    pub(crate) fn remove_handler(&mut self, name: &HandlerName) {
-        self.handlers.remove(name);
-        self.forget_handler(name);
-    }
-
-    /// An anonymous topic is in the lists while its task runs here; states and events of others do not change that.
-    pub(super) fn close_unless_it_runs(&mut self, topic: &Str) {
-        let runs = || {
+    /// An anonymous topic is listed only while its task runs here, even if other members send its states or events.
+    pub(super) fn hide_unless_running(&mut self, topic: &Str) {
+        let is_running = || {
             let task = task_of(topic).and_then(|task| self.tasks.get(task));
             task.is_some_and(|task| !task.stopped && task.inline.contains(topic))
         };
-        if Topics::is_anonymous(topic) && !runs() {
+        if Topics::is_anonymous(topic) && !is_running() {
             self.topics.close(topic);
         }
     }
 
-    /// Retired handlers, and tasks that were stopped, go with the last event that waits for them.
-    pub(crate) fn end_retired(&mut self) {
-        let dedup = &self.dedup;
-        let ended = self.handlers.retired().filter(|topic| !dedup.is_busy(topic));
-        for topic in ended.cloned().collect::<Vec<Str>>() {
-            for name in self.handlers.end_retired(&topic) {
-                self.forget_handler(&name);
-            }
+    /// Drops retired handlers and stopped tasks that have no pending events left.
+    pub(crate) fn drop_retired(&mut self) {
+        for name in self.handlers.retired_in(|topic| !self.dedup.is_busy(topic)) {
+            self.remove_handler(&name);
         }
-        let handlers = &self.handlers;
-        let is_over = |task: &OwnTask| {
-            task.stopped && !task.inline.iter().any(|topic| handlers.is_retired(topic))
-        };
-        let over: Vec<Str> =
-            self.tasks.iter().filter(|(_, task)| is_over(task)).map(|(id, _)| id.clone()).collect();
-        for id in &over {
-            self.tasks.remove(id);
-            self.lines.remove(self.me, id);
-        }
-        if !over.is_empty() {
+        let count = self.tasks.len();
+        let is_retiring = |topic: &Str| self.handlers.has_retired(topic);
+        self.tasks.retain(|_, task| !task.stopped || task.inline.iter().any(is_retiring));
+        if self.tasks.len() < count {
+            self.order.remove_tasks(self.me, |id| !self.tasks.contains_key(id));
             self.tasks_changed();
         }
     }
@@ -131,30 +105,33 @@ impl Events {
         self.effects.push_back(Effect::TasksChanged);
     }
 
-    /// Topics of a task's scripts that have states.
-    pub(crate) fn topics_of(&self, id: &str) -> Vec<Str> {
-        self.states.topics(|topic| task_of(topic) == Some(id)).into_iter().collect()
+    /// The anonymous topics of a task that have states.
+    pub(crate) fn topics_of(&self, id: &str) -> BTreeSet<Str> {
+        self.states.topics(|topic| task_of(topic) == Some(id))
     }
 
-    /// What a member runs, as far as known here.
-    pub(crate) fn tasks_of(&self, member: MemberId) -> Vec<Task> {
-        let runs = self.lines.tasks().filter_map(|(id, runs)| Some((id, runs.get(&member)?)));
-        runs.map(|(id, run)| Task { id: id.clone(), version: run.version, ready: run.ready })
-            .collect()
+    pub(crate) fn local_tasks(&self) -> Vec<RunningTask> {
+        let describe = |id: &Str| {
+            let TaskInstance { version, ready, .. } = self.order.task(self.me, id)?;
+            Some(RunningTask { id: id.clone(), version, ready })
+        };
+        self.tasks.keys().filter_map(describe).collect()
     }
 
-    /// Another member told its tasks.
-    pub(crate) fn take_tasks(&mut self, from: MemberId, tasks: Vec<Task>) {
-        self.lines.forget(from);
-        for Task { id, version, ready } in tasks {
-            self.lines.put(from, &id, Run { version, ready, not_before: Duration::ZERO });
+    pub(crate) fn set_tasks_of(&mut self, peer: MemberId, tasks: Vec<RunningTask>) {
+        self.order.remove_tasks(peer, |_| true);
+        for RunningTask { id, version, ready } in tasks {
+            self.order.put_task(
+                peer,
+                &id,
+                TaskInstance { version, ready, not_before: Duration::ZERO },
+            );
         }
         self.cluster_changed();
     }
 }
 
-/// The task in a topic `main:TASK:NODE`.
+/// Extracts the task from a topic named `main:TASK:NODE`.
 fn task_of(topic: &str) -> Option<&str> {
-    let rest = topic.strip_prefix("main:")?;
-    rest.rsplit_once(':').map(|(task, _)| task)
+    topic.strip_prefix("main:")?.rsplit_once(':').map(|(task, _)| task)
 }

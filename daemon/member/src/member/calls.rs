@@ -1,4 +1,4 @@
-//! The calls of this member: what each is for, and what follows from its answer.
+//! Outgoing calls: tracks the purpose of each, and dispatches its result.
 
 use std::collections::BTreeMap;
 
@@ -6,97 +6,71 @@ use model::{BootGeneration, MemberId, Str};
 use rpc::{Answer, Header, Refusal, Reply, Request};
 
 use super::Member;
-use crate::input::{CallError, CallId, Ticket};
-use crate::output::{Output, Severity};
+use crate::input::{CallError, CallId, Unanswered};
+use crate::output::Output;
 
-/// What a call or probe was made for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    /// Messages to a peer.
-    Frame(MemberId),
-    /// Something a peer needs to know; healed by sync when it fails.
-    Push(MemberId),
-    /// Handler specs; a failure is followed by a sync soon.
-    PushSpecs(MemberId),
-    /// A step of the sync with this peer.
-    Sync(MemberId),
-    /// A step of adding a member, for this command.
-    Add(Ticket),
-    /// Tells a peer the tasks that run here.
-    PushTasks(MemberId),
-    /// Has a member drain itself before it is removed, for this command.
-    Drain(Ticket),
-    /// Tells a removed member that it was removed. `wanted`: somebody wants to add it again.
-    TellRemoved { member: MemberId, wanted: bool },
-    /// Tells a peer that this member has removed itself.
-    TellOwnRemoval(MemberId),
-    /// Asks a peer whether it is there, and whether this member belongs to the cluster for it.
-    Ping(MemberId),
-    /// Looks whether the process with this boot generation is gone.
-    DirectProbe(MemberId, BootGeneration),
-    /// Shows the entry of this member to whichever member is at an address.
-    ShowOwnEntry,
+pub(super) type CallResult = Result<Answer, CallError>;
+
+/// The reason for a call or probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// Sends de-duplication messages.
+    Frame,
+    /// Pushes changed rows.
+    Push,
+    /// Runs a step of a sync.
+    Sync,
+    /// Checks if a peer is reachable, and if it still counts this member in.
+    Ping,
+    /// Sends roster entries. If they are lost, gossip spreads them later.
+    Roster,
+    /// Runs a step of the current `member add`.
+    Add,
+    /// Drains the target of the current `member remove`.
+    Drain,
+    /// Notifies a member of its removal. `readd` is true if a user wants to add it again.
+    NotifyRemoved { readd: bool },
+    /// Announces that this member has removed itself.
+    AnnounceRemoval,
+    /// Checks if the process with this boot generation is gone.
+    DirectProbe(BootGeneration),
 }
 
-impl Purpose {
-    /// The member of the roster that is called.
-    pub(crate) fn peer(&self) -> Option<MemberId> {
-        match self {
-            Self::Frame(id)
-            | Self::Push(id)
-            | Self::PushTasks(id)
-            | Self::PushSpecs(id)
-            | Self::Sync(id)
-            | Self::Ping(id) => Some(*id),
-            _ => None,
-        }
-    }
-}
-
-/// The table of calls.
+/// The calls and probes in flight, each with its callee, if known.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
+pub(super) struct Calls {
     last: u64,
-    open: BTreeMap<CallId, Purpose>,
+    open: BTreeMap<CallId, (Option<MemberId>, Purpose)>,
 }
 
 impl Calls {
-    pub(crate) fn open(&mut self, purpose: Purpose) -> CallId {
+    pub(super) fn open(&mut self, to: Option<MemberId>, purpose: Purpose) -> CallId {
         self.last += 1;
-        self.open.insert(CallId(self.last), purpose);
+        self.open.insert(CallId(self.last), (to, purpose));
         CallId(self.last)
     }
 
-    pub(crate) fn close(&mut self, id: CallId) -> Option<Purpose> {
-        self.open.remove(&id)
+    pub(super) fn any(&self, matches: impl Fn(Option<MemberId>, Purpose) -> bool) -> bool {
+        self.open.values().any(|(to, purpose)| matches(*to, *purpose))
     }
 
-    /// Waits no more for what was called for this purpose.
-    pub(crate) fn give_up(&mut self, purpose: &Purpose) {
-        self.open.retain(|_, open| open != purpose);
-    }
-
-    /// Whether something for a purpose like this is on its way.
-    pub(crate) fn any(&self, like: impl Fn(&Purpose) -> bool) -> bool {
-        self.open.values().any(like)
-    }
-
-    /// Forgets what is on its way: answers that still come are ignored.
-    pub(crate) fn clear(&mut self) {
-        self.open.clear();
+    /// Ignores the results of the matching calls.
+    pub(super) fn cancel(&mut self, matches: impl Fn(Option<MemberId>, Purpose) -> bool) {
+        self.open.retain(|_, (to, purpose)| !matches(*to, *purpose));
     }
 }
 
 impl Member {
-    /// Calls a member of the roster, removed ones included; false when its address is unknown.
-    pub(super) fn call(&mut self, to: MemberId, request: Request, purpose: Purpose) -> bool {
-        let Some(entry) = self.gossip.roster().get(&to) else { return false };
-        let address = entry.addresses.rpc.clone();
-        self.call_address(address, Some(to), request, purpose);
-        true
+    /// Calls a current or removed member. If its address is unknown, the call fails before this returns.
+    pub(super) fn call(&mut self, to: MemberId, request: Request, purpose: Purpose) {
+        if let Some(entry) = self.gossip.roster().get(&to) {
+            return self.call_address(entry.addresses.rpc.clone(), Some(to), request, purpose);
+        }
+        let id = self.calls.open(Some(to), purpose);
+        self.call_ended(id, Err(CallError::Unreachable("it is not in the member list".into())));
     }
 
-    /// Calls whoever answers at an address.
+    /// Calls an address. With `member`, any other member at that address refuses the call.
     pub(super) fn call_address(
         &mut self,
         to: Str,
@@ -105,70 +79,68 @@ impl Member {
         purpose: Purpose,
     ) {
         self.counters.calls_out += 1;
-        let id = self.calls.open(purpose);
+        let (id, header) = (self.calls.open(member, purpose), self.header(member));
         let deadline = request.call().deadline();
-        let (header, request) = (self.header(member), Box::new(request));
-        let output = Output::Call { id, to, header, request, deadline };
-        if self.gate.has_started() {
-            self.outputs.push_back(output);
-        } else {
-            // A call names our boot generation: it must be durable.
-            self.after_writes(output);
-        }
+        self.send(Output::Call { id, to, header, request: Box::new(request), deadline });
     }
 
-    /// What this member says of itself when it calls another one.
     pub(super) fn header(&self, to: Option<MemberId>) -> Header {
         Header { from: self.id, boot: self.boot(), cluster: self.cluster(), to }
     }
 
-    /// The end of a call.
-    pub(super) fn answered(&mut self, id: CallId, result: Result<Answer, CallError>) {
-        let Some(purpose) = self.calls.close(id) else { return };
-        if let Purpose::TellRemoved { member, wanted } = purpose {
-            return self.removal_answered(member, wanted, &result);
+    pub(super) fn call_ended(&mut self, id: CallId, result: CallResult) {
+        let Some((to, purpose)) = self.calls.open.remove(&id) else { return };
+        if let (Some(member), Purpose::NotifyRemoved { readd }) = (to, purpose) {
+            return self.removal_notified(member, readd, &result);
         }
-        if result.is_err() {
-            self.counters.calls_failed += 1;
-        }
-        if let Ok(Err(refusal)) = &result {
-            self.refused(&purpose, refusal);
-        }
-        // With another cluster, address, key or version it is not there as a member.
-        let is_stranger = matches!(
-            result,
-            Ok(Err(Refusal::OtherCluster { .. }
-                | Refusal::OtherMember { .. }
-                | Refusal::Unauthenticated
-                | Refusal::Version { .. }))
-        );
-        let is_unreachable = matches!(result, Err(CallError::Unreachable(_)));
-        if let Some(peer) = purpose.peer() {
-            self.note_answer(peer, result.is_ok() && !is_stranger);
-            if is_unreachable {
-                self.direct_probe(peer);
-            }
-        }
-        match purpose {
-            Purpose::Ping(peer) => {
+        self.counters.calls_failed += u64::from(result.is_err());
+        let succeeded = matches!(result, Ok(Ok(_)));
+        let is_gone = to.is_some_and(|peer| self.note_result(peer, purpose, &result));
+        match (purpose, to) {
+            (Purpose::Frame, Some(peer)) if is_gone => self.drop_messages(peer),
+            (Purpose::Frame, Some(peer)) => self.frame_ended(peer, succeeded),
+            (Purpose::Push, Some(peer)) => self.push_ended(peer, succeeded),
+            (Purpose::Sync, _) => self.sync_step_ended(result),
+            (Purpose::Ping, Some(peer)) => {
                 if let Ok(Ok(Reply::Digests(digests))) = result {
-                    self.note_digests(peer, digests);
+                    self.sync_if_different(peer, digests);
                 }
             }
-            Purpose::Frame(peer) => {
-                self.frame_ended(peer, matches!(result, Ok(Ok(_))));
-                if is_stranger || is_unreachable {
-                    self.unreachable(peer);
-                } else if let Ok(Err(refusal)) = result {
-                    let fields =
-                        vec![("member", peer.to_string()), ("reason", refusal.to_string())];
-                    self.log(Severity::Debug, "a frame was refused", fields);
-                }
+            (Purpose::Add, _) => self.add_call_ended(result),
+            (Purpose::Drain, Some(target)) => self.set_tombstone(target, succeeded),
+            (Purpose::AnnounceRemoval, _) => self.removal_announced(succeeded),
+            _ => {}
+        }
+    }
+
+    /// Learns from a result whether the peer is up. Returns true if it is certainly not at that address.
+    fn note_result(&mut self, peer: MemberId, purpose: Purpose, result: &CallResult) -> bool {
+        use Refusal::{OtherCluster, OtherMember, Unauthenticated, Version};
+        let refusal = result.as_ref().ok().and_then(|answer| answer.as_ref().err());
+        if let Some(refusal) = refusal {
+            self.handle_refusal(peer, purpose, refusal);
+        }
+        let is_foreign = matches!(
+            refusal,
+            Some(OtherCluster { .. } | OtherMember { .. } | Unauthenticated | Version { .. })
+        );
+        self.note_response(peer, result.is_ok() && !is_foreign);
+        let is_unreachable = matches!(result, Err(CallError::Unreachable(_)));
+        if is_unreachable {
+            self.direct_probe(peer);
+        }
+        is_foreign || is_unreachable
+    }
+
+    pub(super) fn probe_ended(&mut self, id: CallId, result: Result<(), Unanswered>) {
+        match (self.calls.open.remove(&id), result) {
+            (Some((_, Purpose::Add)), result) => {
+                self.add_probe_ended(result.map_err(Unanswered::why));
             }
-            Purpose::PushTasks(peer) => self.tasks_pushed(peer, matches!(result, Ok(Ok(_)))),
-            Purpose::PushSpecs(peer) => self.specs_pushed(peer, matches!(result, Ok(Ok(_)))),
-            Purpose::Sync(peer) => self.sync_answered(peer, result),
-            _ => self.change_answered(&purpose, result),
+            (Some((Some(peer), Purpose::DirectProbe(boot))), Err(why)) => {
+                self.direct_probe_failed(peer, boot, &why);
+            }
+            _ => {}
         }
     }
 }

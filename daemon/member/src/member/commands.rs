@@ -1,48 +1,69 @@
-//! Commands of users and of the daemon.
+//! Commands from users and from the daemon.
+//!
+//! An edit completes once all members that are up have saved it, so an event raised afterwards on any member sees it.
 
-use super::Member;
+use std::time::Duration;
+
+use model::MemberId;
+use rpc::SpecKey;
+
+use super::{Member, Peer};
 use crate::error::CommandError;
 use crate::input::{Command, Ticket};
 use crate::output::{Done, Output, Severity};
+use crate::persist::Write;
+
+/// The longest time that an edit waits for a slow member.
+const EDIT_WAIT: Duration = Duration::from_millis(250);
 
 impl Member {
     pub(super) fn command(&mut self, ticket: Ticket, command: Command) {
-        if let Some(why) = &self.disk
-            && !matches!(command, Command::Barrier)
-        {
-            let error = CommandError::Disk(why.clone());
-            let result = Err(error);
-            self.outputs.push_back(Output::Completed { ticket, result });
-            return;
-        }
-        let Some(command) = self.postpone(ticket, command) else { return };
-        let edited = command.edits();
-        let result = match command {
-            Command::AddMember { rpc_address } => return self.add_member(ticket, rpc_address),
-            Command::RemoveMember { id } => return self.remove_member(ticket, id),
-            Command::PutHandler { spec, create, file } => {
-                self.membership.may_edit().and_then(|()| self.put_handler(&spec, create, file))
+        // Files are loaded in bulk, and do not wait for other members.
+        let is_file = matches!(command, Command::PutHandler { file: Some(_), .. });
+        let result = match (command, &self.disk_error) {
+            (Command::Barrier, _) => return self.complete(ticket, Ok(Done::Ok)),
+            (_, Some(why)) => {
+                let result = Err(CommandError::Disk(why.clone()));
+                return self.outputs.push_back(Output::Completed { ticket, result });
             }
-            Command::DeleteHandler { topic, id } => {
-                self.membership.may_edit().and_then(|()| self.delete_handler(topic, id))
+            (command @ (Command::AddMember { .. } | Command::RemoveMember { .. }), _) => {
+                return self.change_members(ticket, command);
             }
-            Command::DeleteTopic { topic } => {
-                self.membership.may_edit().and_then(|()| self.delete_topic(topic))
+            _ if !self.membership.accepts_edits() => Err(self.membership.leaving_error()),
+            (Command::PutHandler { spec, create, file }, _) => self.put_handler(spec, create, file),
+            (Command::DeleteHandler { topic, id }, _) => self.delete_handler(topic, id),
+            (Command::DeleteTopic { topic }, _) => {
+                self.write_spec(SpecKey::Deletion { topic }, None, None)
             }
-            Command::Share(definitions) => {
-                self.membership.may_edit().and_then(|()| self.share(definitions))
-            }
-            Command::Barrier => Ok(Done::Ok),
+            (Command::Share(definitions), _) => self.share(definitions),
         };
-        match edited {
-            keys if !keys.is_empty() && result == Ok(Done::Ok) => self.complete_edit(ticket, keys),
-            _ => self.complete(ticket, result),
+        if result == Ok(Done::Ok) && !is_file {
+            self.edits.push_back((ticket, self.now.elapsed + EDIT_WAIT));
+        } else {
+            self.complete(ticket, result);
         }
     }
 
-    /// Ends a command when all that was written is durable.
+    /// Completes the edits that have reached all members that are up, or have waited long enough.
+    pub(super) fn complete_edits(&mut self) {
+        while let Some(&(ticket, deadline)) = self.edits.front() {
+            let is_behind = |(id, peer): (&MemberId, &Peer)| {
+                peer.changes.has_specs() && self.is_active(*id) && !self.gossip.suspects(id)
+            };
+            if self.disk_error.is_none()
+                && self.now.elapsed < deadline
+                && self.peers.iter().any(is_behind)
+            {
+                return;
+            }
+            self.edits.pop_front();
+            self.complete(ticket, Ok(Done::Ok));
+        }
+    }
+
+    /// Completes a command once all writes so far are durable.
     pub(super) fn complete(&mut self, ticket: Ticket, result: Result<Done, CommandError>) {
-        match &self.disk {
+        match &self.disk_error {
             Some(why) if !self.gate.is_settled() => {
                 let result = result.and(Err(CommandError::Unsaved(why.clone())));
                 self.outputs.push_back(Output::Completed { ticket, result });
@@ -51,20 +72,26 @@ impl Member {
         }
     }
 
-    pub(super) fn disk_changed(&mut self, state: Option<String>) {
-        match (&self.disk, &state) {
+    pub(super) fn disk_changed(&mut self, error: Option<String>) {
+        match (std::mem::replace(&mut self.disk_error, error.clone()), error) {
             (None, Some(why)) => {
-                let fields = vec![("reason", why.clone())];
-                self.log(Severity::Error, "the disk refuses writes", fields);
-                // Commands that wait end now: the disk may refuse for long.
+                self.log(Severity::Error, "disk writes are failing", &[("reason", &why)]);
+                // The disk may fail for a long time, so waiting commands end now.
                 for (ticket, result) in self.gate.take_commands() {
-                    let result = result.and(Err(CommandError::Unsaved(why.clone())));
-                    self.outputs.push_back(Output::Completed { ticket, result });
+                    self.complete(ticket, result);
                 }
             }
-            (Some(_), None) => self.log(Severity::Info, "the disk takes writes again", vec![]),
+            (Some(_), None) => self.log(Severity::Info, "disk writes work again", &[]),
             _ => {}
         }
-        self.disk = state;
+    }
+
+    pub(super) fn compact_journal(&mut self, ticket: Ticket, records: &[Vec<u8>]) {
+        for bytes in records {
+            if let Some(needed) = self.events.compact(bytes) {
+                self.persist(Write::Journal(needed));
+            }
+        }
+        self.complete(ticket, Ok(Done::Ok));
     }
 }

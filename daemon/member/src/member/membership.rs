@@ -1,16 +1,11 @@
-//! Membership: what this member is in its cluster, and how members are added and removed, one at a time.
+//! This member's role in its cluster, and the adding and removing of members, one at a time. See `MEMBERSHIP.md`.
 //!
-//! Its state is private. Others ask the methods of [`Membership`], and tell it:
-//!
-//! | what | function | in |
-//! |---|---|---|
-//! | a user adds or removes a member | `add_member`, `remove_member` | `join.rs`, `remove.rs` |
-//! | another member takes this one into its cluster, or has it leave | `join`, `serve_drain`, `serve_removed` | the same |
-//! | a call for that has ended | `change_answered`, `probed` | here |
-//! | the roster has changed, here or elsewhere | `roster_changed`, `take_roster` | `roster.rs` |
-//! | a refusal says something of this member's place | `refused` | `roster.rs` |
-//! | there is reason to doubt a member | `direct_probe` | `direct_probe.rs` |
-//! | no seed has a cluster, a sync has ended, the daemon stops | `begin_cluster`, `become_ready`, `stop` | `phase.rs` |
+//! | file | content |
+//! |---|---|
+//! | `phase.rs` | starting, becoming ready, leaving, shutting down |
+//! | `join.rs`, `remove.rs` | both sides of `member add` and `member remove` |
+//! | `roster.rs` | exchanging roster entries; this member's identity on disk |
+//! | `direct_probe.rs` | fast detection of dead members |
 
 mod direct_probe;
 mod join;
@@ -21,99 +16,80 @@ mod roster;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use gossip::Status;
 use model::{BootGeneration, MemberId, Str};
-use rpc::{Answer, ClusterState, Reply};
+use rpc::ClusterState;
 
 use super::Member;
 use super::calls::Purpose;
 use crate::config::NewCluster;
 use crate::error::CommandError;
-use crate::input::{CallError, CallId, Command, Ticket, Unanswered};
+use crate::input::{Command, Ticket};
+use crate::output::Done;
 use crate::persist::{IdentityRow, WriteNumber};
 use crate::view::Readiness;
 use join::Add;
 use phase::Phase;
-use remove::Remove;
 
-/// Changes that may wait for the roster.
-const MAX_EARLY: usize = 16;
+/// Maximum number of commands that wait for the roster.
+const MAX_POSTPONED: usize = 16;
 
-/// The state of it; the roster itself is gossip's.
-pub(crate) struct Membership {
-    /// What a member keeps of itself on disk.
-    own: IdentityRow,
-    /// The cluster that it is alone in after a removal.
-    next_cluster: Option<NewCluster>,
+/// The membership state. The roster itself belongs to gossip.
+pub(super) struct Membership {
+    pub(super) identity: IdentityRow,
+    /// The single-member cluster to use after a removal.
+    pub(super) next_cluster: Option<NewCluster>,
     phase: Phase,
-    /// The addition or removal that is under way.
-    change: Option<Change>,
-    /// This member has just started, and does not know yet which members were added or removed meanwhile.
-    early: Option<Early>,
-    /// Removed members that know of their removal.
-    told: BTreeSet<MemberId>,
-    /// A boot generation that gossip waits for, and the write that makes it durable.
+    /// The command in progress. Each step ends with a call's result or a phase's timeout, so it needs no timer.
+    change: Option<(Ticket, Change)>,
+    /// After a start, the roster may be outdated. Changes wait until a peer has sent the current one, or until this time.
+    roster_wait: Option<Duration>,
+    postponed: Vec<(Ticket, Command)>,
+    /// The removed members that know of their removal.
+    notified: BTreeSet<MemberId>,
+    /// A boot generation that gossip is waiting for, and the write that saves it.
     adopting: Option<(WriteNumber, BootGeneration)>,
-    /// Where this member was before it was started with another address: another one may be there now.
+    /// This member's previous RPC address, if it has changed. Another member may be there now.
     former_address: Option<Str>,
 }
 
-/// What this member is asked to change in its cluster.
+/// The current step of a `member add` or `member remove`.
 enum Change {
+    /// Adding a member.
     Add(Box<Add>),
-    Remove(Remove),
-}
-
-impl Change {
-    fn deadline(&self) -> Duration {
-        match self {
-            Self::Add(add) => add.deadline,
-            Self::Remove(remove) => remove.deadline,
-        }
-    }
-}
-
-/// Changes that were asked of a member that has just started: they wait until it knows the roster, for
-/// somebody may have come or gone meanwhile.
-struct Early {
-    /// From then on nobody is expected to bring it.
-    until: Duration,
-    commands: Vec<(Ticket, Command)>,
+    /// Waiting for the target to hand over its events.
+    Drain,
+    /// The target has its tombstone, and is being notified.
+    Notify { target: MemberId, drained: bool },
+    /// This member removes itself, and is handing over its events.
+    DrainSelf,
+    /// This member has sent its own tombstone to the others.
+    AnnounceSelf,
 }
 
 impl Membership {
-    /// That of a member that starts, alone as far as it knows.
     pub(super) fn new(
-        own: IdentityRow,
+        identity: IdentityRow,
         next: NewCluster,
         has_seeds: bool,
         former_address: Option<Str>,
     ) -> Self {
-        let joins = has_seeds && !own.has_begun && own.state == ClusterState::Uninitialized;
+        let joins =
+            has_seeds && !identity.has_begun && identity.state == ClusterState::Uninitialized;
         Self {
-            own,
+            identity,
             next_cluster: Some(next),
             phase: if joins { Phase::Joining } else { Phase::Ready { synced: true } },
             change: None,
-            early: None,
-            told: BTreeSet::new(),
+            roster_wait: None,
+            postponed: Vec::new(),
+            notified: BTreeSet::new(),
             adopting: None,
             former_address,
         }
     }
 
-    /// What this member is to others.
-    pub(super) fn own(&self) -> &IdentityRow {
-        &self.own
-    }
-
-    /// Takes note of the cluster that it is alone in after the next removal.
-    pub(super) fn prepare(&mut self, cluster: NewCluster) {
-        self.next_cluster = Some(cluster);
-    }
-
     pub(super) fn readiness(&self) -> Readiness {
-        match &self.phase {
+        match self.phase {
             Phase::Joining => Readiness::Joining,
             Phase::Syncing { .. } => Readiness::Syncing,
             Phase::Ready { synced: true } => Readiness::Ready,
@@ -122,126 +98,108 @@ impl Membership {
         }
     }
 
-    /// Whether it takes its full part.
     pub(super) fn is_ready(&self) -> bool {
         matches!(self.phase, Phase::Ready { .. })
     }
 
-    /// Whether others count on it: also one that leaves keeps its turn until its requests have ended.
+    fn is_leaving(&self) -> bool {
+        self.readiness() == Readiness::Leaving
+    }
+
+    fn is_stopping(&self) -> bool {
+        matches!(self.phase, Phase::Stopping | Phase::Stopped)
+    }
+
+    /// True if other members should count on this one. A leaving member keeps its turn until its requests have ended.
     pub(super) fn takes_part(&self) -> bool {
-        match &self.phase {
+        match self.phase {
             Phase::Joining | Phase::Syncing { .. } => false,
-            Phase::Draining(draining) => !draining.handed_over,
+            Phase::Draining { handed_over, .. } => !handed_over,
             _ => true,
         }
     }
 
-    /// Whether what it tells others is what it leaves them.
-    pub(super) fn hands_over(&self) -> bool {
-        matches!(self.phase, Phase::Draining(_) | Phase::Removed { .. })
+    pub(super) fn is_handing_over(&self) -> bool {
+        matches!(self.phase, Phase::Draining { .. } | Phase::Removed { .. })
     }
 
-    /// Whether handlers and topics may be changed here.
-    pub(super) fn may_edit(&self) -> Result<(), CommandError> {
-        match &self.phase {
-            Phase::Removed { .. } => Err(CommandError::Leaving("leaving its cluster")),
-            Phase::Stopped => Err(CommandError::Leaving("going down")),
-            _ => Ok(()),
+    pub(super) fn accepts_edits(&self) -> bool {
+        !matches!(self.phase, Phase::Removed { .. } | Phase::Stopped)
+    }
+
+    pub(super) fn leaving_error(&self) -> CommandError {
+        CommandError::Leaving(if self.is_stopping() {
+            "shutting down"
+        } else {
+            "leaving its cluster"
+        })
+    }
+
+    /// Succeeds if this member may start a membership change, or join a cluster.
+    fn check_idle(&self) -> Result<(), CommandError> {
+        match self.change {
+            Some(_) => Err(CommandError::ChangeUnderWay),
+            None if self.is_leaving() => Err(self.leaving_error()),
+            None => Ok(()),
         }
     }
 
-    /// Whether a member may be added or removed here.
-    fn may_change(&self) -> Result<(), CommandError> {
-        match &self.phase {
-            _ if self.change.is_some() => Err(CommandError::ChangeUnderWay),
-            Phase::Joining | Phase::Ready { .. } | Phase::Syncing { .. } => Ok(()),
-            Phase::Draining(_) | Phase::Removed { .. } => {
-                Err(CommandError::Leaving("leaving its cluster"))
-            }
-            Phase::Stopping | Phase::Stopped => Err(CommandError::Leaving("going down")),
+    fn step(&self) -> Option<&Change> {
+        self.change.as_ref().map(|(_, step)| step)
+    }
+
+    fn set_step(&mut self, next: Change) {
+        if let Some((_, step)) = &mut self.change {
+            *step = next;
         }
     }
 
-    /// When [`Member::membership_tick`] is due.
+    /// The time at which [`Member::membership_tick`] is due.
     pub(super) fn timeout(&self) -> Option<Duration> {
-        let early = self.early.as_ref().map(|early| early.until);
-        let change = self.change.as_ref().map(Change::deadline);
-        [early, change, self.phase.until()].into_iter().flatten().min()
+        self.roster_wait.into_iter().chain(self.phase.deadline()).min()
     }
 }
 
 impl Member {
-    /// Nobody else is in the cluster.
-    pub fn is_single(&self) -> bool {
-        self.members_but_me().next().is_none()
-    }
-
-    pub(super) fn members_but_me(&self) -> impl Iterator<Item = MemberId> + '_ {
-        let me = self.id;
-        self.gossip.roster().live_members().map(|(id, _)| *id).filter(move |id| *id != me)
-    }
-
-    pub(super) fn is_active(&self, id: MemberId) -> bool {
-        self.gossip.status(&id).is_some_and(Status::is_active)
-    }
-
-    /// Keeps a change of members back until the roster is known; returns any other command.
-    pub(super) fn postpone(&mut self, ticket: Ticket, command: Command) -> Option<Command> {
-        let changes = matches!(command, Command::AddMember { .. } | Command::RemoveMember { .. });
-        let early = self.membership.early.as_mut().filter(|_| changes);
-        let Some(early) = early else { return Some(command) };
-        if early.commands.len() < MAX_EARLY {
-            early.commands.push((ticket, command));
-        } else {
-            self.complete(ticket, Err(CommandError::ChangeUnderWay));
+    /// Runs or postpones an `AddMember` or `RemoveMember` command.
+    pub(super) fn change_members(&mut self, ticket: Ticket, command: Command) {
+        let membership = &mut self.membership;
+        match (command, membership.check_idle()) {
+            (command, _) if membership.roster_wait.is_some() => {
+                if membership.postponed.len() < MAX_POSTPONED {
+                    return membership.postponed.push((ticket, command));
+                }
+                self.complete(ticket, Err(CommandError::ChangeUnderWay));
+            }
+            (Command::AddMember { rpc_address }, Ok(())) => self.add_member(ticket, rpc_address),
+            (Command::RemoveMember { id }, Ok(())) => self.remove_member(ticket, id),
+            (_, idle) => self.complete(ticket, idle.map(|()| Done::Unchanged)),
         }
-        None
     }
 
-    /// The roster of the cluster is here, or nobody brings it: what was asked early is done now.
-    pub(super) fn knows_roster(&mut self) {
-        for (ticket, command) in
-            self.membership.early.take().into_iter().flat_map(|early| early.commands)
-        {
+    /// Completes the command in progress, if there is one.
+    fn finish_change(&mut self, result: Result<Done, CommandError>) {
+        self.calls.cancel(|_, why| {
+            matches!(why, Purpose::Add | Purpose::Drain | Purpose::AnnounceRemoval)
+        });
+        if let Some((ticket, _)) = self.membership.change.take() {
+            self.complete(ticket, result);
+        }
+    }
+
+    /// A peer has sent its roster, or the wait for that is over. Runs the postponed commands.
+    pub(super) fn roster_is_current(&mut self) {
+        self.membership.roster_wait = None;
+        for (ticket, command) in std::mem::take(&mut self.membership.postponed) {
             self.command(ticket, command);
         }
     }
 
-    /// A call that was made for a change, or to tell of one, has ended.
-    pub(super) fn change_answered(&mut self, purpose: &Purpose, result: Result<Answer, CallError>) {
-        match purpose {
-            Purpose::Add(ticket) => self.add_answered(*ticket, result),
-            Purpose::Drain(ticket) => self.drain_answered(*ticket, &result),
-            Purpose::TellOwnRemoval(peer) => {
-                self.survivor_answered(*peer, matches!(result, Ok(Ok(Reply::Ok))));
-            }
-            // What did not arrive comes with the next push/pull.
-            _ => {}
-        }
-    }
-
-    /// An address that was dialled has answered, or not.
-    pub(super) fn probed(&mut self, id: CallId, result: Result<(), Unanswered>) {
-        match self.calls.close(id) {
-            Some(Purpose::Add(ticket)) => self.dialled(ticket, result.map_err(Unanswered::why)),
-            Some(Purpose::DirectProbe(peer, boot)) => {
-                self.direct_probe_answered(peer, boot, result);
-            }
-            _ => {}
-        }
-    }
-
     pub(super) fn membership_tick(&mut self) {
-        let now = self.now.elapsed;
-        if self.membership.early.as_ref().is_some_and(|early| early.until <= now) {
-            self.knows_roster();
+        if self.membership.roster_wait.is_some_and(|at| at <= self.now.elapsed) {
+            self.roster_is_current();
         }
-        match self.membership.change.as_ref().filter(|change| change.deadline() <= now) {
-            Some(Change::Add(_)) => self.add_timed_out(),
-            Some(Change::Remove(_)) => self.remove_timed_out(),
-            None => {}
-        }
-        if self.membership.phase.until().is_some_and(|until| until <= now) {
+        if self.membership.phase.deadline().is_some_and(|at| at <= self.now.elapsed) {
             self.phase_timed_out();
         }
     }

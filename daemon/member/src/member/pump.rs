@@ -1,141 +1,128 @@
-//! The drain: what the machines inside want is turned into outputs, until none wants anything.
+//! Turns the effects of the inner state machines into outputs, until all of them are idle.
 
-use gossip::Event as Gossiped;
+use gossip::Event as GossipEvent;
 use model::MemberId;
+use rpc::{SharedTable, encode};
 
 use super::Member;
-use super::calls::Purpose;
+use super::peers::READY;
 use crate::events::Effect;
-use crate::output::{Output, Severity};
-use crate::persist::{Write, WriteNumber, encode};
+use crate::output::Output;
+use crate::output::Severity::{self, Debug, Info, Warn};
+use crate::persist::{Write, peer_digests};
 
 impl Member {
     pub(super) fn pump(&mut self) {
-        loop {
-            let mut busy = false;
+        let mut busy = true;
+        while std::mem::take(&mut busy) {
             while let Some(output) = self.gossip.poll_output() {
                 busy = true;
-                self.gossiped(output);
+                self.handle_gossip_output(output);
             }
             if std::mem::take(&mut self.view_changed) {
-                self.follow_members();
+                self.update_delivery_order();
             }
             busy |= self.events.pump();
             while let Some(effect) = self.events.poll() {
                 busy = true;
-                self.carry_out(effect);
+                self.handle_effect(effect);
             }
-            busy |= self.end_edits();
-            while let Some(output) = self.gate.release() {
-                busy = true;
-                self.outputs.push_back(output);
-            }
-            if !busy {
-                break;
-            }
+            self.complete_edits();
+            self.outputs.extend(std::iter::from_fn(|| self.gate.release()));
+            busy = busy || self.advance_leaving();
         }
-        self.end_leaving();
+        let digests = self.digests();
+        if std::mem::replace(&mut self.gossip_digests, digests) != digests {
+            self.gossip.set_digests(encode(&digests));
+        }
     }
 
-    /// What the events of this member ask for.
-    fn carry_out(&mut self, effect: Effect) {
+    fn handle_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Write(record) => self.persist(Write::Journal(encode(&record))),
-            Effect::Tell(to, message) => self.queue_message(to, message),
-            Effect::Show(to, state) => self.queue_state(to, state),
-            Effect::Attempt(attempt, handler) => {
-                self.outputs.push_back(Output::Attempt { attempt, handler });
-            }
+            Effect::Send(to, message) => self.queue_message(to, message),
+            Effect::PushState(to, key) => self.push_row(to, SharedTable::States, key),
             Effect::TasksChanged => {
-                self.tasks_changed();
-                self.refresh_digests();
+                self.tasks_version += 1;
+                self.push_to_all(SharedTable::Tasks, 0);
             }
-            Effect::Record(update) => self.outputs.push_back(Output::Record(update)),
-            Effect::Log(line) => self.outputs.push_back(Output::Log(line)),
+            Effect::Output(output) => self.outputs.push_back(output),
         }
     }
 
-    fn gossiped(&mut self, output: gossip::Output) {
+    fn handle_gossip_output(&mut self, output: gossip::Output) {
         match output {
-            gossip::Output::Datagram { to, bytes } => {
-                self.emit_gossip(Output::Datagram { to, bytes });
-            }
-            gossip::Output::Sync { to, bytes } => {
-                self.emit_gossip(Output::GossipSync { to, bytes });
-            }
+            gossip::Output::Datagram { to, bytes } => self.send(Output::Datagram { to, bytes }),
+            gossip::Output::Sync { to, bytes } => self.send(Output::GossipSync { to, bytes }),
             gossip::Output::PersistBoot(boot) => self.adopt_boot(boot),
             gossip::Output::RosterChanged => self.roster_changed(),
-            gossip::Output::Digests { from, bytes } => self.peer_digests(from, &bytes),
-            gossip::Output::Broadcast { from, boot, bytes } => {
-                self.peer_broadcast(from, boot, &bytes);
+            gossip::Output::Digests { from, bytes } => match peer_digests(&bytes) {
+                Ok(digests) => {
+                    self.roster_is_current();
+                    self.sync_if_different(from, digests);
+                }
+                Err(_) => self.counters.unread_digests += 1,
+            },
+            gossip::Output::Broadcast { from, boot, bytes } if bytes == READY => {
+                self.note_ready(from, boot);
             }
-            gossip::Output::Event(event) => self.member_event(event),
+            gossip::Output::Broadcast { .. } => {}
+            gossip::Output::Event(event) => self.handle_gossip_event(event),
         }
     }
 
-    /// Gossip waits for the very first write alone (the boot generation), and for no later one.
-    fn emit_gossip(&mut self, output: Output) {
-        if self.gate.has_started() {
-            self.outputs.push_back(output);
-        } else {
-            self.gate.hold(WriteNumber(1), output);
-        }
-    }
-
-    fn member_event(&mut self, event: Gossiped) {
-        // Packets that are refused must not cost this member a new view each.
-        self.view_changed |= !matches!(event, Gossiped::Refused { .. });
-        let id = |id: MemberId| vec![("member", id.to_string())];
+    fn handle_gossip_event(&mut self, event: GossipEvent) {
+        // A flood of refused packets must not cause a new delivery order for each.
+        self.view_changed |= !matches!(event, GossipEvent::Refused { .. });
         match event {
-            Gossiped::Up(member, _) => {
-                self.log(Severity::Info, "member is up", id(member));
-                self.peer_up(member);
+            GossipEvent::Up(id, _) => {
+                self.log_member(Info, "member is up", id);
+                self.peer_up(id);
             }
-            Gossiped::Down(member) => {
-                self.log(Severity::Warn, "member is down", id(member));
-                self.peer_down(member);
+            GossipEvent::Down(id) => {
+                self.log_member(Warn, "member is down", id);
+                self.peer_down(id);
             }
-            Gossiped::Suspect(member) => {
-                self.log(Severity::Debug, "member is suspect", id(member));
-                self.ping(member);
-                self.direct_probe(member);
+            GossipEvent::Suspect(id) => {
+                self.log_member(Debug, "member is suspect", id);
+                self.ping(id);
+                self.direct_probe(id);
             }
-            Gossiped::Refuted(member) => {
-                self.log(Severity::Debug, "member refuted a suspicion", id(member));
+            GossipEvent::Rejoined(id, _) => {
+                self.log_member(Info, "member was restarted", id);
+                self.peer_restarted(id);
             }
-            Gossiped::Rejoined(member, _) => {
-                self.log(Severity::Info, "member was restarted", id(member));
-                // The process that the last frame went to may never answer, and the next frame waits for that.
-                self.calls.give_up(&Purpose::Frame(member));
-                self.frame_ended(member, false);
-                self.peer_up(member);
+            GossipEvent::Refuted(id) => self.log_member(Debug, "member refuted a suspicion", id),
+            GossipEvent::Leaving(id) => self.log_member(Info, "member is leaving", id),
+            GossipEvent::Added(id) => self.log_member(Info, "member was added", id),
+            GossipEvent::Removed(id, _) => self.log_member(Info, "member was removed", id),
+            GossipEvent::OwnRemoval { by: None, .. } => self.become_removed(Vec::new()),
+            // Only the response to a call is proof.
+            GossipEvent::OwnRemoval { by: Some(peer), .. } => self.ping(peer),
+            GossipEvent::Renewed => {
+                self.log(Info, "refuted a report that this member is down", &[]);
             }
-            Gossiped::Leaving(member) => self.log(Severity::Info, "member is leaving", id(member)),
-            Gossiped::Added(member) => self.log(Severity::Info, "member was added", id(member)),
-            Gossiped::Removed(member, _) => {
-                self.log(Severity::Info, "member was removed", id(member));
-                self.peer_removed(member);
+            GossipEvent::BootAdopted(boot) => {
+                self.log(Warn, "peers remember a later start of this member", &[("boot", &boot.0)]);
             }
-            Gossiped::OwnRemoval { by, .. } => self.own_removal(by),
-            Gossiped::Renewed => {
-                self.log(Severity::Info, "others held this member for down; refuted", vec![]);
+            GossipEvent::Refused { reason, from, count } => {
+                self.log(
+                    Warn,
+                    "refused packets",
+                    &[("reason", &reason), ("from", &from), ("count", &count)],
+                );
             }
-            Gossiped::BootAdopted(boot) => {
-                let boot = vec![("boot", boot.0.to_string())];
-                self.log(Severity::Warn, "peers remember a later start of this member", boot);
-            }
-            Gossiped::Refused { reason, from, count } => {
-                let fields = vec![
-                    ("reason", reason.to_owned()),
-                    ("from", from.to_string()),
-                    ("count", count.to_string()),
-                ];
-                self.log(Severity::Warn, "packets are refused", fields);
-            }
-            Gossiped::UnknownVersion { from, version } => {
-                let fields = vec![("from", from.to_string()), ("version", version.to_string())];
-                self.log(Severity::Warn, "packets of an unknown version", fields);
+            GossipEvent::UnknownVersion { from, version } => {
+                self.log(
+                    Warn,
+                    "packets of an unknown version",
+                    &[("from", &from), ("version", &version)],
+                );
             }
         }
+    }
+
+    pub(super) fn log_member(&mut self, severity: Severity, message: &'static str, id: MemberId) {
+        self.log(severity, message, &[("member", &id)]);
     }
 }

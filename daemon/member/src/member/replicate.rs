@@ -1,50 +1,48 @@
-//! Handlers, topic deletions, shared tasks and templates: written here, pushed to all, merged from others.
+//! Writes specs, merges those of other members, and puts them into effect.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use alert::{HandlerName, HandlerSpec};
-use model::{Duration, MemberId, Str};
-use rpc::{Joined, SpecKey, SpecState};
+use alert::{Handler, HandlerName, HandlerSpec};
+use model::{Duration, Str};
+use rpc::{SharedTable, SpecKey, SpecState, encode};
 
 use super::Member;
 use crate::error::CommandError;
-use crate::input::{SpecFile, Ticket};
-use crate::output::{Done, Output, Severity};
-use crate::persist::{Row, Write, encode};
-use crate::specs::{FileVerdict, Lost, Merged, Specs};
+use crate::input::SpecFile;
+use crate::output::Severity::{Error, Warn};
+use crate::output::{Done, Output};
+use crate::persist::{Row, Write};
+use crate::specs::{Conflict, FileVerdict, Specs, row_key};
 
-/// A silence that is over is shown for so long.
+/// An expired silence stays listed for this long.
 const SILENCE_AGE: Duration = Duration::from_secs(24 * 3600);
 
+type EditResult = Result<Done, CommandError>;
+
 impl Member {
-    /// Creates or replaces a topic handler.
     pub(super) fn put_handler(
         &mut self,
-        spec: &HandlerSpec,
+        spec: Arc<HandlerSpec>,
         create: bool,
         file: Option<SpecFile>,
-    ) -> Result<Done, CommandError> {
+    ) -> EditResult {
         spec.validate().map_err(|e| CommandError::InvalidSpec(e.to_string()))?;
         let key = SpecKey::handler(&spec.topic, &spec.id);
-        if let Some(file) = file {
-            match self.specs.file_verdict(&key, file) {
-                FileVerdict::Current => return Ok(Done::Unchanged),
-                FileVerdict::Replaced => return Ok(Done::FileReplaced),
-                FileVerdict::Load => {}
-            }
+        match file.map(|file| self.specs.file_verdict(&key, file)) {
+            Some(FileVerdict::Current) => return Ok(Done::Unchanged),
+            Some(FileVerdict::Replaced) => return Ok(Done::FileReplaced),
+            Some(FileVerdict::Load) | None => {}
         }
         if create && self.specs.value(&key).is_some() {
             let (topic, id) = (spec.topic.as_str().into(), spec.id.as_str().into());
             return Err(CommandError::HandlerExists { topic, id });
         }
-        alert::Handler::compile(Arc::new(spec.clone()))
-            .map_err(|e| CommandError::InvalidSpec(e.to_string()))?;
-        self.write_spec(key, Some(spec.to_json().into()), file.map(|file| file.hash))
+        let json = spec.to_json().into();
+        Handler::compile(spec).map_err(|e| CommandError::InvalidSpec(e.to_string()))?;
+        self.write_spec(key, Some(json), file.map(|file| file.hash))
     }
 
-    /// Deletes a topic handler; success when there is none.
-    pub(super) fn delete_handler(&mut self, topic: Str, id: Str) -> Result<Done, CommandError> {
+    pub(super) fn delete_handler(&mut self, topic: Str, id: Str) -> EditResult {
         let key = SpecKey::Handler { topic, id };
         if self.specs.value(&key).is_none() {
             return Ok(Done::Unchanged);
@@ -52,247 +50,172 @@ impl Member {
         self.write_spec(key, None, None)
     }
 
-    /// Deletes the event states of a topic everywhere.
-    pub(super) fn delete_topic(&mut self, topic: Str) -> Result<Done, CommandError> {
-        self.write_spec(SpecKey::Deletion { topic }, None, None)
-    }
-
-    /// Has all members define these tasks and templates; `None` deletes.
-    pub(super) fn share(
-        &mut self,
-        definitions: Vec<(SpecKey, Option<Str>)>,
-    ) -> Result<Done, CommandError> {
+    /// Writes the definitions that differ from the current ones. `None` deletes.
+    pub(super) fn share(&mut self, definitions: Vec<(SpecKey, Option<Str>)>) -> EditResult {
         let mut result = Ok(Done::Ok);
         for (key, value) in definitions {
-            if self.specs.value(&key) == value.as_ref() {
-                continue;
-            }
-            if let Err(why) = self.write_spec(key.clone(), value, None) {
-                let fields = vec![("key", key.to_string()), ("reason", why.to_string())];
-                self.log(Severity::Error, "failed to share a definition", fields);
+            if self.specs.value(&key) != value.as_ref()
+                && let Err(why) = self.write_spec(key.clone(), value, None)
+            {
+                self.log(Error, "failed to share a definition", &[("key", &key), ("reason", &why)]);
                 result = Err(why);
             }
         }
         result
     }
 
-    fn write_spec(
+    pub(super) fn write_spec(
         &mut self,
         key: SpecKey,
         value: Option<Str>,
         file: Option<u64>,
-    ) -> Result<Done, CommandError> {
+    ) -> EditResult {
         self.specs.write(self.now.wall, key.clone(), value, file)?;
         self.persist_spec(&key);
         self.apply_spec(&key);
-        self.push_specs(&[key], None);
-        self.refresh_digests();
+        self.push_to_all(SharedTable::Specs, row_key(&key));
         Ok(Done::Ok)
     }
 
-    fn persist_spec(&mut self, key: &SpecKey) {
-        let write = match self.specs.state(key) {
-            Some(state) => Write::Put(Row::spec(key), encode(&(key, state))),
-            None => Write::Delete(Row::spec(key)),
+    pub(super) fn merge_spec(&mut self, key: &SpecKey, state: SpecState) {
+        let merged = match self.specs.merge(key, state) {
+            Ok(merged) => merged,
+            Err(why) => {
+                return self.log(
+                    Error,
+                    "refused a shared definition",
+                    &[("key", key), ("reason", &why)],
+                );
+            }
         };
-        self.persist(write);
-    }
-
-    /// Makes the machine do what the map says under `key`.
-    pub(super) fn apply_spec(&mut self, key: &SpecKey) {
-        match key {
-            SpecKey::Handler { topic, id } => {
-                let name = HandlerName { topic: topic.clone(), handler: id.clone() };
-                let value = self.specs.value(key).cloned();
-                self.apply_handler(&name, value.as_deref());
-            }
-            SpecKey::Deletion { topic } => self.events.drop_topic(topic),
-            SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
-                self.outputs.push_back(Output::DefinitionChanged(key.clone()));
-            }
-            SpecKey::Silence { id } => {
-                let silence = self.specs.value(key).map(|text| serde_json::from_str(text));
-                match silence.transpose() {
-                    Ok(silence) => self.events.set_silence(id, silence),
-                    Err(why) => {
-                        let fields = vec![("silence", id.to_string()), ("reason", why.to_string())];
-                        self.log(Severity::Error, "a replicated silence cannot be read", fields);
-                    }
-                }
-            }
-        }
-    }
-
-    fn apply_handler(&mut self, name: &HandlerName, value: Option<&str>) {
-        let spec = value.map(|text| HandlerSpec::from_json(text.as_bytes()));
-        let put = match spec {
-            None => return self.events.remove_handler(name),
-            Some(spec) => spec.and_then(|spec| self.events.put_handler(name, spec)),
-        };
-        if let Err(why) = put {
-            self.events.remove_handler(name);
-            let fields = vec![("handler", name.to_string()), ("reason", why)];
-            self.log(Severity::Error, "a replicated handler does not work here", fields);
-        }
-    }
-
-    /// Merges states of a peer; returns the keys that changed here.
-    pub(super) fn take_specs(&mut self, states: Vec<(SpecKey, SpecState)>) -> Vec<SpecKey> {
-        let merged = self.specs.merge(states);
-        let Merged { changed, applied, conflicts, refused } = merged;
-        for key in &changed {
+        if merged.changed {
             self.persist_spec(key);
         }
-        for key in &applied {
+        if merged.replaced {
             self.apply_spec(key);
         }
-        self.counters.conflicts += conflicts.len() as u64;
-        for conflict in conflicts {
-            let fields = vec![
-                ("key", conflict.key.to_string()),
-                ("winner", conflict.winner.member.to_string()),
-                ("loser", conflict.loser.member.to_string()),
-                ("lost", lost_kind(&conflict.lost)),
-            ];
-            self.log(Severity::Warn, "an edit lost against a concurrent one", fields);
+        if let Some(Conflict { winner, loser, .. }) = merged.conflict {
+            self.counters.conflicts += 1;
+            // The losing value may contain secrets, so it is not logged.
+            let message = "an edit was overwritten by a concurrent one";
+            self.log(
+                Warn,
+                message,
+                &[("key", key), ("winner", &winner.member), ("loser", &loser.member)],
+            );
         }
-        for (key, why) in refused {
-            let fields = vec![("key", key.to_string()), ("reason", why.to_string())];
-            self.log(Severity::Error, "refused a replicated spec", fields);
-        }
-        if !changed.is_empty() {
-            self.refresh_digests();
-        }
-        changed
     }
 
-    /// Takes over the specs of the cluster that this member joins, and gives those that it brings. They are written anew,
-    /// so that they win against older deletions in the cluster.
-    pub(super) fn join_specs(&mut self, theirs: Vec<(SpecKey, SpecState)>, highest: u64) -> Joined {
-        let known: BTreeSet<SpecKey> = theirs.iter().map(|(key, _)| key.clone()).collect();
-        let own: Vec<(SpecKey, SpecState)> =
-            self.specs.iter().map(|(k, s)| (k.clone(), s.clone())).collect();
-        let (mut brought, mut lost) = (Vec::new(), Vec::new());
-        for (key, state) in own {
-            match (&state.value, known.contains(&key)) {
-                (Some(value), false) => {
-                    let file = state.history.first().and_then(|p| p.file);
-                    brought.push((key, value.clone(), file));
-                }
-                (Some(_), true) => lost.push(key),
-                (None, _) => {}
+    fn persist_spec(&mut self, key: &SpecKey) {
+        self.persist(match self.specs.state(key) {
+            Some(state) => Write::Put(Row::spec(key), encode(&(key, state))),
+            None => Write::Delete(Row::spec(key)),
+        });
+    }
+
+    /// Puts the current value of `key` into effect.
+    pub(super) fn apply_spec(&mut self, key: &SpecKey) {
+        let value = self.specs.value(key).cloned();
+        let result = match key {
+            SpecKey::Handler { topic, id } => self
+                .apply_handler(&HandlerName { topic: topic.clone(), handler: id.clone() }, value),
+            SpecKey::Silence { id } => {
+                let silence = value.map(|json| serde_json::from_str(&json)).transpose();
+                silence
+                    .map(|silence| self.events.set_silence(id, silence))
+                    .map_err(|e| e.to_string())
             }
-        }
-        let dropped = self.drop_specs();
-        self.specs.restore_highest(highest);
-        self.take_specs(theirs);
-        let mut states = Vec::new();
-        for (key, value, file) in brought {
-            let written = self.specs.write(self.now.wall, key.clone(), Some(value), file);
-            if written.is_ok()
-                && let Some(state) = self.specs.state(&key).cloned()
-            {
-                self.persist_spec(&key);
-                self.apply_spec(&key);
-                states.push((key, state));
+            SpecKey::Deletion { topic } => return self.events.drop_topic(topic),
+            SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
+                return self.outputs.push_back(Output::DefinitionChanged(key.clone()));
             }
+        };
+        if let Err(why) = result {
+            self.log(
+                Error,
+                "failed to load a shared definition",
+                &[("key", key), ("reason", &why)],
+            );
         }
-        // What waits for a handler that the cluster has as well is still delivered.
-        for name in
-            dropped.iter().filter(|name| !self.events.handlers.has(name)).collect::<Vec<_>>()
-        {
+    }
+
+    /// Removes the handler if it was deleted or does not compile.
+    fn apply_handler(&mut self, name: &HandlerName, json: Option<Str>) -> Result<(), String> {
+        let put = json
+            .map(|json| self.events.put_handler(name, HandlerSpec::from_json(json.as_bytes())?));
+        if put != Some(Ok(())) {
             self.events.remove_handler(name);
         }
-        for key in &lost {
-            let fields = vec![("key", key.to_string())];
-            self.log(Severity::Warn, "own definition gave way to the cluster's", fields);
-        }
-        Joined { specs: states, lost: lost.len() as u32 }
+        put.unwrap_or(Ok(()))
     }
 
-    /// Drops all specs and the topic handlers made from them.
-    pub(super) fn forget_specs(&mut self) {
-        for name in self.drop_specs() {
-            self.events.remove_handler(&name);
+    /// Adopts the specs of the cluster that this member joins, and returns the ones that it contributes. Those are
+    /// written again, so that their versions are above all of the cluster's.
+    pub(super) fn join_specs(
+        &mut self,
+        theirs: Vec<(SpecKey, SpecState)>,
+        highest: u64,
+    ) -> Vec<(SpecKey, SpecState)> {
+        let empty = Specs::new(self.id, highest.max(self.specs.highest()));
+        let own = std::mem::replace(&mut self.specs, empty);
+        self.specs.expire(self.now.wall);
+        for (key, state) in theirs {
+            self.merge_spec(&key, state);
         }
-        self.specs = Specs::new(self.id);
-    }
-
-    /// Drops all specs and their handlers, but not what waits for these; their names.
-    fn drop_specs(&mut self) -> Vec<HandlerName> {
-        let mut dropped = Vec::new();
-        for key in self.specs.clear() {
-            self.persist(Write::Delete(Row::spec(&key)));
-            match key {
-                SpecKey::Handler { topic, id } => {
-                    let name = HandlerName { topic, handler: id };
-                    self.events.handlers.remove(&name);
-                    dropped.push(name);
+        let mut contributed = Vec::new();
+        for (key, SpecState { value, history, .. }) in own.iter() {
+            let file = history.first().and_then(|past| past.file);
+            if self.specs.state(key).is_some() {
+                if value.is_some() {
+                    self.log(
+                        Warn,
+                        "the cluster's definition replaced the local one",
+                        &[("key", key)],
+                    );
                 }
-                SpecKey::Deletion { .. } => {}
-                _ => self.apply_spec(&key),
+            } else if value.is_some() && self.write_spec(key.clone(), value.clone(), file).is_ok() {
+                contributed.extend(self.specs.row(row_key(key)));
+            } else {
+                self.spec_dropped(key);
             }
         }
-        dropped
+        contributed
     }
 
-    /// The topic handlers that hold, in order of topic and id.
-    pub fn topic_handlers(&self) -> Vec<Arc<HandlerSpec>> {
-        self.specs
-            .handlers()
-            .filter_map(|text| HandlerSpec::from_json(text.as_bytes()).ok().map(Arc::new))
-            .collect()
+    /// Drops all specs after this member has left its cluster. The daemon saves copies.
+    pub(super) fn forget_specs(&mut self) {
+        let old = std::mem::replace(&mut self.specs, Specs::new(self.id, 0));
+        let values =
+            old.iter().filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
+        self.outputs.push_back(Output::SaveSpecs(values.collect()));
+        old.iter().for_each(|(key, _)| self.spec_dropped(key));
     }
 
-    /// The spec of a topic handler.
-    pub fn topic_handler(&self, topic: &str, id: &str) -> Option<Arc<HandlerSpec>> {
-        let key = SpecKey::handler(topic, id);
-        let text = self.specs.value(&key)?;
-        HandlerSpec::from_json(text.as_bytes()).ok().map(Arc::new)
+    fn spec_dropped(&mut self, key: &SpecKey) {
+        self.persist_spec(key);
+        if !matches!(key, SpecKey::Deletion { .. }) {
+            self.apply_spec(key);
+        }
     }
 
-    /// Deletes silences that are over for long.
+    /// Deletes the silences that expired long ago.
     pub(super) fn collect_silences(&mut self) {
-        let silences = self.events.lines.silences.iter();
-        let old = silences.filter(|silence| self.now.wall.since(silence.end) > SILENCE_AGE);
-        let keys: Vec<SpecKey> =
-            old.map(|silence| SpecKey::Silence { id: silence.id.as_str().into() }).collect();
-        // On a disk that takes nothing they stay until the next time.
-        let _ = self.share(keys.into_iter().map(|key| (key, None)).collect());
+        let old = self.silences().filter(|silence| self.now.wall.since(silence.end) > SILENCE_AGE);
+        let deletions =
+            old.map(|silence| (SpecKey::Silence { id: silence.id.as_str().into() }, None));
+        // A failure is logged, and the next round tries again.
+        let _ = self.share(deletions.collect());
     }
 
-    /// Forgets tombstones that all members know.
+    /// Drops the expired tombstones that all members have.
     pub(super) fn collect_tombstones(&mut self) {
-        let roster: BTreeSet<MemberId> =
-            self.gossip.roster().live_members().map(|(id, _)| *id).collect();
-        let gone = self.specs.collect_tombstones(self.now.wall, &roster);
-        if gone.is_empty() {
-            return;
+        let dropped = self.specs.collect_tombstones(self.now.wall, &self.peer_ids());
+        if !dropped.is_empty() {
+            // The highest version must outlive the tombstones.
+            self.persist_identity();
         }
-        // The counter must outlive the tombstones.
-        self.persist_identity();
-        for key in gone {
-            self.persist(Write::Delete(Row::spec(&key)));
+        for key in &dropped {
+            self.persist_spec(key);
         }
-        self.refresh_digests();
-    }
-
-    pub(super) fn rewrite(&mut self, ticket: Ticket, records: &[Vec<u8>]) {
-        for bytes in records {
-            if let Some(kept) = self.events.kept(bytes) {
-                self.persist(Write::Journal(kept));
-            }
-        }
-        self.complete(ticket, Ok(Done::Ok));
-    }
-}
-
-/// The kind of a lost spec: options may hold secrets and stay out of logs.
-fn lost_kind(lost: &Lost) -> String {
-    match lost {
-        Lost::Deletion => "a deletion".into(),
-        Lost::Elsewhere => "not known here".into(),
-        Lost::Value(text) => HandlerSpec::from_json(text.as_bytes())
-            .map_or_else(|_| "another definition".into(), |spec| spec.kind),
     }
 }

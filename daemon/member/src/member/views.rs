@@ -1,151 +1,154 @@
-//! What a member tells of itself; nothing here changes anything.
+//! Read-only access to a member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Event, Handler, HandlerName, Topics};
-use dedup::Cluster as _;
+use alert::{Event, Handler, HandlerName, HandlerSpec, Topics};
+use dedup::{Cluster as _, PendingEvent};
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
-use rpc::ClusterState;
+use rpc::{ClusterState, SpecKey};
 
 use super::Member;
 use crate::counters::Counters;
 use crate::persist::WriteNumber;
-use crate::specs::MAX_CONFLICTS;
+use crate::specs::Specs;
 use crate::view::{
-    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, TopicView,
+    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, TaskRun, TaskView,
+    TopicView,
 };
 
+/// Maximum number of conflicts in a [`ClusterView`].
+const MAX_CONFLICTS: usize = 100;
+
 impl Member {
-    /// This member's id.
     pub fn id(&self) -> MemberId {
         self.id
     }
 
-    /// The boot generation of this start.
     pub fn boot(&self) -> BootGeneration {
-        self.membership.own().boot
+        self.membership.identity.boot
     }
 
-    /// The cluster it is in.
     pub fn cluster(&self) -> ClusterId {
-        self.membership.own().cluster
+        self.membership.identity.cluster
     }
 
-    /// Where others reach its RPC port.
+    /// The advertised RPC address.
     pub fn rpc_address(&self) -> &Str {
         &self.config.addresses.rpc
     }
 
-    /// The cluster's own key.
+    /// The cluster's generated key.
     pub fn key(&self) -> &Key {
-        &self.membership.own().key
+        &self.membership.identity.key
     }
 
-    /// Whether it was removed from a cluster at any time.
+    /// True if it was ever removed from a cluster.
     pub fn was_removed(&self) -> bool {
-        self.membership.own().epoch > 0
+        self.membership.identity.epoch > 0
     }
 
-    /// Whether that is a cluster that `member add` made.
     pub fn state(&self) -> ClusterState {
-        self.membership.own().state
+        self.membership.identity.state
     }
 
-    /// Whether others may join it: it does not wait to join others itself, and was not removed from them.
+    /// True if others may join it. False while it waits to join a cluster itself, and after a removal.
     pub fn has_cluster(&self) -> bool {
         self.state() == ClusterState::Initialized
             || !(self.readiness() == Readiness::Joining || self.was_removed())
     }
 
-    /// Whether it takes its full part.
     pub fn readiness(&self) -> Readiness {
         self.membership.readiness()
     }
 
-    /// The last write so far: an answer that must not run ahead of the disk waits for it, see
-    /// [`crate::Command::Barrier`].
     pub fn last_write(&self) -> WriteNumber {
-        self.gate.last()
+        self.gate.written
     }
 
-    /// Outputs that wait for a write.
+    /// The number of outputs that wait for a write.
     pub fn waiting(&self) -> usize {
-        self.gate.held()
+        self.gate.held.len()
     }
 
-    /// True when all that was written is durable.
+    /// True if all writes are durable.
     pub fn is_settled(&self) -> bool {
         self.gate.is_settled()
     }
 
-    /// Topics with their event states.
     pub fn topics(&self) -> &Topics {
         &self.events.topics
     }
 
-    /// A compiled handler, replicated or of a script.
+    /// Returns a compiled topic handler or inline handler.
     pub fn handler(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
         self.events.handlers.get(name)
     }
 
-    /// The handlers of a topic, replicated or of a script: those that send something out, then the others.
+    /// The compiled handlers of a topic, ordered by id.
     pub fn handlers_of(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
         self.events.handlers.of_topic(topic)
     }
 
-    /// Events that wait here for their handlers.
-    pub fn pending(&self) -> impl Iterator<Item = dedup::Status> + '_ {
-        self.events.dedup.waiting()
+    /// The definitions of all topic handlers, ordered by topic and id.
+    pub fn topic_handlers(&self) -> Vec<Arc<HandlerSpec>> {
+        self.specs.handlers().filter_map(parse_handler).collect()
     }
 
-    /// How many there are.
-    pub fn pending_count(&self) -> usize {
-        self.events.dedup.waiting_count()
+    pub fn topic_handler(&self, topic: &str, id: &str) -> Option<Arc<HandlerSpec>> {
+        parse_handler(self.specs.value(&SpecKey::handler(topic, id))?)
     }
 
-    /// Whether no other member is to try after this one to hand an event over.
-    pub fn is_last_in_line(&self, event: &Event) -> bool {
-        self.events.lines.line(event).last().is_none_or(|last| *last == self.id)
-    }
-
-    /// Queues (event ids by handler) of which it is known how far they are done.
-    pub fn done_count(&self) -> usize {
-        self.events.dedup.done_count()
-    }
-
-    /// Event ids whose state is known.
-    pub fn state_count(&self) -> usize {
-        self.events.states.len()
-    }
-
-    /// Number of topic handlers.
+    /// The number of topic handlers.
     pub fn handler_count(&self) -> usize {
         self.specs.handlers().count()
     }
 
-    /// Digests of everything replicated; equal on members that agree.
+    /// The events that wait for their handlers on this member.
+    pub fn pending(&self) -> impl Iterator<Item = PendingEvent> + '_ {
+        self.events.dedup.waiting()
+    }
+
+    pub fn pending_count(&self) -> usize {
+        self.events.dedup.waiting_count()
+    }
+
+    /// True if no other member comes after this one in the event's delivery order.
+    pub fn is_last_in_order(&self, event: &Event) -> bool {
+        self.events.order.order(event).last().is_none_or(|last| *last == self.id)
+    }
+
+    /// The number of queues with a known position.
+    pub fn done_count(&self) -> usize {
+        self.events.dedup.done_count()
+    }
+
+    /// The number of event ids with a known state.
+    pub fn state_count(&self) -> usize {
+        self.events.states.len()
+    }
+
+    /// The digests of the roster and of the shared tables.
     pub fn agreement(&self) -> (u128, rpc::Digests) {
         (self.gossip.roster().digest(), self.digests())
     }
 
-    /// The silences, by id; those that are over among them.
+    /// All silences, including expired ones, ordered by id.
     pub fn silences(&self) -> impl Iterator<Item = &alert::Silence> {
-        self.events.lines.silences.iter()
+        self.events.order.silences.iter()
     }
 
-    /// Until when no handler gets an event.
+    /// The end of the silence that currently holds the event back.
     pub fn silenced_until(&self, event: &Event) -> Option<Time> {
-        self.events.lines.silenced_until(event)
+        self.events.order.silenced_until(event)
     }
 
-    /// The roster.
     pub fn roster(&self) -> &gossip::Roster {
         self.gossip.roster()
     }
 
-    /// The other members, for calls that do not concern the machine.
+    /// The other members, for calls that the daemon makes itself.
     pub fn others(&self) -> Vec<Callee> {
         let others = self.gossip.roster().live_members().filter(|(id, _)| **id != self.id);
         let callee = |(id, entry): (&MemberId, &gossip::Entry)| Callee {
@@ -157,21 +160,30 @@ impl Member {
         others.map(callee).collect()
     }
 
-    /// The replicated map of handlers, topic deletions, and shared tasks and templates.
-    pub fn specs(&self) -> &crate::specs::Specs {
+    pub fn specs(&self) -> &Specs {
         &self.specs
     }
 
-    /// Pending events and what became of others, per handler.
+    /// The delivery counters of each handler.
     pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, alert::DeliveryCounters)> {
         self.events.delivery.counters()
     }
 
-    /// What was counted since the start.
+    /// True if the task runs on that member, as far as this one knows.
+    pub fn runs_on(&self, task: &str, member: MemberId) -> bool {
+        self.events.order.task(member, task).is_some()
+    }
+
+    /// True if this is the member that writes the task's output points.
+    pub fn writes_points_of(&self, task: &str) -> bool {
+        self.readiness() != Readiness::Joining
+            && self.events.order.writer_of(task).is_none_or(|writer| writer == self.id)
+    }
+
     pub fn counters(&self) -> Counters {
         Counters {
             unremembered: self.events.topics.overflowed(),
-            forgotten: self.events.topics.forgotten() + self.events.states.forgotten(),
+            forgotten: self.events.topics.forgotten() + self.events.states.forgotten,
             events: self.events.counters.clone(),
             gossip: self.gossip.counters().clone(),
             dedup: self.events.dedup.counters().clone(),
@@ -179,35 +191,24 @@ impl Member {
         }
     }
 
-    /// What `GET /kapacitor/v1/cluster` shows.
     pub fn cluster_view(&self) -> ClusterView {
-        let now = self.now.elapsed;
-        let own = self.digests();
+        let (now, own, ready) = (self.now.elapsed, self.digests(), self.membership.is_ready());
         let members = self.gossip.members().into_iter().map(|seen| {
-            let me = seen.id == self.id;
-            let peer = self.peers.get(&seen.id);
-            let boot = if me { Some(self.boot()) } else { seen.boot };
+            let (is_me, peer) = (seen.id == self.id, self.peers.get(&seen.id));
             let sync = peer.and_then(|peer| {
-                let equal = peer.is_equal(&own);
-                Some(PeerSync { ago: now.saturating_sub(peer.synced?), equal })
+                let equal = peer.digests.is_some_and(|theirs| peer.sync.is_healthy(&own, &theirs));
+                Some(PeerSync { ago: now.saturating_sub(peer.sync.ended?), equal })
             });
+            let release = peer.and_then(|peer| peer.release.clone());
             MemberView {
                 id: seen.id,
                 addresses: seen.entry.addresses,
                 roles: seen.entry.roles,
                 status: seen.status,
                 since: now.saturating_sub(seen.since),
-                release: if me {
-                    Some(self.config.release.clone())
-                } else {
-                    peer.and_then(|peer| peer.release.clone())
-                },
-                ready: if me {
-                    self.membership.is_ready()
-                } else {
-                    self.peer_is_ready(seen.id, boot)
-                },
-                boot,
+                release: if is_me { Some(self.config.release.clone()) } else { release },
+                ready: if is_me { ready } else { self.peer_is_ready(seen.id, seen.boot) },
+                boot: if is_me { Some(self.boot()) } else { seen.boot },
                 unheard: self.gossip.is_unheard(now, &seen.id),
                 sync,
             }
@@ -217,44 +218,55 @@ impl Member {
             cluster: self.cluster(),
             member: self.id,
             release: self.config.release.clone(),
-            ready: self.membership.is_ready(),
+            ready,
             now: self.now.wall,
             members: members.collect(),
             conflicts: self.specs.conflicts().take(MAX_CONFLICTS).collect(),
         }
     }
 
-    /// Topics with their owners: those with pending events first, then by name; at most `limit`.
+    /// Returns up to `limit` topics: first those with pending events, then the rest, each group ordered by name.
     pub fn topics_view(&self, limit: usize) -> Cut<TopicView> {
         let mut pending: BTreeMap<Str, usize> = BTreeMap::new();
-        for waiting in self.events.dedup.waiting() {
+        for waiting in self.pending() {
             *pending.entry(waiting.event.topic.clone()).or_default() += 1;
         }
-        let mut names: BTreeSet<&str> = pending.keys().map(|topic| &**topic).collect();
-        names.extend(self.events.topics.names().map(|topic| &**topic));
-        let total = names.len();
-        let waits = |topic: &str| pending.get(topic).copied().unwrap_or_default();
-        let (busy, idle): (Vec<&str>, Vec<&str>) =
-            names.into_iter().partition(|topic| waits(topic) > 0);
-        let most = if self.config.redundancy == 0 { usize::MAX } else { self.config.redundancy };
-        let view = |topic: &str| {
-            let mut owners = self.events.lines.of_topic(topic);
-            owners.truncate(most);
-            TopicView { topic: topic.into(), owners, pending: waits(topic) }
+        let idle: BTreeSet<&Str> =
+            self.topics().names().filter(|t| !pending.contains_key(*t)).collect();
+        let total = pending.len() + idle.len();
+        let view = |topic: &Str| {
+            let mut owners = self.events.order.of_topic(topic);
+            if self.config.redundancy > 0 {
+                owners.truncate(self.config.redundancy);
+            }
+            TopicView {
+                topic: topic.clone(),
+                owners,
+                pending: pending.get(topic).map_or(0, |n| *n),
+            }
         };
-        Cut { shown: busy.into_iter().chain(idle).take(limit).map(view).collect(), total }
+        Cut { shown: pending.keys().chain(idle).take(limit).map(view).collect(), total }
     }
 
-    /// How what is replicated stands here.
-    pub fn replication_view(&self) -> ReplicationView {
-        ReplicationView {
-            specs: self.specs.entries(),
-            states: self.events.states.len(),
-            done: self.events.dedup.done_count(),
-            pending: self.events.dedup.waiting_count(),
-            syncs: self.counters.syncs,
-            syncs_failed: self.counters.syncs_failed,
-            conflicts: self.counters.conflicts,
-        }
+    /// Returns up to `limit` of the tasks that run on any member, ordered by id.
+    pub fn tasks_view(&self, limit: usize) -> Cut<TaskView> {
+        let tasks = &self.events.order.tasks;
+        let shown = tasks.iter().take(limit).map(|(id, instances)| {
+            let runs =
+                instances.iter().map(|(id, task)| TaskRun { member: *id, ready: task.ready });
+            TaskView { id: id.clone(), runs: runs.collect() }
+        });
+        Cut { shown: shown.collect(), total: tasks.len() }
     }
+
+    pub fn replication_view(&self) -> ReplicationView {
+        let Counters { syncs, syncs_failed, conflicts, .. } = self.counters;
+        let (specs, states) = (self.specs.iter().len(), self.state_count());
+        let (done, pending) = (self.done_count(), self.pending_count());
+        ReplicationView { specs, states, done, pending, syncs, syncs_failed, conflicts }
+    }
+}
+
+fn parse_handler(json: &Str) -> Option<Arc<HandlerSpec>> {
+    HandlerSpec::from_json(json.as_bytes()).ok().map(Arc::new)
 }

@@ -1,4 +1,6 @@
-//! Laws of the map against a naive model, and the rules of files, conflicts and tombstones.
+//! Properties of the table, checked against a naive model, and the rules for files, conflicts and tombstones.
+
+use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
@@ -17,14 +19,23 @@ fn write(s: &mut Specs, id: &str, value: Option<&str>, file: Option<u64>) -> Sta
 }
 
 fn all(s: &Specs) -> Vec<(SpecKey, SpecState)> {
-    s.iter().map(|(k, v)| (k.clone(), v.clone())).collect()
+    s.to_vec()
 }
 
-fn sync(from: &Specs, to: &mut Specs) -> Merged {
-    to.merge(all(from))
+fn sync(from: &Specs, to: &mut Specs) -> Vec<Merged> {
+    from.iter().map(|(key, state)| to.merge(key, state.clone()).expect("valid")).collect()
 }
 
-/// A write in a random history: who, which key, what, from a file; or a merge between two members.
+/// Syncs, and returns the new conflicts.
+fn conflicts(from: &Specs, to: &mut Specs) -> Vec<Conflict> {
+    sync(from, to).into_iter().filter_map(|merged| merged.conflict).collect()
+}
+
+fn empty(n: u8) -> Specs {
+    Specs::new(member(n), 0)
+}
+
+/// A step of a random history: a write, or a merge between two members.
 #[derive(Clone, Debug)]
 enum Step {
     Write { who: usize, key: u8, value: Option<u8>, file: Option<u8> },
@@ -40,7 +51,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn run(steps: &[Step]) -> Vec<Specs> {
-    let mut members: Vec<Specs> = (0..3).map(|n| Specs::new(member(n))).collect();
+    let mut members: Vec<Specs> = (0..3).map(empty).collect();
     for s in steps {
         match s {
             Step::Write { who, key, value, file } => {
@@ -53,8 +64,8 @@ fn run(steps: &[Step]) -> Vec<Specs> {
                 );
             }
             Step::Sync { from, to } => {
-                let states = all(&members[*from]);
-                members[*to].merge(states);
+                let from = members[*from].clone();
+                sync(&from, &mut members[*to]);
             }
         }
     }
@@ -74,15 +85,15 @@ proptest! {
             all(&join(&m[0], &join(&m[1], &m[2])))
         );
         let mut twice = m[0].clone();
-        prop_assert!(sync(&m[0], &mut twice).changed.is_empty());
+        prop_assert!(sync(&m[0], &mut twice).iter().all(|merged| !merged.changed));
         prop_assert_eq!(all(&twice), all(&m[0]));
     }
 
     #[test]
-    fn what_lost_is_the_latest_write_that_the_writer_of_what_holds_had_not_seen(
+    fn the_loser_is_the_latest_write_that_the_winner_had_not_seen(
         steps in prop::collection::vec(step(), 0..12)
     ) {
-        // So few steps that no history is cut: the naive map knows all.
+        // With this few steps no history is truncated, so the naive model knows everything.
         let mut known: Vec<BTreeMap<SpecKey, BTreeSet<Stamp>>> = vec![BTreeMap::new(); 3];
         let mut writes: BTreeMap<(SpecKey, Stamp), (Option<Str>, BTreeSet<Stamp>)> = BTreeMap::new();
         for (at, step) in steps.iter().enumerate() {
@@ -116,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn the_highest_stamp_holds_as_in_a_naive_map(steps in prop::collection::vec(step(), 0..60)) {
+    fn the_highest_stamp_wins_as_in_a_naive_map(steps in prop::collection::vec(step(), 0..60)) {
         let m = run(&steps);
         let mut naive: BTreeMap<SpecKey, (Stamp, Option<Str>)> = BTreeMap::new();
         for (k, s) in m.iter().flat_map(all) {
@@ -133,39 +144,40 @@ proptest! {
     }
 
     #[test]
-    fn equal_maps_have_equal_digests_and_differing_buckets_suffice(steps in prop::collection::vec(step(), 0..60)) {
+    fn equal_tables_have_equal_digests_and_row_hashes(steps in prop::collection::vec(step(), 0..60)) {
         let mut m = run(&steps);
-        let differing: BTreeSet<u8> = m[0].differing(m[1].digest().buckets()).into_iter().collect();
-        let (there, back) = (m[0].in_buckets(&differing), m[1].in_buckets(&differing));
-        m[1].merge(there);
-        m[0].merge(back);
+        let (first, second) = (m[0].clone(), m[1].clone());
+        prop_assert_eq!(all(&first) == all(&second), first.digest() == second.digest());
+        sync(&first, &mut m[1]);
+        sync(&second, &mut m[0]);
+        prop_assert!(m[0].hashes_from(0).eq(m[1].hashes_from(0)));
         prop_assert_eq!(all(&m[0]), all(&m[1]));
-        prop_assert_eq!(m[0].digest().root(), m[1].digest().root());
+        prop_assert_eq!(m[0].digest(), m[1].digest());
     }
 }
 
 #[test]
 fn concurrent_edits_converge_and_every_member_names_the_loser() {
-    let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
-    let (mut late, mut apart) = (Specs::new(member(3)), Specs::new(member(4)));
+    let (mut a, mut b) = (empty(1), empty(2));
+    let (mut late, mut apart) = (empty(3), empty(4));
     write(&mut a, "h", Some("base"), None);
-    assert!(sync(&a, &mut b).conflicts.is_empty());
+    assert!(conflicts(&a, &mut b).is_empty());
     sync(&a, &mut apart);
     let loser = write(&mut a, "h", Some("left"), None);
     let winner = write(&mut b, "h", Some("right"), None);
     let named = |lost| [Conflict { key: handler("h"), winner, loser, lost }];
     sync(&a, &mut apart);
-    assert_eq!(sync(&b, &mut a).conflicts, named(Lost::Value("left".into())));
-    assert_eq!(sync(&a, &mut b).conflicts, named(Lost::Elsewhere), "b never had the text");
-    assert_eq!(sync(&a, &mut late).conflicts, named(Lost::Elsewhere), "nor who had nothing");
-    assert_eq!(sync(&b, &mut apart).conflicts, named(Lost::Value("left".into())));
+    assert_eq!(conflicts(&b, &mut a), named(Some("left".into())));
+    assert_eq!(conflicts(&a, &mut b), named(None), "b never had the text");
+    assert_eq!(conflicts(&a, &mut late), named(None), "nor did the new member");
+    assert_eq!(conflicts(&b, &mut apart), named(Some("left".into())));
     for s in [&a, &b, &late, &apart] {
         assert_eq!(s.value(&handler("h")).map(|v| &**v), Some("right"));
         assert_eq!(s.conflicts().count(), 1);
-        assert_eq!(s.digest().root(), a.digest().root());
+        assert_eq!(s.digest(), a.digest());
     }
     for from in [&a.clone(), &late.clone()] {
-        assert!(sync(from, &mut b).conflicts.is_empty(), "told once");
+        assert!(conflicts(from, &mut b).is_empty(), "reported once");
     }
     write(&mut b, "h", Some("both"), None);
     sync(&b, &mut a);
@@ -173,25 +185,25 @@ fn concurrent_edits_converge_and_every_member_names_the_loser() {
 }
 
 #[test]
-fn what_a_concurrent_edit_lost_is_named_by_kind() {
+fn a_conflict_has_the_losing_value() {
     for (left, right, lost) in [
-        (None, Some("right"), Some(Lost::Deletion)),
-        (Some("left"), None, Some(Lost::Value("left".into()))),
+        (None, Some("right"), Some(None)),
+        (Some("left"), None, Some(Some("left".into()))),
         (Some("same"), Some("same"), None),
         (None, None, None),
     ] {
-        let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
+        let (mut a, mut b) = (empty(1), empty(2));
         write(&mut a, "h", left, None);
         write(&mut b, "h", right, None);
-        let found = sync(&b, &mut a).conflicts.into_iter().next().map(|conflict| conflict.lost);
+        let found = conflicts(&b, &mut a).into_iter().next().map(|conflict| conflict.lost);
         assert_eq!(found, lost, "{left:?} against {right:?}");
     }
 }
 
 #[test]
-fn an_edit_made_after_the_other_was_seen_is_no_conflict() {
-    let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
-    let mut far = Specs::new(member(3));
+fn an_edit_made_after_the_other_was_seen_is_not_a_conflict() {
+    let (mut a, mut b) = (empty(1), empty(2));
+    let mut far = empty(3);
     write(&mut a, "h", Some("one"), None);
     sync(&a, &mut far);
     for n in 0..5 {
@@ -200,7 +212,7 @@ fn an_edit_made_after_the_other_was_seen_is_no_conflict() {
         sync(&b, &mut a);
         write(&mut a, "h", Some(&format!("a{n}")), None);
     }
-    assert!(sync(&a, &mut far).conflicts.is_empty());
+    assert!(conflicts(&a, &mut far).is_empty());
 }
 
 fn file(hash: u64, before: Option<SeenFile>) -> SpecFile {
@@ -208,15 +220,15 @@ fn file(hash: u64, before: Option<SeenFile>) -> SpecFile {
 }
 
 #[test]
-fn a_file_that_is_back_to_what_it_was_holds_again_and_a_late_one_does_not() {
+fn a_reverted_file_is_loaded_again_and_an_outdated_one_is_not() {
     use SeenFile::{Content, Gone};
-    let mut a = Specs::new(member(1));
+    let mut a = empty(1);
     let key = handler("h");
     write(&mut a, "h", Some("one"), Some(1));
     write(&mut a, "h", Some("two"), Some(2));
     assert_eq!(a.file_verdict(&key, file(1, Some(Content(2)))), FileVerdict::Load);
     write(&mut a, "h", Some("by hand"), None);
-    // Another member comes to the second only now, and to the first again.
+    // Another member sees the second version only now, and then the first one again.
     assert_eq!(a.file_verdict(&key, file(2, Some(Content(1)))), FileVerdict::Replaced);
     assert_eq!(a.file_verdict(&key, file(1, Some(Content(2)))), FileVerdict::Load);
     write(&mut a, "h", None, None);
@@ -226,7 +238,7 @@ fn a_file_that_is_back_to_what_it_was_holds_again_and_a_late_one_does_not() {
 
 #[test]
 fn a_file_is_loaded_once_and_never_over_what_replaced_it() {
-    let mut a = Specs::new(member(1));
+    let mut a = empty(1);
     let key = handler("h");
     assert_eq!(a.file_verdict(&key, file(7, None)), FileVerdict::Load);
     write(&mut a, "h", Some("from file"), Some(7));
@@ -244,7 +256,7 @@ fn a_file_is_loaded_once_and_never_over_what_replaced_it() {
 
 #[test]
 fn a_file_that_lost_a_concurrent_edit_is_not_loaded_again() {
-    let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
+    let (mut a, mut b) = (empty(1), empty(2));
     write(&mut a, "h", Some("a"), Some(1));
     write(&mut b, "h", Some("b"), Some(2));
     sync(&b, &mut a);
@@ -257,70 +269,71 @@ fn a_file_that_lost_a_concurrent_edit_is_not_loaded_again() {
 
 #[test]
 fn a_tombstone_waits_for_its_age_and_for_every_roster_member() {
-    let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
+    let (mut a, mut b) = (empty(1), empty(2));
     write(&mut a, "h", Some("x"), None);
     sync(&a, &mut b);
     write(&mut a, "h", None, None);
-    let roster = BTreeSet::from([member(1), member(2)]);
+    let roster = [member(2)];
     let after = |hours| Time(Duration::from_hours(hours).as_nanos() as i64);
-    a.note_peer_root(member(2), b.digest().root());
+    a.note_peer_digest(member(2), b.digest());
     assert!(a.collect_tombstones(after(24), &roster).is_empty(), "b has the handler still");
     sync(&a, &mut b);
-    assert!(b.value(&handler("h")).is_none(), "it is told what is in no digest any more");
+    assert!(b.value(&handler("h")).is_none(), "an expired tombstone still reaches it");
     assert!(b.collect_tombstones(after(23), &roster).is_empty(), "it is not old enough");
-    b.age(after(24));
-    a.note_peer_root(member(2), b.digest().root());
+    b.expire(after(24));
+    a.note_peer_digest(member(2), b.digest());
     assert_eq!(a.collect_tombstones(after(24), &roster), [handler("h")]);
-    assert_eq!(a.digest().root(), Digest::default().root());
+    assert_eq!(a.digest(), 0);
     assert!(a.highest() >= 2, "the version counter never goes back");
 }
 
 #[test]
 fn members_that_forget_a_tombstone_one_after_the_other_do_not_bring_it_back() {
-    let (mut a, mut b) = (Specs::new(member(1)), Specs::new(member(2)));
+    let (mut a, mut b) = (empty(1), empty(2));
     write(&mut a, "h", None, None);
     sync(&a, &mut b);
-    let roster = BTreeSet::from([member(1), member(2)]);
+    let roster = [member(1), member(2)];
     let later = Time(Duration::from_hours(25).as_nanos() as i64);
     for specs in [&mut a, &mut b] {
-        specs.age(later);
-        specs.note_peer_root(member(1), Digest::default().root());
-        specs.note_peer_root(member(2), Digest::default().root());
+        specs.expire(later);
+        specs.note_peer_digest(member(1), 0);
+        specs.note_peer_digest(member(2), 0);
     }
     assert_eq!(a.collect_tombstones(later, &roster).len(), 1);
-    assert_eq!(a.digest().root(), b.digest().root(), "nothing differs, so nothing is sent");
+    assert_eq!(a.digest(), b.digest(), "nothing differs, so nothing is sent");
     assert_eq!(b.collect_tombstones(later, &roster).len(), 1);
-    assert_eq!((a.entries(), b.entries()), (0, 0));
+    assert_eq!((a.iter().len(), b.iter().len()), (0, 0));
 }
 
 #[test]
-fn a_name_has_its_limit_and_counts_as_the_texts_do() {
-    let mut specs = Specs::new(member(1));
+fn names_are_limited_and_count_towards_the_total_size() {
+    let mut specs = empty(1);
     let mut write = |name: String| specs.write(Time(0), handler(&name), None, None);
-    assert!(matches!(write("h".repeat(2_000)), Err(Refused::LongName(_))));
+    assert!(matches!(write("h".repeat(2_000)), Err(SpecError::LongName(_))));
     let long = |n: usize| format!("{n:0>1000}");
     let refused = (0..MAX_KEYS).find_map(|n| write(long(n)).err());
-    assert_eq!(refused, Some(Refused::TooMuch));
+    assert_eq!(refused, Some(SpecError::TooMuch));
 }
 
 #[test]
-fn so_many_handlers_are_kept_and_no_more() {
-    let mut specs = Specs::new(member(1));
+fn the_number_of_specs_is_limited() {
+    let mut specs = empty(1);
     for n in 0..MAX_KEYS {
         write(&mut specs, &format!("h{n}"), Some("{}"), None);
     }
     let wall = Time(0);
     let one_more = specs.write(wall, handler("more"), Some("{}".into()), None);
-    assert_eq!(one_more, Err(Refused::Full));
+    assert_eq!(one_more, Err(SpecError::Full));
     assert!(specs.write(wall, handler("h0"), None, None).is_ok(), "known ones may be changed");
-    let mut other = Specs::new(member(2));
+    let mut other = empty(2);
     write(&mut other, "theirs", Some("{}"), None);
-    assert_eq!(specs.merge(all(&other)).refused, [(handler("theirs"), Refused::Full)]);
+    let (key, state) = all(&other).remove(0);
+    assert_eq!(specs.merge(&key, state), Err(SpecError::Full));
 }
 
 #[test]
 fn damaged_or_hostile_states_are_refused_by_name() {
-    let mut a = Specs::new(member(1));
+    let mut a = empty(1);
     let state = |version, value: Option<Str>| SpecState {
         stamp: Stamp { version, member: member(9) },
         value,
@@ -328,13 +341,10 @@ fn damaged_or_hostile_states_are_refused_by_name() {
         history: vec![],
         lost: None,
     };
-    let merged = a.merge([
-        (handler("v"), state(u64::MAX, None)),
-        (handler("big"), state(1, Some("x".repeat(MAX_VALUE_BYTES + 1).into()))),
-        (handler("ok"), state(3, Some("fine".into()))),
-    ]);
-    assert_eq!(merged.applied, [handler("ok")]);
-    assert_eq!(merged.refused.len(), 2);
+    assert_eq!(a.merge(&handler("v"), state(u64::MAX, None)), Err(SpecError::Version(u64::MAX)));
+    let big = state(1, Some("x".repeat(MAX_VALUE_BYTES + 1).into()));
+    assert_eq!(a.merge(&handler("big"), big), Err(SpecError::TooLarge(MAX_VALUE_BYTES + 1)));
+    assert!(a.merge(&handler("ok"), state(3, Some("fine".into()))).is_ok_and(|m| m.replaced));
     assert_eq!(a.highest(), 3);
     assert_eq!(write(&mut a, "ok", None, None).version, 4);
 }

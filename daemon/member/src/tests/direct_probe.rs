@@ -1,4 +1,4 @@
-//! Whose process is gone is known at once; who only seems to be gone is not given up twice.
+//! A dead process is detected at once. A member that only seems dead is not declared down twice.
 
 use std::time::Duration;
 
@@ -27,14 +27,14 @@ fn a_process_that_ended_is_known_to_all_as_soon_as_one_connection_breaks() {
     hang_up(&mut world, 0, 2);
     world.run(SOON);
     assert_eq!(status(&world, 0, 2), Status::Failed);
-    assert_eq!(status(&world, 1, 2), Status::Failed, "told at once");
+    assert_eq!(status(&world, 1, 2), Status::Failed, "pushed at once");
     world.start(2);
     world.run(Duration::from_secs(8));
     assert_eq!(status(&world, 0, 2), Status::Alive);
 }
 
 #[test]
-fn a_connection_that_breaks_on_the_way_is_no_verdict() {
+fn a_broken_connection_alone_proves_nothing() {
     let mut world = World::cluster(3);
     hang_up(&mut world, 0, 2);
     world.run(SOON);
@@ -42,7 +42,7 @@ fn a_connection_that_breaks_on_the_way_is_no_verdict() {
     world.cut.extend([(0, 2), (2, 0)]);
     hang_up(&mut world, 0, 2);
     world.run(Duration::from_secs(3));
-    assert_eq!(status(&world, 0, 2), Status::Alive, "whether it answers cannot be seen from here");
+    assert_eq!(status(&world, 0, 2), Status::Alive, "a timeout alone proves nothing");
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_member_that_lives_behind_a_port_that_is_refused_is_given_up_once() {
 }
 
 #[test]
-fn a_suspect_whose_host_says_nothing_is_given_up_before_its_time_to_refute_is_over() {
+fn a_suspect_whose_host_does_not_respond_is_declared_down_early() {
     const MEMBERS: usize = 40;
     let mut world = World::cluster(MEMBERS);
     world.cut.extend((1..MEMBERS).flat_map(|n| [(0, n), (n, 0)]));

@@ -1,4 +1,4 @@
-//! What members record of an alert.
+//! The history records of an alert.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn recorded(world: &World, n: usize) -> Vec<DeliveryState> {
 }
 
 #[test]
-fn the_one_that_sends_records_how_it_went_and_the_others_who_did() {
+fn the_sender_records_the_outcome_and_the_others_record_the_sender() {
     let failed = |retryable| Outcome::Failed { retryable, text: "no".to_owned() };
     for (outcome, end, reason) in [(Outcome::Delivered, Sent, ""), (failed(false), Refused, "no")] {
         let mut world = World::cluster(3);
@@ -44,7 +44,7 @@ fn the_one_that_sends_records_how_it_went_and_the_others_who_did() {
 }
 
 #[test]
-fn what_no_handler_gets_is_recorded_with_the_reason() {
+fn an_event_that_no_handler_gets_is_recorded_with_the_reason() {
     let mut world = World::new(1);
     world.raise(&[0], "cpu", "a", 1);
     assert_eq!(recorded(&world, 0), [Unhandled]);

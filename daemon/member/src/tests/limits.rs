@@ -1,4 +1,4 @@
-//! What grows with what others send or do, and where it ends.
+//! Limits on everything that grows with the activity of other members.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::{Command, Input, Raise, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// An event whose message has so many bytes.
+/// An event with a message of this size.
 fn long(topic: &str, id: &str, bytes: usize) -> Event {
     let mut event = event(topic, id, 1);
     Arc::make_mut(&mut event.body).message = "x".repeat(bytes).into();
@@ -51,7 +51,7 @@ fn states_that_no_call_could_carry_at_once_reach_everyone_in_pages() {
     };
     raise(&mut world, 0..40);
     world.run(5 * SECOND);
-    assert_eq!(known(&world), 40, "told at once");
+    assert_eq!(known(&world), 40, "pushed at once");
     world.kill(1);
     raise(&mut world, 40..80);
     world.start(1);
@@ -60,7 +60,7 @@ fn states_that_no_call_could_carry_at_once_reach_everyone_in_pages() {
 }
 
 #[test]
-fn many_tasks_that_start_together_are_told_in_few_calls() {
+fn many_tasks_that_start_together_are_pushed_in_few_calls() {
     let mut world = World::cluster(2);
     let before = world.member(0).counters().calls_out;
     for n in 0..500 {
@@ -80,7 +80,7 @@ fn many_tasks_that_start_together_are_told_in_few_calls() {
 }
 
 #[test]
-fn an_event_comes_to_each_topic_once_however_many_ways_there_are() {
+fn an_event_reaches_each_topic_once_however_many_paths_there_are() {
     let mut world = World::new(1);
     let topics: Vec<String> = (0..8).map(|n| format!("t{n}")).collect();
     for topic in &topics {

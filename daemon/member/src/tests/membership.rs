@@ -1,10 +1,10 @@
-//! Adding, removing, restarting; handlers follow.
+//! Adding, removing and restarting members, and the effect on handlers.
 
 use std::time::Duration;
 
 use alert::HandlerName;
 use gossip::{AddError, RemoveError, Status};
-use rpc::{ClusterState, Drain, Header, Request};
+use rpc::{ClusterState, Header, Request};
 
 use super::world::{World, member_id};
 use crate::specs::Conflict;
@@ -55,7 +55,7 @@ fn adding_is_idempotent_and_its_errors_name_what_is_wrong() {
         panic!("{error}")
     };
     assert_eq!(*cluster, world.member(2).cluster());
-    let error = world.command(0, add(9)).expect_err("nobody");
+    let error = world.command(0, add(9)).expect_err("no such member");
     assert!(matches!(error, CommandError::Unreachable { .. }), "{error}");
     let api = Command::AddMember { rpc_address: "m1:9092".into() };
     let error = world.command(0, api).expect_err("API port");
@@ -80,8 +80,8 @@ fn a_member_of_another_version_is_not_added_and_the_answer_says_why() {
     let error = world.command(0, add(1)).expect_err("refused").to_string();
     assert_eq!(
         error,
-        "the member at m1:9091 did not join: version 2 is known to one of us only; run the same release on all \
-         members"
+        "the member at m1:9091 did not join: protocol version 2 is not supported by both members; run the same \
+         release on all"
     );
     assert_eq!(world.member(1).state(), ClusterState::Uninitialized);
 }
@@ -108,10 +108,10 @@ fn handlers_reach_all_within_a_second_and_a_joiner_brings_its_own() {
 }
 
 #[test]
-fn an_edit_ends_when_all_who_are_there_have_it() {
+fn an_edit_completes_when_all_members_that_are_up_have_it() {
     let mut world = World::cluster(3);
     for (id, deaf) in [("first", false), ("second", true)] {
-        // Who cannot save it does not say that it has it.
+        // A member that cannot save the edit does not confirm it.
         world.nodes[2].disk_full = deaf;
         let begun = world.now;
         world.put_handler(1, "cpu", id, "post");
@@ -164,7 +164,7 @@ fn a_restarted_member_finds_its_cluster_without_help() {
 }
 
 #[test]
-fn members_find_each_other_whoever_gets_whose_address() {
+fn members_find_each_other_after_swapping_addresses() {
     for hosts in [&[1, 0][..], &[1, 2, 0], &[0, 2, 1], &[1, 9, 0]] {
         let mut world = World::cluster(hosts.len());
         (0..hosts.len()).for_each(|n| world.kill(n));
@@ -183,7 +183,7 @@ fn members_find_each_other_whoever_gets_whose_address() {
 }
 
 #[test]
-fn adding_a_member_that_nobody_finds_mends_it() {
+fn adding_a_member_again_reconnects_it_after_all_addresses_changed() {
     let mut world = World::cluster(2);
     (0..2).for_each(|n| world.kill(n));
     world.hosts = vec![7, 8];
@@ -285,7 +285,7 @@ fn a_removed_member_hands_its_pending_events_over_first() {
 }
 
 #[test]
-fn what_a_member_raises_between_its_drain_and_its_removal_is_sent_by_the_others() {
+fn an_event_raised_between_drain_and_removal_is_sent_by_the_others() {
     for contacted in [0, 2] {
         let mut world = World::cluster(3);
         world.put_handler(0, "cpu", "h", "post");
@@ -301,12 +301,12 @@ fn what_a_member_raises_between_its_drain_and_its_removal_is_sent_by_the_others(
 }
 
 #[test]
-fn what_is_raised_during_a_drain_that_does_not_end_is_sent_by_the_others() {
+fn an_event_raised_during_a_stuck_drain_is_sent_by_the_others() {
     for target in 0..3 {
         let (by, hangs) = ((target + 1) % 3, (target + 2) % 3);
         let mut world = World::cluster(3);
         world.put_handler(0, "cpu", "h", "post");
-        // It acks nothing, and is waited for.
+        // This member acknowledges nothing, so the drain waits for it.
         world.nodes[hangs].disk_full = true;
         world.raise(&[target], "cpu", "early", 1);
         world.run(2 * SECOND);
@@ -323,7 +323,7 @@ fn what_is_raised_during_a_drain_that_does_not_end_is_sent_by_the_others() {
 }
 
 #[test]
-fn whose_disk_hangs_holds_an_event_back_for_its_turn_and_no_longer() {
+fn a_member_with_a_hanging_disk_delays_an_event_by_one_turn_at_most() {
     for hangs in 0..3 {
         let mut world = World::cluster(3);
         world.put_handler(0, "cpu", "h", "post");
@@ -335,12 +335,12 @@ fn whose_disk_hangs_holds_an_event_back_for_its_turn_and_no_longer() {
 }
 
 #[test]
-fn who_joins_while_a_removal_fails_hears_that_its_target_goes_on() {
+fn a_member_that_joins_during_a_failed_removal_learns_that_the_target_resumes() {
     let mut world = World::with(4, |_| {});
     for n in 1..3 {
         assert_eq!(world.command(0, add(n)), Ok(Done::Added(member_id(n))));
     }
-    // Somebody asks member 0 to hand over, and then never removes it.
+    // Member 0 is drained, but never removed.
     let caller = world.member(1);
     let header = Header {
         from: member_id(1),
@@ -348,7 +348,7 @@ fn who_joins_while_a_removal_fails_hears_that_its_target_goes_on() {
         cluster: caller.cluster(),
         to: Some(member_id(0)),
     };
-    let request = Request::Drain(Drain { within_ms: 1000 });
+    let request = Request::Drain;
     world.input(0, Input::Request { id: InboundId(1), header, request });
     assert_eq!(world.command(1, add(3)), Ok(Done::Added(member_id(3))));
     let sees = |world: &World| world.member(3).cluster_view().members[0].ready;
@@ -360,7 +360,7 @@ fn who_joins_while_a_removal_fails_hears_that_its_target_goes_on() {
 }
 
 #[test]
-fn who_has_just_started_changes_the_cluster_only_once_it_knows_it() {
+fn a_starting_member_changes_the_cluster_only_after_it_has_the_current_roster() {
     let mut world = World::cluster(3);
     let remove = Command::RemoveMember { id: member_id(2) };
     world.kill(1);
@@ -370,7 +370,7 @@ fn who_has_just_started_changes_the_cluster_only_once_it_knows_it() {
     assert_eq!(world.command(0, add(2)), Ok(Done::Added(member_id(2))));
     world.run(SECOND);
     world.kill(2);
-    // Its roster is of before: a tombstone set by it would lose against the new entry.
+    // Its roster is outdated, so a tombstone based on it would lose against the new entry.
     world.start(1);
     assert_eq!(world.command(1, remove), Ok(Done::Removed { handed_over: false }));
     world.run(5 * SECOND);
@@ -380,7 +380,7 @@ fn who_has_just_started_changes_the_cluster_only_once_it_knows_it() {
 }
 
 #[test]
-fn who_was_removed_while_apart_gives_back_whom_he_took_in() {
+fn a_member_removed_during_a_partition_passes_on_the_members_that_it_added() {
     let mut world = World::cluster(3);
     let remove = |n| Command::RemoveMember { id: member_id(n) };
     world.cut.extend([(0, 1), (1, 0), (0, 2), (2, 0)]);
@@ -392,7 +392,7 @@ fn who_was_removed_while_apart_gives_back_whom_he_took_in() {
     assert_eq!(world.command(0, add(2)), Ok(Done::Added(member_id(2))));
     world.run(5 * SECOND);
     assert_eq!(world.member(2).cluster(), world.member(1).cluster());
-    // Nobody whom 0 knows as a member can tell it, and 1 knows no member at all.
+    // No member in the roster of 0 can notify it, and 1 knows no other member.
     world.cut.clear();
     world.run_until(180 * SECOND, |w| w.member(0).state() == ClusterState::Uninitialized);
     world.run_until(30 * SECOND, |w| alive(w, 1) == 2 && alive(w, 2) == 2);
@@ -400,7 +400,7 @@ fn who_was_removed_while_apart_gives_back_whom_he_took_in() {
 }
 
 #[test]
-fn of_two_that_removed_each_other_neither_gives_way_until_one_is_added() {
+fn two_members_that_removed_each_other_stay_apart_until_one_is_added() {
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
     world.run(SECOND);
@@ -439,7 +439,7 @@ fn a_stopped_member_shows_leaving_then_failed_and_comes_back() {
 }
 
 #[test]
-fn who_added_a_member_and_died_before_it_heard_so_is_in_a_cluster_all_the_same() {
+fn a_member_that_crashes_while_adding_another_still_ends_up_in_the_cluster() {
     let mut world = World::new(2);
     world.begin(0, add(1));
     let joined =

@@ -1,15 +1,14 @@
-//! Whole members under stateright: people change who belongs to a cluster at the same time, and what members
-//! say to each other about it arrives in every order, is lost, or finds its member dead. Time passes only while
-//! nothing of that is on its way; packets, disks and syncs take none. From every end that is reached the members
-//! go on by themselves for some minutes, and must then agree.
+//! Checks complete members with stateright. Users change the membership concurrently, and the resulting calls arrive
+//! in every order, are lost, or reach a dead member. Time passes only while no such call is in flight; packets, disks
+//! and syncs are instant. From each final state, the members run on for a few minutes, and must then agree.
 //!
-//! `make model` checks all rows and prints how many states each has; the quick ones run with every test.
-//! MODEL=WORDS checks those whose title has the words.
+//! `make model` checks all configurations and prints their numbers of states. The quick ones run with the unit tests.
+//! `MODEL=WORDS` selects the configurations with those words in their title.
 
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "how long a check took, not what the machine is told"
+    reason = "times the checks; the member never sees this clock"
 )]
 
 mod judge;
@@ -26,18 +25,18 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 use rows::{Row, planted, rows};
 use run::{Run, Step};
 
-/// Wall time of one configuration.
+/// The time limit for one configuration.
 const LIMIT: Duration = Duration::from_mins(5);
 
 const AGREED: &str = "in the end all agree";
 
-/// A state is the way that leads there; two ways are one state when they leave the same behind.
+/// A state is the path that leads to it. Two paths are the same state if they have the same fingerprint.
 #[derive(Clone, Debug)]
 struct State {
     way: Vec<Step>,
     print: u128,
     next: Vec<Step>,
-    /// What is wrong once the members have gone on by themselves from here.
+    /// The violation found after the members have run on from here.
     wrong: Option<String>,
 }
 
@@ -53,7 +52,7 @@ impl PartialEq for State {
     }
 }
 
-/// A configuration, and what was found at its ends: many ways lead to each.
+/// A configuration, and cached results for its final states, which many paths lead to.
 struct Check {
     row: Row,
     ends: Mutex<HashMap<u128, Option<String>>>,
@@ -98,7 +97,7 @@ impl Model for Check {
     }
 }
 
-/// Checks these rows and prints a line of the table for each; what is wrong with any of them.
+/// Checks these configurations, prints a table row for each, and returns the violations.
 fn check(rows: impl Iterator<Item = Row>) -> String {
     let words = std::env::var("MODEL").unwrap_or_default();
     let mut wrong = String::new();

@@ -1,4 +1,4 @@
-//! Events: exactly once without faults, taken over with them.
+//! Events are sent exactly once without faults, and another member takes over after a fault.
 
 use std::time::Duration;
 
@@ -118,7 +118,7 @@ fn a_member_that_starts_waits_for_one_that_is_sending() {
         for n in (0..3).filter(|n| *n != first) {
             world.start(n);
         }
-        // That one tries for as long as delay-per-member, which is 10 s.
+        // That member retries for delay-per-member, which is 10 s.
         world.run(8 * SECOND);
         assert!(world.sent[before..].iter().all(|(by, ..)| *by == first), "{:?}", world.sent);
     }
@@ -164,7 +164,7 @@ fn both_sides_of_a_partition_send_and_the_heal_adds_nothing() {
     world.assert_agreement();
 }
 
-/// A task `t` with a handler in its script, as the engine tells of it.
+/// The start of a task `t` with an inline handler.
 fn inline_task(warm: bool) -> Input {
     let spec = serde_json::json!({
         "id": "post0", "topic": TOPIC, "kind": "post", "options": {"url": "http://receiver"}
@@ -197,7 +197,7 @@ fn a_member_with_seeds_sends_nothing_before_it_has_joined_or_begun_the_cluster()
     let has_seeds = |config: &mut crate::Config| {
         config.has_seeds = config.addresses.rpc.starts_with("m1:");
     };
-    // In a cluster that it begins, nobody else sends what it has raised.
+    // If it creates a separate cluster, it has to send its events itself.
     for (joins, copies) in [(true, 1), (false, 2)] {
         let mut world = World::with(2, has_seeds);
         for n in 0..2 {
@@ -231,17 +231,16 @@ fn a_member_with_seeds_sends_nothing_before_it_has_joined_or_begun_the_cluster()
 }
 
 #[test]
-fn tasks_that_a_peer_was_not_told_are_told_with_the_next_sync() {
-    let mut world = World::cluster_with(2, |config| config.full_sync_interval = 60 * SECOND);
-    // The push is lost, and nobody is taken for down.
+fn a_lost_push_of_tasks_is_repeated() {
+    let mut world = World::cluster(2);
+    // The cut is too short for gossip to notice.
     world.cut.extend([(0, 1), (1, 0)]);
     world.input(0, inline_task(true));
     world.run(SECOND);
-    world.cut.clear();
     let runs = |world: &World| world.member(1).tasks_view(10).shown.len();
-    world.run(SECOND);
     assert_eq!(runs(&world), 0, "lost");
-    world.run(180 * SECOND);
+    world.cut.clear();
+    world.run(SECOND);
     assert_eq!(runs(&world), 1);
 }
 
@@ -368,7 +367,7 @@ fn a_disk_that_fails_under_a_command_ends_its_wait() {
     let unsaved = CommandError::Unsaved("no space left".into());
     assert_eq!(world.completed(waits), Some(Err(unsaved.clone())));
     let barrier = world.command(0, Command::Barrier).expect_err("nothing is durable");
-    assert_eq!(barrier, unsaved, "nobody is shown what may be lost");
+    assert_eq!(barrier, unsaved, "unsaved data is never shown");
     world.nodes[0].disk_full = false;
     world.run(SECOND);
     world.input(0, Input::Disk(None));

@@ -1,4 +1,4 @@
-//! How much work an event is for a cluster of one. Run by hand:
+//! Measures the cost of an event in a cluster of one. Run it by hand:
 //! `cargo test -p member -- --ignored --nocapture pace`, under `perf stat` for instructions.
 
 use std::sync::Arc;

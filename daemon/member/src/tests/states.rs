@@ -1,4 +1,4 @@
-//! Topic states: equal on all members, whatever each of them has missed.
+//! Topic states become equal on all members, regardless of what each has missed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::{Command, Done, Input, Raise, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What each running member shows of a topic: id, time, level, message.
+/// The states of a topic on each running member: id, time, level, message.
 fn shown(world: &World, topic: &str) -> Vec<Vec<(String, i64, Level, String)>> {
     let running = world.nodes.iter().filter_map(|node| node.member.as_ref());
     let states = running.map(|member| member.topics().events(topic, Level::Ok).unwrap_or_default());
@@ -119,7 +119,7 @@ fn states_go_with_their_task_wherever_it_is_deleted_first_and_if_it_was_stopped_
                 world.input(n, stopped(false));
             }
             world.input(n, stopped(true));
-            // Between the two, they compare what they have.
+            // The members sync between the two deletions.
             world.run(2 * Duration::from_mins(10));
         }
         world.assert_agreement();
@@ -193,7 +193,7 @@ fn two_that_know_different_ends_of_an_alert_agree_on_the_later_one() {
     raise(&mut world, &[1], "cpu", "a", (2, Level::Critical));
     raise(&mut world, &[1], "cpu", "a", (3, Level::Ok));
     world.run(SECOND);
-    // Of what it has seen the texts are gone.
+    // The restart loses the texts of its OK states.
     world.kill(1);
     world.start(1);
     world.run(20 * SECOND);
@@ -205,7 +205,7 @@ fn two_that_know_different_ends_of_an_alert_agree_on_the_later_one() {
 }
 
 #[test]
-fn cold_event_that_is_none_stands_in_no_topic_and_is_published_nowhere() {
+fn a_dropped_partial_event_is_neither_stored_nor_published() {
     let mut world = World::cluster(3);
     world.put_handler(0, "cpu", "h", "post");
     world.put_handler(0, "cpu", "p", "publish");
@@ -221,7 +221,7 @@ fn cold_event_that_is_none_stands_in_no_topic_and_is_published_nowhere() {
     world.run(30 * SECOND);
     assert!(world.sent.is_empty(), "{:?}", world.sent);
     assert_eq!(shown(&world, "cpu"), [[], [], []]);
-    // This one the others raise, too.
+    // The others raise this event, too.
     world.input(2, Input::Raise(partial(2)));
     world.raise(&[0, 1], "cpu", "a", 2);
     world.run(30 * SECOND);
@@ -243,7 +243,7 @@ fn recovery_that_all_members_raise_partial_arrives_and_its_alert_outlives_a_rest
         let mut event = event("cpu", "a", at);
         Arc::make_mut(&mut event.body).level = level;
         for n in [0, 1] {
-            // The second one is behind: it is asked before it has raised the event.
+            // The second member is behind, and hears of the event before raising it.
             let event = event.clone();
             world.input(n, Input::Raise(Raise { event, partial: true }));
             world.run(Duration::from_millis(5));

@@ -1,4 +1,4 @@
-//! What was raised is delivered, whatever becomes of its task and of its member.
+//! A raised event is delivered, regardless of what happens to its task and its member.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn fails() -> Outcome {
     Outcome::Failed { retryable: true, text: "HTTP 503".into() }
 }
 
-/// A member of its own whose receiver does not take an event of the task.
+/// A standalone member whose receiver refuses an event of the task.
 fn waiting() -> World {
     let mut world = World::new(1);
     world.input(0, started(&["post0"]));
@@ -40,7 +40,7 @@ fn waiting() -> World {
     world
 }
 
-/// It has arrived, once; with it went the handlers that nobody needs any more.
+/// Checks that the event arrives once, and that nothing is pending afterwards.
 fn assert_arrives(world: &mut World, within: Duration) {
     world.outcome = Outcome::Delivered;
     let before = world.sent.len();
@@ -154,7 +154,7 @@ fn handler_that_a_user_put_on_the_topic_of_a_script_outlives_the_task() {
 }
 
 #[test]
-fn what_a_member_was_alone_with_is_handed_on_once_it_is_not() {
+fn an_event_from_before_the_join_is_passed_to_the_new_member() {
     let mut world = World::new(2);
     world.put_handler(0, "cpu", "h", "post");
     world.outcome = fails();
@@ -167,7 +167,7 @@ fn what_a_member_was_alone_with_is_handed_on_once_it_is_not() {
 }
 
 #[test]
-fn what_was_raised_while_a_member_synced_outlives_its_stop() {
+fn an_event_raised_during_the_first_sync_survives_a_stop() {
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
     world.kill(1);

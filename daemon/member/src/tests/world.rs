@@ -1,5 +1,5 @@
-//! A small world for whole machines: a network with latency, disks that commit late, receivers that
-//! count. Deterministic; the large one with faults is the `sim` crate.
+//! A small deterministic world for complete members: a network with latency, disks that commit late, and receivers that
+//! count. The `sim` crate has a larger one with faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::*;
 
-/// One way between two members.
+/// One-way latency between two members.
 const LATENCY: Duration = Duration::from_micros(500);
-/// From a write to its report.
+/// The time until a write is durable.
 const COMMIT: Duration = Duration::from_millis(1);
 /// Wall time of the world's origin.
 const EPOCH: i64 = 1_600_000_000_000_000_000;
@@ -24,20 +24,20 @@ pub(super) struct World {
     pub(super) now: Duration,
     pub(super) nodes: Vec<Node>,
     pub(super) queue: BTreeMap<(Duration, u64), Happening>,
-    /// Keeps what is due at one moment in order.
+    /// Orders the happenings that are due at the same time.
     number: u64,
     /// (member, handler, event id, event time) of each attempt.
     pub(super) sent: Vec<(usize, String, String, i64)>,
     pub(super) results: BTreeMap<u64, Result<Done, CommandError>>,
     pub(super) cut: BTreeSet<(usize, usize)>,
-    /// Gossip addresses that nobody can dial.
+    /// Gossip addresses that refuse connections.
     pub(super) undialable: BTreeSet<String>,
-    /// Members of a newer release, which nobody can read.
+    /// Members of a newer release, whose responses the others cannot decode.
     pub(super) newer: BTreeSet<usize>,
-    /// What a receiver answers.
+    /// The receiver's response.
     pub(super) outcome: Outcome,
     inbound: BTreeMap<u64, (usize, u64, Back)>,
-    /// What each member has asked for.
+    /// The calls that each member has made.
     pub(super) called: BTreeMap<(usize, CallId), rpc::Call>,
     pub(super) config: fn(&mut Config),
     /// The host that each member runs on.
@@ -47,12 +47,12 @@ pub(super) struct World {
 pub(super) struct Node {
     pub(super) id: MemberId,
     pub(super) member: Option<Member>,
-    /// Counts starts; what was meant for an earlier one is lost.
+    /// Counts starts. Inputs for an earlier start are dropped.
     pub(super) life: u64,
-    /// Numbers given on behalf of this member: they depend on nobody else.
+    /// Counts the ids generated for this member, independently of the others.
     given: u64,
-    /// Hash of all that its member was told, where a test compares histories.
-    pub(super) told: Option<Xxh3>,
+    /// Hash of all inputs of the member, for tests that compare histories.
+    pub(super) inputs: Option<Xxh3>,
     rows: BTreeMap<Row, Vec<u8>>,
     journal: Vec<Vec<u8>>,
     unsynced: Vec<(WriteNumber, Write)>,
@@ -64,7 +64,7 @@ pub(super) struct Node {
     pub(super) disk_full: bool,
 }
 
-/// Where an answer goes.
+/// The destination of a response.
 #[derive(Clone, Debug)]
 enum Back {
     Call(CallId, rpc::Call),
@@ -133,7 +133,7 @@ impl World {
                 member: None,
                 life: 0,
                 given: 0,
-                told: None,
+                inputs: None,
                 rows: BTreeMap::new(),
                 journal: Vec::new(),
                 unsynced: Vec::new(),
@@ -195,7 +195,7 @@ impl World {
         self.drain(n);
     }
 
-    /// Ends the process at once; what was not committed is lost.
+    /// Ends the process at once. Uncommitted writes are lost.
     pub(super) fn kill(&mut self, n: usize) {
         self.nodes[n].member = None;
         self.nodes[n].unsynced.clear();
@@ -209,33 +209,33 @@ impl World {
         let now = self.now();
         let node = &mut self.nodes[n];
         if let Some(member) = node.member.as_mut() {
-            if let Some(told) = &mut node.told {
-                told.update(format!("{now:?} {input:?}").as_bytes());
+            if let Some(inputs) = &mut node.inputs {
+                inputs.update(format!("{now:?} {input:?}").as_bytes());
             }
             member.handle(now, input);
             self.drain(n);
         }
     }
 
-    /// A number that nobody else has.
+    /// Returns a unique number.
     fn number_for(&mut self, n: usize) -> u64 {
         self.nodes[n].given += 1;
         ((n as u64 + 1) << 40) | self.nodes[n].given
     }
 
-    /// Gives a command without waiting for its end, see [`Self::completed`].
+    /// Starts a command without waiting for its result; see [`Self::completed`].
     pub(super) fn begin(&mut self, n: usize, command: Command) -> Ticket {
         let ticket = Ticket(self.number_for(n));
         self.input(n, Input::Command { ticket, command });
         ticket
     }
 
-    /// How a command ended, if it has.
+    /// The result of a command, if it has completed.
     pub(super) fn completed(&mut self, ticket: Ticket) -> Option<Result<Done, CommandError>> {
         self.results.remove(&ticket.0)
     }
 
-    /// Gives a command and runs until it has ended.
+    /// Runs a command to completion.
     pub(super) fn command(&mut self, n: usize, command: Command) -> Result<Done, CommandError> {
         let Ticket(ticket) = self.begin(n, command);
         let until = self.now + Duration::from_mins(2);
@@ -318,7 +318,7 @@ impl World {
         }
     }
 
-    /// The member at an address, or a number that none has.
+    /// The member at an address, or an unused number.
     fn node_of(&self, address: &str) -> Option<usize> {
         let host = node_of(address)?;
         Some(self.hosts.iter().position(|at| *at == host).unwrap_or(usize::MAX))
@@ -408,7 +408,7 @@ impl World {
                     let input = Input::Answer { id, result: Err(error) };
                     return self.schedule(LATENCY, Happening::Input(n, life, input));
                 };
-                // A member that is to join was given the key before, by its invitation.
+                // A joining member already has the key from its invitation.
                 let open = matches!(call, rpc::Call::Hello | rpc::Call::Join);
                 if !open && self.member(n).key() != self.member(target).key() {
                     let result = Ok(Err(rpc::Refusal::Unauthenticated));
@@ -477,7 +477,7 @@ impl World {
         }
     }
 
-    /// Drops all segments of the journal but what still matters.
+    /// Compacts the whole journal.
     pub(super) fn rewrite_journal(&mut self, n: usize) {
         let records = std::mem::take(&mut self.nodes[n].journal);
         let ticket = self.number_for(n);

@@ -1,4 +1,4 @@
-//! Which member writes the points that a task makes.
+//! The choice of the member that writes a task's output points.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,13 +32,17 @@ fn one_live_member_with_full_windows_writes_the_points_of_a_task() {
     runs(&mut world, others[1], true);
     world.kill(others[0]);
     world.run(60 * SECOND);
-    assert_eq!(writers(&world, &[first[0], others[1]]), [others[1]], "who is gone writes no more");
+    assert_eq!(
+        writers(&world, &[first[0], others[1]]),
+        [others[1]],
+        "a dead member is not the writer"
+    );
 }
 
 #[test]
 fn a_task_that_runs_nowhere_else_is_written_here() {
     let mut world = World::cluster(2);
-    assert_eq!(writers(&world, &[0, 1]), [0, 1], "what a task has left when it stops is written");
+    assert_eq!(writers(&world, &[0, 1]), [0, 1], "the last points of a stopped task are written");
     runs(&mut world, 1, false);
     assert_eq!(writers(&world, &[0, 1]), [1]);
 }

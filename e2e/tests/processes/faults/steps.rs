@@ -35,12 +35,10 @@ const ALERT: &[&str] = &[
 const SYNC: &[&str] = &[
     "send:sync",
     "recv:sync",
-    "recv:pull-specs",
-    "recv:event-keys",
-    "recv:pull-events",
-    "recv:push-events",
-    "recv:pull-done",
-    "recv:push-tasks",
+    "send:pull",
+    "recv:pull",
+    "sent:pull",
+    "recv:push",
     "write:state",
     "written:state",
 ];
@@ -160,7 +158,7 @@ fn members_may_die_at_any_step_of_a_sync() {
 fn members_may_die_as_a_definition_spreads() {
     let Some(mut scene) = Scene::set() else { return };
     let url = scene.receiver.url("/");
-    for (who, step) in [(0, "send:push-specs"), (0, "sent:push-specs"), (1, "recv:push-specs")] {
+    for (who, step) in [(0, "send:push"), (0, "sent:push"), (1, "recv:push")] {
         let mut promised = Vec::new();
         let mut round = 0;
         scene.dies(&[who], step, |scene| {
@@ -235,9 +233,9 @@ fn a_member_may_die_at_any_step_of_its_removal() {
     for (who, step) in [
         (0, "send:drain"),
         (2, "recv:drain"),
-        (0, "send:removed"),
-        (2, "recv:removed"),
-        (1, "recv:push-roster"),
+        (0, "send:roster"),
+        (2, "recv:roster"),
+        (1, "recv:roster"),
         (2, "write:forget"),
         (2, "written:forget"),
     ] {

@@ -1,13 +1,13 @@
-//! Finds out fast whether a member is gone, by a connection to its gossip port:
+//! Detects a dead member quickly, by connecting to its gossip port.
 //!
-//! | the connection | means |
+//! | the connection | conclusion |
 //! |---|---|
-//! | is accepted | the process is there, or is paused: gossip decides |
-//! | is refused | the process has ended: the member is down at once |
-//! | gets no answer for 3.5 s | the host is gone. If gossip suspects the member already, it is down now |
+//! | is accepted | the process is running or paused, so gossip decides |
+//! | is refused | the process has exited, so the member is down |
+//! | times out after 3.5 s | the host is gone; the member is down if gossip already suspects it |
 //!
-//! A firewall can refuse connections while the member is there. Such a member comes back without a restart, and is not
-//! declared down in this way again until it is restarted.
+//! A firewall can refuse connections to a running member. Such a member comes back without a restart, and is not probed
+//! again until it restarts.
 
 use std::time::Duration;
 
@@ -19,54 +19,43 @@ use crate::member::Member;
 use crate::member::calls::Purpose;
 use crate::output::{Output, Severity};
 
-/// How long a host may take to answer. The packet that opens a connection is sent
-/// again after 1 s and after 3 s: where a tenth of all is lost, one of the three gets through.
-const SILENCE: Duration = Duration::from_millis(3_500);
+/// TCP resends its SYN after 1 s and 3 s, so one of three gets through even at 10 % packet loss.
+const TIMEOUT: Duration = Duration::from_millis(3_500);
 
 impl Member {
-    /// Probes a member that is up as far as gossip knows: a connection with it has ended, a call found nobody, or a ping
-    /// had no answer.
-    pub(in crate::member) fn direct_probe(&mut self, id: MemberId) {
-        if !self.is_active(id) {
+    /// Probes a member that gossip sees as alive, after a closed connection, a failed call or an unanswered ping.
+    pub(in crate::member) fn direct_probe(&mut self, member: MemberId) {
+        let Some(boot) = self.gossip.boot_of(&member).filter(|_| self.is_active(member)) else {
             return;
+        };
+        let Some(to) = self.gossip.destination(&member) else { return };
+        let purpose = Purpose::DirectProbe(boot);
+        let was_refused = self.peers.get(&member).is_some_and(|p| p.refused_probe == Some(boot));
+        if !was_refused && !self.calls.any(|to, open| to == Some(member) && open == purpose) {
+            let id = self.calls.open(Some(member), purpose);
+            let (service, address, deadline) = (Service::Gossip, to.address, TIMEOUT);
+            self.outputs.push_back(Output::Probe { id, service, address, member, deadline });
         }
-        let Some(boot) = self.gossip.boot_of(&id) else { return };
-        let Some(to) = self.gossip.destination(&id) else { return };
-        let refused = self.peers.get(&id).and_then(|peer| peer.refused);
-        let probes = |p: &Purpose| matches!(p, Purpose::DirectProbe(peer, _) if *peer == id);
-        if refused == Some(boot) || self.calls.any(probes) {
-            return;
-        }
-        let (service, address, deadline) = (Service::Gossip, to.address, SILENCE);
-        let id_of_call = self.calls.open(Purpose::DirectProbe(id, boot));
-        let probe = Output::Probe { id: id_of_call, service, address, member: id, deadline };
-        self.outputs.push_back(probe);
     }
 
-    /// Its gossip port was dialled.
-    pub(super) fn direct_probe_answered(
+    pub(in crate::member) fn direct_probe_failed(
         &mut self,
         id: MemberId,
         boot: BootGeneration,
-        result: Result<(), Unanswered>,
+        why: &Unanswered,
     ) {
-        let Err(unanswered) = result else { return };
         if !self.is_active(id) || self.gossip.boot_of(&id) != Some(boot) {
             return;
         }
-        let gone = match unanswered {
+        let message = match why {
             Unanswered::Refused(_) => {
-                if let Some(peer) = self.peers.get_mut(&id) {
-                    peer.refused = Some(boot);
-                }
-                "nothing listens where a member was"
+                self.peers.entry(id).or_default().refused_probe = Some(boot);
+                "member refuses connections"
             }
-            Unanswered::Silent(_) if self.gossip.suspects(&id) => {
-                "the host of a member says nothing any more"
-            }
+            Unanswered::Silent(_) if self.gossip.suspects(&id) => "member's host does not respond",
             _ => return,
         };
-        self.log(Severity::Info, gone, vec![("member", id.to_string())]);
+        self.log_member(Severity::Info, message, id);
         self.gossip.declare_down(self.now.elapsed, &id);
     }
 }

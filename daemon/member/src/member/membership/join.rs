@@ -1,275 +1,192 @@
-//! How a member joins, on both sides: `member add` greets the new one, dials its addresses, has it join, and tells the
-//! others.
+//! Both sides of `member add`: greet the new member, check its addresses, make it join, and inform the others.
 
 use std::time::Duration;
 
 use gossip::{AddError, AddStep, Admission, Dialled, Key, Roster, Service, plan_add};
 use model::Str;
-use rpc::{Answer, ClusterState, Join, Joined, Refusal, Reply, Request};
+use rpc::{
+    Answer, ClusterState, HelloReply, Join, Refusal, Reply, Request, SharedTable, SpecKey,
+    SpecState,
+};
 
 use super::Change;
-use super::phase::Phase;
+use super::roster::all_entries;
 use crate::error::CommandError;
 use crate::input::{CallError, Ticket};
 use crate::member::Member;
-use crate::member::calls::Purpose;
+use crate::member::calls::{CallResult, Purpose};
 use crate::output::{Done, Output, Severity};
+use crate::specs::row_key;
 
-/// How long adding a member may take as a whole.
-const ADD_WAIT: Duration = Duration::from_secs(40);
-/// How long a dialled address may take to answer.
+/// The timeout for checking one advertised address.
 const PROBE_WAIT: Duration = Duration::from_secs(5);
 
-/// What lets a member join a cluster that made its own key.
-const INVITE: &str = "run `kapacitorctl member invite` on it, and then, here, the command that it prints; \
-                      its code is valid once, and for an hour";
-/// The same where the keys stand in the configuration.
+/// The remedy for a wrong key if the cluster generated its key.
+const INVITE: &str = "run `kapacitorctl member invite` on it, then run the command that it prints here; \
+                      the code can be used once, within an hour";
+/// The remedy if keys are configured.
 const SAME_KEYS: &str = "set the same [cluster] keys-file on it";
 
-/// A member on its way into the cluster.
-#[derive(Clone, Debug)]
+/// The progress of a `member add`. The steps fill in the fields from top to bottom.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Add {
-    ticket: Ticket,
     address: Str,
-    pub(super) deadline: Duration,
-    stage: Stage,
-    hello: Option<gossip::Hello>,
-    release: Option<Str>,
-    /// Highest epoch the joiner had in any roster.
-    epoch: u32,
+    hello: Option<HelloReply>,
+    /// The address being checked.
+    dialling: Option<Service>,
     dialled: Dialled,
-}
-
-#[derive(Clone, Debug)]
-enum Stage {
-    Hello,
-    Dialling(Service),
-    Joining(Admission),
+    admission: Option<Admission>,
 }
 
 impl Member {
-    pub(in crate::member) fn add_member(&mut self, ticket: Ticket, address: Str) {
-        if let Err(error) = self.membership.may_change() {
-            return self.complete(ticket, Err(error));
-        }
-        self.call_address(address.clone(), None, Request::Hello, Purpose::Add(ticket));
-        self.membership.change = Some(Change::Add(Box::new(Add {
-            ticket,
-            address,
-            deadline: self.now.elapsed + ADD_WAIT,
-            stage: Stage::Hello,
-            hello: None,
-            release: None,
-            epoch: 0,
-            dialled: Dialled::new(),
-        })));
+    pub(super) fn add_member(&mut self, ticket: Ticket, address: Str) {
+        let add = Add { address: address.clone(), ..Add::default() };
+        self.membership.change = Some((ticket, Change::Add(Box::new(add))));
+        self.call_address(address, None, Request::Hello, Purpose::Add);
     }
 
-    /// The addition of that command, if it is still under way.
-    fn take_add(&mut self, ticket: Ticket) -> Option<Box<Add>> {
-        let is_this = |change: &mut Change| matches!(change, Change::Add(a) if a.ticket == ticket);
-        match self.membership.change.take_if(is_this)? {
-            Change::Add(add) => Some(add),
-            Change::Remove(_) => None,
-        }
+    fn current_add(&self) -> Option<Box<Add>> {
+        if let Some(Change::Add(add)) = self.membership.step() { Some(add.clone()) } else { None }
     }
 
-    /// The answer to a call of an add.
-    pub(super) fn add_answered(&mut self, ticket: Ticket, result: Result<Answer, CallError>) {
-        let Some(mut add) = self.take_add(ticket) else { return };
+    pub(in crate::member) fn add_call_ended(&mut self, result: CallResult) {
+        let Some(mut add) = self.current_add() else { return };
         let address = add.address.clone();
-        let reply = match (result, &add.stage) {
-            (Ok(Ok(reply)), _) => reply,
+        let error = match (result, add.admission.take()) {
+            (Ok(Ok(Reply::Hello(hello))), None) => {
+                add.hello = Some(*hello);
+                return self.next_add_step(add);
+            }
+            (Ok(Ok(Reply::Joined(specs))), Some(admission)) => {
+                return self.admit(*add, &admission, specs);
+            }
             (Ok(Err(Refusal::Unauthenticated)), _) => {
-                let is_configured = !self.config.keys.all().is_empty();
-                let remedy = if is_configured { SAME_KEYS } else { INVITE };
-                let error = CommandError::Unauthenticated { address, remedy };
-                return self.complete(add.ticket, Err(error));
+                let remedy = if self.config.keys.all().is_empty() { INVITE } else { SAME_KEYS };
+                CommandError::Unauthenticated { address, remedy }
             }
-            (Err(CallError::NotRpc(reason)), Stage::Hello) => {
-                return self.complete(add.ticket, Err(CommandError::NotRpc { address, reason }));
+            (Err(CallError::NotRpc(reason)), None) => CommandError::NotRpc { address, reason },
+            (Err(CallError::Unreachable(reason) | CallError::Lost(reason)), None) => {
+                CommandError::Unreachable { address, reason }
             }
-            (Err(CallError::Unreachable(reason) | CallError::Lost(reason)), Stage::Hello) => {
-                let error = CommandError::Unreachable { address, reason };
-                return self.complete(add.ticket, Err(error));
-            }
-            (Ok(Err(refusal)), _) => {
-                let reason = refusal.to_string();
-                return self
-                    .complete(add.ticket, Err(CommandError::JoinFailed { address, reason }));
-            }
-            (Err(error), _) => {
-                let reason = error.to_string();
-                return self
-                    .complete(add.ticket, Err(CommandError::JoinFailed { address, reason }));
+            (Err(error), _) => CommandError::JoinFailed { address, reason: error.to_string() },
+            (Ok(Err(why)), _) => CommandError::JoinFailed { address, reason: why.to_string() },
+            (Ok(Ok(_)), _) => {
+                CommandError::JoinFailed { address, reason: "unexpected response".into() }
             }
         };
-        match (reply, add.stage.clone()) {
-            (Reply::Hello(hello), Stage::Hello) => {
-                add.epoch = hello.epoch;
-                add.release = Some(hello.release);
-                add.hello = Some(hello.hello);
-                self.plan_add(add);
-            }
-            (Reply::Joined(joined), Stage::Joining(admission)) => {
-                self.admit(&add, &admission, joined);
-            }
-            _ => {
-                let reason = "it gave an answer to another question".to_owned();
-                self.complete(add.ticket, Err(CommandError::JoinFailed { address, reason }));
-            }
-        }
+        self.finish_change(Err(error));
     }
 
-    /// An advertised address of the joiner was dialled.
-    pub(super) fn dialled(&mut self, ticket: Ticket, result: Result<(), String>) {
-        let Some(mut add) = self.take_add(ticket) else { return };
-        if let Stage::Dialling(service) = add.stage {
-            add.dialled.insert(service, result);
-            self.plan_add(add);
-        }
+    pub(in crate::member) fn add_probe_ended(&mut self, result: Result<(), String>) {
+        let Some(mut add) = self.current_add() else { return };
+        add.dialled.extend(add.dialling.take().map(|service| (service, result)));
+        self.next_add_step(add);
     }
 
-    fn plan_add(&mut self, mut add: Box<Add>) {
-        let Some(hello) = add.hello.clone() else { return };
-        let roster = self.gossip.roster();
-        match plan_add(roster, self.id, self.cluster(), &hello, &add.dialled) {
+    fn next_add_step(&mut self, mut add: Box<Add>) {
+        let Some(HelloReply { hello, epoch, .. }) = add.hello.clone() else { return };
+        let member = hello.member;
+        match plan_add(self.gossip.roster(), self.id, self.cluster(), &hello, &add.dialled) {
             Ok(AddStep::AlreadyMember) => {
-                if !self.is_active(hello.member) {
-                    // Each may have the other's old address.
-                    self.show_own_entry_at(add.address.clone());
+                if !self.is_active(member) {
+                    // Each may have only the other's old address.
+                    self.send_own_entry_to_address(add.address);
                 }
-                self.complete(add.ticket, Ok(Done::Unchanged));
+                return self.finish_change(Ok(Done::Unchanged));
             }
             Ok(AddStep::Dial(service, address)) => {
-                let id = self.calls.open(Purpose::Add(add.ticket));
-                add.stage = Stage::Dialling(service);
-                let (member, deadline) = (hello.member, PROBE_WAIT);
+                add.dialling = Some(service);
+                let (id, deadline) = (self.calls.open(None, Purpose::Add), PROBE_WAIT);
                 self.outputs.push_back(Output::Probe { id, service, address, member, deadline });
-                self.membership.change = Some(Change::Add(add));
             }
             Ok(AddStep::Admit(mut admission)) => {
-                let above = add.epoch.saturating_add(1);
-                admission.entry.epoch = admission.entry.epoch.max(above);
-                let mut roster: Roster = self.gossip.roster().clone();
-                roster.merge(admission.records());
-                let (to, member) = (add.address.clone(), hello.member);
-                let request = Request::Join(Box::new(self.join_request(&roster)));
-                self.call_address(to, Some(member), request, Purpose::Add(add.ticket));
-                add.stage = Stage::Joining(admission);
-                self.membership.change = Some(Change::Add(add));
+                admission.entry.epoch = admission.entry.epoch.max(epoch.saturating_add(1));
+                let request = Request::Join(Box::new(self.join_request(&admission)));
+                self.call_address(add.address.clone(), Some(member), request, Purpose::Add);
+                add.admission = Some(admission);
             }
             Err(why) => {
                 if let AddError::NotYetReset { member } = why {
-                    self.tell_removed(member, true);
+                    self.notify_removed(member, true);
                 }
-                let address = add.address.clone();
-                self.complete(add.ticket, Err(CommandError::CannotAdd { address, why }));
+                return self
+                    .finish_change(Err(CommandError::CannotAdd { address: add.address, why }));
             }
         }
+        self.membership.set_step(Change::Add(add));
     }
 
-    fn join_request(&self, roster: &Roster) -> Join {
+    fn join_request(&self, admission: &Admission) -> Join {
+        let mut roster = self.gossip.roster().clone();
+        roster.merge(admission.records());
+        let (specs, highest) = (self.specs.to_vec(), self.specs.highest());
         Join {
             cluster: self.cluster(),
             key: self.key().clone(),
-            roster: roster.entries().map(|(id, entry)| (*id, entry.clone())).collect(),
-            specs: self.specs.iter().map(|(k, s)| (k.clone(), s.clone())).collect(),
-            highest: self.specs.highest(),
+            roster: all_entries(&roster),
+            specs,
+            highest,
         }
     }
 
-    fn admit(&mut self, add: &Add, admission: &Admission, joined: Joined) {
+    /// Puts the new member into the roster, and spreads its entry and the specs that it contributes.
+    fn admit(&mut self, add: Add, admission: &Admission, specs: Vec<(SpecKey, SpecState)>) {
         let member = admission.member;
         self.gossip.admit(self.now.elapsed, admission);
         self.roster_changed();
-        if let Some(peer) = self.peers.get_mut(&member) {
-            peer.release.clone_from(&add.release);
+        self.peers.entry(member).or_default().release = add.hello.map(|hello| hello.release);
+        self.push_roster(&admission.records(), member);
+        for (key, state) in specs {
+            self.merge_spec(&key, state);
+            self.push_to_all(SharedTable::Specs, row_key(&key));
         }
-        let lost = joined.lost;
-        let new = self.take_specs(joined.specs);
-        self.push_roster(admission.records(), member);
-        self.push_specs(&new, Some(member));
-        self.push_tasks(Some(member));
-        let fields = vec![
-            ("member", member.to_string()),
-            ("address", add.address.to_string()),
-            ("handlers-lost", lost.to_string()),
-        ];
-        self.log(Severity::Info, "added a member", fields);
-        self.complete(add.ticket, Ok(Done::Added(member)));
+        self.push_row(member, SharedTable::Tasks, 0);
+        self.log(
+            Severity::Info,
+            "added a member",
+            &[("member", &member), ("address", &add.address)],
+        );
+        self.finish_change(Ok(Done::Added(member)));
     }
 
-    /// A member asks this one to join its cluster.
-    pub(in crate::member) fn join(&mut self, join: Join) -> Result<Reply, Refusal> {
-        let Join { cluster, key, roster, specs, highest } = join;
-        let ours = self.state() == ClusterState::Initialized && self.cluster() == cluster;
-        if self.state() == ClusterState::Initialized && !ours {
-            return Err(Refusal::OtherCluster { cluster: self.cluster() });
+    /// Joins the caller's cluster.
+    pub(in crate::member) fn serve_join(&mut self, join: Join) -> Answer {
+        let Join { cluster, key, roster: entries, specs, highest } = join;
+        // The call is repeated if its response was lost.
+        let is_repeated = self.state() == ClusterState::Initialized && self.cluster() == cluster;
+        self.check_may_join(is_repeated)?;
+        if !entries.iter().any(|(id, entry)| *id == self.id && !entry.removed) {
+            return Err(Refusal::Malformed("the roster does not include the new member".into()));
         }
-        self.may_join()?;
-        let me = self.id;
-        if !roster.iter().any(|(id, entry)| *id == me && !entry.removed) {
-            return Err(Refusal::Malformed("the roster does not hold the joiner".into()));
+        if is_repeated {
+            self.gossip.merge_roster(self.now.elapsed, entries);
+            for (key, state) in specs {
+                self.merge_spec(&key, state);
+            }
+            return Ok(Reply::Joined(Vec::new()));
         }
-        if ours {
-            self.gossip.merge_roster(self.now.elapsed, roster);
-            self.take_specs(specs);
-            return Ok(Reply::Joined(Joined { specs: Vec::new(), lost: 0 }));
-        }
-        let joined = self.join_specs(specs, highest);
-        self.membership.own.cluster = cluster;
-        self.membership.own.state = ClusterState::Initialized;
-        self.take_key(key);
-        self.persist_identity();
-        let mut merged = Roster::new();
-        merged.merge(roster);
-        self.gossip.change_cluster(self.now.elapsed, cluster, merged);
-        self.roster_changed();
-        self.begin_among_others();
-        self.push_tasks(None);
-        self.refresh_digests();
-        let state = self.state();
-        self.after_writes(Output::ClusterChanged { cluster, state });
-        self.log(Severity::Info, "joined a cluster", vec![("cluster", cluster.to_string())]);
-        Ok(Reply::Joined(joined))
+        let contributed = self.join_specs(specs, highest);
+        let mut roster = Roster::new();
+        roster.merge(entries);
+        self.switch_cluster(cluster, key, ClusterState::Initialized, roster);
+        self.start_syncing();
+        self.push_to_all(SharedTable::Tasks, 0);
+        self.log(Severity::Info, "joined a cluster", &[("cluster", &cluster)]);
+        Ok(Reply::Joined(contributed))
     }
 
-    /// Takes the key of the cluster that is about to add this member.
-    pub(in crate::member) fn expect_cluster(&mut self, key: Key) -> Result<Reply, Refusal> {
-        if self.state() == ClusterState::Initialized {
-            return Err(Refusal::OtherCluster { cluster: self.cluster() });
-        }
-        self.may_join()?;
-        self.take_key(key);
+    /// Accepts the key of the cluster that is about to add this member.
+    pub(in crate::member) fn serve_key(&mut self, key: Key) -> Answer {
+        self.check_may_join(false)?;
+        self.set_key(key);
         self.persist_identity();
         Ok(Reply::Ok)
     }
 
-    fn may_join(&self) -> Result<(), Refusal> {
-        if self.membership.change.is_some() {
-            return Err(Refusal::NotNow("another member is being added or removed".into()));
+    fn check_may_join(&self, is_repeated: bool) -> Result<(), Refusal> {
+        if self.state() == ClusterState::Initialized && !is_repeated {
+            return Err(Refusal::OtherCluster { cluster: self.cluster() });
         }
-        match self.membership.phase {
-            Phase::Joining | Phase::Ready { .. } | Phase::Syncing { .. } => Ok(()),
-            _ => Err(Refusal::NotNow("it is leaving its cluster or going down".into())),
-        }
-    }
-
-    pub(super) fn add_timed_out(&mut self) {
-        if let Some(Change::Add(add)) = self.membership.change.take() {
-            let (address, reason) = (add.address, "no answer in time".to_owned());
-            self.complete(add.ticket, Err(CommandError::JoinFailed { address, reason }));
-        }
-    }
-}
-
-impl std::fmt::Display for CallError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Unreachable(why) => write!(f, "it cannot be reached: {why}"),
-            Self::Lost(why) => write!(f, "the answer was lost: {why}"),
-            Self::NotRpc(why) => write!(f, "it does not speak RPC: {why}"),
-        }
+        self.membership.check_idle().map_err(|why| Refusal::NotNow(why.to_string().into()))
     }
 }

@@ -1,253 +1,214 @@
-//! The phases of a member: starting, ready, leaving its cluster, going down. `MEMBERSHIP.md` has a picture.
+//! The phases of a member: starting, ready, leaving its cluster, shutting down. `MEMBERSHIP.md` has a diagram.
 
 use std::time::Duration;
 
-use gossip::{Entry, Roster};
-use model::MemberId;
-use rpc::{ClusterState, Drained, Reply};
+use gossip::Roster;
+use rpc::{Call, ClusterState, Reply, RosterEntries};
 
-use super::Early;
-use crate::input::{InboundId, Ticket};
-use crate::member::Member;
-use crate::member::peers::Peer;
-use crate::member::sync::Syncs;
-use crate::output::{Done, Output, Severity};
+use super::Change;
+use crate::input::InboundId;
+use crate::member::calls::Purpose;
+use crate::member::{Member, Syncs};
+use crate::output::Severity::{Error, Info, Warn};
+use crate::output::{Done, Output};
 use crate::persist::WriteNumber;
-use crate::view::Readiness;
 
-/// A member that synced with nobody after its start is ready after this.
+/// A member becomes ready after this time even if no sync has succeeded.
 const READY_WAIT: Duration = Duration::from_secs(10);
-/// A member that starts, or was paused, sends nothing before another one has told it what is done; but it waits no longer
-/// than this.
-const DONE_WAIT: Duration = Duration::from_secs(2);
-/// A member that did nothing for so long was paused.
+/// After a start or a pause, a member sends no alerts until it has synced positions, but waits no longer than this.
+const POSITIONS_WAIT: Duration = Duration::from_secs(2);
+/// A gap of this length between two inputs means that the process was paused.
 const PAUSE: Duration = Duration::from_secs(3);
-/// A drained member that is not removed after this goes on.
-const RESUME_AFTER: Duration = Duration::from_mins(1);
-/// A removed member tries for so long to hand over what it holds, then gives it up, counted.
+/// A drained member resumes work if it is not removed within this time.
+pub(super) const RESUME_AFTER: Duration = Duration::from_mins(1);
+/// A removed member tries for this long to hand over its events, and then drops them.
 const HAND_OVER_WAIT: Duration = Duration::from_mins(10);
 
-/// The phase of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Has seeds, and no cluster yet. Holds back its alerts: members of the cluster may have sent them.
+    /// Has seeds, but no cluster yet. It holds back its alerts, because the cluster may have sent them.
     Joining,
-    /// Started among others, not synced yet.
-    Syncing {
-        until: Duration,
-    },
-    /// Takes its full part; `synced` is false when no sync ended in time.
-    Ready {
-        synced: bool,
-    },
-    /// Somebody is about to remove this member, or it removes itself.
-    Draining(Draining),
-    /// Removed; hands over what it holds, then resets.
-    Removed {
-        until: Duration,
-        /// The command that removed this member here.
-        ticket: Option<Ticket>,
-    },
-    /// Going down.
+    /// Has started in a cluster, and waits for its first sync.
+    Syncing { until: Duration },
+    /// Fully working. `synced` is false if no sync succeeded in time.
+    Ready { synced: bool },
+    /// About to be removed. The `drain` calls in `callers` wait for the handover.
+    Draining { until: Duration, callers: Vec<InboundId>, handed_over: bool },
+    /// Removed. It hands over its events, then resets.
+    Removed { until: Duration },
+    /// Shutting down, and handing over its events.
     Stopping,
+    /// Ready for the process to exit.
     Stopped,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Draining {
-    /// Calls that wait for the end of it.
-    pub(super) answers: Vec<InboundId>,
-    /// It is a removal of this member by itself.
-    pub(super) own: bool,
-    pub(super) until: Duration,
-    pub(super) handed_over: bool,
-}
-
 impl Phase {
-    /// When it ends by itself.
-    pub(super) fn until(&self) -> Option<Duration> {
+    pub(super) fn deadline(&self) -> Option<Duration> {
         match self {
-            Self::Syncing { until } | Self::Removed { until, .. } => Some(*until),
-            // A member that removes itself has the deadline of the change.
-            Self::Draining(draining) if !draining.own => Some(draining.until),
+            Self::Syncing { until } | Self::Draining { until, .. } | Self::Removed { until } => {
+                Some(*until)
+            }
             _ => None,
         }
     }
 }
 
 impl Member {
-    /// Begins the cluster that it waited to join: nobody else has it.
+    /// Creates the cluster that this member was waiting to join, because no seed has one.
     pub(in crate::member) fn begin_cluster(&mut self) {
-        if self.membership.phase != Phase::Joining {
-            return;
-        }
-        self.log(Severity::Info, "begins a cluster", vec![]);
-        self.membership.phase = Phase::Ready { synced: true };
-        self.membership.own.has_begun = true;
-        self.persist_identity();
-        self.events.send_not_before(Duration::ZERO);
-        self.view_changed = true;
-        self.refresh_digests();
-        let (cluster, state) = (self.cluster(), self.state());
-        self.after_writes(Output::ClusterChanged { cluster, state });
-    }
-
-    /// Starts among others: members may have come and gone meanwhile.
-    pub(in crate::member) fn start_among_others(&mut self) {
-        let until = self.now.elapsed + READY_WAIT;
-        self.membership.early = Some(Early { until, commands: Vec::new() });
-        self.begin_among_others();
-    }
-
-    /// It has begun anew among others, which may know more: it sends nothing until it has heard from one of them.
-    pub(super) fn begin_among_others(&mut self) {
-        let now = self.now.elapsed;
-        self.membership.phase = Phase::Syncing { until: now + READY_WAIT };
-        // Before its first write is durable it can ask nobody.
-        let asks = self.gate.has_started();
-        self.events.send_not_before(if asks { now + DONE_WAIT } else { Duration::MAX });
-        self.view_changed = true;
-        self.sync_with_all();
-    }
-
-    /// Time has passed without this member: it was paused, and the others may have done what it is about to do.
-    pub(in crate::member) fn notice_pause(&mut self, before: Duration) {
-        let now = self.now.elapsed;
-        if now < before + PAUSE || self.is_single() {
-            return;
-        }
-        self.log(Severity::Warn, "this member was paused", vec![]);
-        self.events.send_not_before(now + DONE_WAIT);
-        for peer in self.peers.values_mut() {
-            peer.knows_done = false;
-        }
-        self.sync_with_all();
-    }
-
-    /// Writes are durable. With the first one the member can talk to others; gossip may wait for a later one.
-    pub(in crate::member) fn committed(&mut self, number: WriteNumber) {
-        let now = self.now.elapsed;
-        let starts = !self.gate.has_started();
-        self.gate.commit(number);
-        if starts && !self.is_single() {
-            self.events.send_not_before(now + DONE_WAIT);
-        }
-        let is_durable = |(number, _): &mut (WriteNumber, _)| self.gate.is_durable(*number);
-        if let Some((_, boot)) = self.membership.adopting.take_if(is_durable) {
-            self.gossip.boot_persisted(now, boot);
+        if self.membership.phase == Phase::Joining {
+            self.log(Info, "created a cluster", &[]);
+            self.membership.phase = Phase::Ready { synced: true };
+            self.membership.identity.has_begun = true;
+            self.cluster_changed();
+            self.events.send_not_before(Duration::ZERO);
             self.view_changed = true;
         }
     }
 
-    /// Becomes ready: synced with a peer, or nobody is there to sync with, or the wait is over.
+    /// Starts in a cluster whose members may have changed in the meantime.
+    pub(in crate::member) fn start_in_cluster(&mut self) {
+        self.membership.roster_wait = Some(self.now.elapsed + READY_WAIT);
+        self.start_syncing();
+    }
+
+    /// Holds back alerts until a peer has reported which ones are done.
+    pub(super) fn start_syncing(&mut self) {
+        let now = self.now.elapsed;
+        self.membership.phase = Phase::Syncing { until: now + READY_WAIT };
+        // No call goes out before the first write is durable, so the wait starts only then.
+        let can_call = self.gate.has_started();
+        self.events.send_not_before(if can_call { now + POSITIONS_WAIT } else { Duration::MAX });
+        self.view_changed = true;
+        self.sync_with_all();
+    }
+
+    /// After a pause, other members may already have sent the alerts that this one is about to send.
+    pub(in crate::member) fn detect_pause(&mut self, last_input: Duration) {
+        if self.now.elapsed >= last_input + PAUSE && !self.peer_ids().is_empty() {
+            self.log(Warn, "this member was paused", &[]);
+            self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
+            self.peers.values_mut().for_each(|peer| peer.positions_synced = false);
+            // Responses from before the pause are outdated.
+            self.calls.cancel(|_, purpose| purpose == Purpose::Sync);
+            self.syncs = Syncs::default();
+            self.sync_with_all();
+        }
+    }
+
+    pub(in crate::member) fn committed(&mut self, number: WriteNumber) {
+        if !self.gate.has_started() && !self.peer_ids().is_empty() {
+            self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
+        }
+        self.gate.commit(number);
+        if let Some((_, boot)) = self.membership.adopting.take_if(|(write, _)| *write <= number) {
+            self.gossip.boot_persisted(self.now.elapsed, boot);
+            self.view_changed = true;
+        }
+    }
+
+    /// Ends the wait for the first sync. `synced` is false if it timed out.
     pub(in crate::member) fn become_ready(&mut self, synced: bool) {
-        match self.membership.phase {
-            Phase::Syncing { .. } => {}
-            Phase::Ready { synced: false } if synced => {
-                self.membership.phase = Phase::Ready { synced };
-                return;
+        match &mut self.membership.phase {
+            Phase::Ready { synced: before } => return *before |= synced,
+            Phase::Syncing { .. } if synced => self.log(Info, "ready", &[]),
+            Phase::Syncing { .. } => {
+                self.log(Warn, "ready, although no sync finished in time", &[]);
             }
             _ => return,
         }
-        self.membership.phase = Phase::Ready { synced };
-        if synced {
-            self.log(Severity::Info, "ready", vec![]);
-        } else {
-            self.log(Severity::Warn, "no sync ended in time; ready without", vec![]);
-        }
-        self.announce();
+        self.announce_ready(synced);
     }
 
-    /// Tells all that this member takes its part; it waits until they know.
-    fn announce(&mut self) {
-        self.events.send_not_before(self.events.known_at());
+    /// Announces that this member is ready, and holds back alerts until the others know.
+    fn announce_ready(&mut self, synced: bool) {
+        self.membership.phase = Phase::Ready { synced };
+        self.events.send_not_before(self.events.spread_at());
         self.view_changed = true;
-        self.tell_ready();
-        self.syncs.ready_again = true;
-        self.refresh_digests();
+        self.broadcast_ready();
+        self.periodic.repeat_ready = true;
     }
 
     pub(super) fn phase_timed_out(&mut self) {
-        match &self.membership.phase {
-            Phase::Syncing { .. } => self.become_ready(false),
-            Phase::Draining(_) => self.resume(),
-            Phase::Removed { .. } => {
-                let left = vec![("events", self.events.dedup.waiting_count().to_string())];
-                self.log(Severity::Error, "gave up handing over after the removal", left);
+        match (&self.membership.phase, self.membership.step()) {
+            (Phase::Draining { .. }, Some(Change::DrainSelf)) => self.announce_removal(),
+            (Phase::Draining { .. }, _) => self.resume(),
+            (Phase::Removed { .. }, _) => {
+                let lost = self.pending_count();
+                self.log(
+                    Error,
+                    "gave up handing over events after the removal",
+                    &[("events", &lost)],
+                );
                 self.reset();
             }
-            _ => {}
+            _ => self.become_ready(false),
         }
     }
 
-    /// Stops sending and hands over. `own`: this member removes itself.
-    pub(super) fn drain(&mut self, answer: Option<InboundId>, own: bool, within: Duration) {
-        if let Phase::Draining(draining) = &mut self.membership.phase {
-            draining.answers.extend(answer);
-            return;
+    /// Stops sending alerts, and hands over the pending ones. Without a `caller`, this member is removing itself.
+    pub(super) fn drain(&mut self, caller: Option<InboundId>) {
+        if let Phase::Draining { callers, .. } = &mut self.membership.phase {
+            return callers.extend(caller);
         }
-        let until = self.now.elapsed + if own { within } else { RESUME_AFTER };
-        let answers = answer.into_iter().collect();
-        self.membership.phase =
-            Phase::Draining(Draining { answers, own, until, handed_over: false });
-        self.log(Severity::Info, "draining", vec![]);
+        let wait = if caller.is_some() { RESUME_AFTER } else { Call::Drain.deadline() };
+        let (until, callers) = (self.now.elapsed + wait, Vec::from_iter(caller));
+        self.membership.phase = Phase::Draining { until, callers, handed_over: false };
+        self.log(Info, "draining", &[]);
         self.events.leave();
     }
 
-    /// Was drained, but nobody removed it: goes on.
+    /// Returns to work after a drain that was not followed by a removal.
     pub(super) fn resume(&mut self) {
-        if !matches!(self.membership.phase, Phase::Draining(_)) {
-            return;
-        }
-        self.log(Severity::Warn, "drained, but not removed; going on", vec![]);
-        self.membership.phase = Phase::Ready { synced: true };
+        self.log(Warn, "this member was drained but not removed, and resumes work", &[]);
         self.events.stay();
-        self.announce();
+        self.announce_ready(true);
     }
 
-    /// This member is removed: hands over what it still holds.
-    pub(super) fn removed(&mut self, survivors: Vec<(MemberId, Entry)>, ticket: Option<Ticket>) {
-        if matches!(self.membership.phase, Phase::Removed { .. } | Phase::Stopping | Phase::Stopped)
-        {
+    /// Starts the handover after a removal. `entries` tell this member which members remain.
+    pub(in crate::member) fn become_removed(&mut self, mut entries: RosterEntries) {
+        if self.membership.is_stopping() || matches!(self.membership.phase, Phase::Removed { .. }) {
             return;
         }
-        let me = self.id;
-        // Two members were asked for the same, this one of them.
-        let ticket = ticket.or_else(|| self.take_removal(me));
-        let removed = survivors.iter().find(|(id, _)| *id == me).map_or(0, |(_, e)| e.epoch);
-        self.membership.own.epoch =
-            self.membership.own.epoch.max(removed).max(self.own_epoch().saturating_add(1));
-        let others = survivors.into_iter().filter(|(id, _)| *id != me);
-        self.gossip.merge_roster(self.now.elapsed, others);
-        self.log(Severity::Warn, "this member was removed from its cluster", vec![]);
-        self.membership.phase = Phase::Removed { until: self.now.elapsed + HAND_OVER_WAIT, ticket };
+        let tombstone =
+            entries.extract_if(.., |(id, _)| *id == self.id).map(|(_, e)| e.epoch).max();
+        let epoch = tombstone.unwrap_or(0).max(self.own_epoch().saturating_add(1));
+        self.membership.identity.epoch = self.membership.identity.epoch.max(epoch);
+        self.gossip.merge_roster(self.now.elapsed, entries);
+        self.log(Warn, "this member was removed from its cluster", &[]);
+        self.membership.phase = Phase::Removed { until: self.now.elapsed + HAND_OVER_WAIT };
         self.events.leave();
     }
 
-    /// No request is on its way, and the others have all that waits here.
-    fn has_handed_over(&self) -> bool {
-        self.events.is_idle() && self.peers.values().all(Peer::has_all) && self.gate.is_settled()
+    /// Shuts down. Other members take over the pending events, which also stay on disk.
+    pub(in crate::member) fn stop(&mut self) {
+        if !self.membership.is_stopping() {
+            self.membership.phase = Phase::Stopping;
+            self.events.leave();
+        }
     }
 
-    /// Looks whether a member that leaves has handed over all that it holds, and goes on to what follows.
-    pub(in crate::member) fn end_leaving(&mut self) {
-        let leaves = self.membership.readiness() == Readiness::Leaving;
-        if !leaves || !self.has_handed_over() {
-            return;
-        }
+    /// Takes the next step if this member is leaving and has handed everything over. Returns true if it did.
+    pub(in crate::member) fn advance_leaving(&mut self) -> bool {
+        let is_done = self.membership.is_leaving()
+            && self.events.is_idle()
+            && self.gate.is_settled()
+            && self.peers.values().all(|peer| peer.outbox.is_empty());
         match &mut self.membership.phase {
-            Phase::Draining(draining) if !draining.handed_over => {
-                draining.handed_over = true;
-                for id in std::mem::take(&mut draining.answers) {
-                    let answer = Ok(Reply::Drained(Drained { complete: true }));
-                    self.outputs.push_back(Output::Answer { id, answer });
-                }
+            Phase::Draining { callers, handed_over, .. }
+                if is_done && (!*handed_over || !callers.is_empty()) =>
+            {
+                *handed_over = true;
+                self.outputs.extend(
+                    callers.drain(..).map(|id| Output::Answer { id, answer: Ok(Reply::Ok) }),
+                );
                 self.view_changed = true;
-                self.refresh_digests();
-                self.own_drain_ended();
+                if matches!(self.membership.step(), Some(Change::DrainSelf)) {
+                    self.announce_removal();
+                }
             }
-            Phase::Removed { .. } => self.reset(),
-            Phase::Stopping => {
+            Phase::Removed { .. } if is_done => return self.reset(),
+            Phase::Stopping if is_done => {
                 self.membership.phase = Phase::Stopped;
                 self.gossip.leave(self.now.elapsed);
                 self.gossip.stop(self.now.elapsed);
@@ -258,53 +219,30 @@ impl Member {
                 }
                 self.outputs.push_back(Output::Stopped);
             }
-            _ => {}
+            _ => return false,
         }
+        true
     }
 
-    /// The daemon goes down: others take over what waits, and it stays on disk.
-    pub(in crate::member) fn stop(&mut self) {
-        if matches!(self.membership.phase, Phase::Stopping | Phase::Stopped) {
-            return;
-        }
-        self.membership.phase = Phase::Stopping;
-        self.events.leave();
-    }
-
-    /// A cluster of its own again, under a new cluster id: the cluster's handlers go, the tasks stay.
-    fn reset(&mut self) {
-        let ticket = match &self.membership.phase {
-            Phase::Removed { ticket, .. } => *ticket,
-            _ => None,
-        };
-        let Some(next) = self.membership.next_cluster.take() else { return };
-        let cluster = next.id;
+    /// Becomes a standalone member with a new cluster id. It drops the cluster's specs, and keeps its local tasks.
+    /// Returns false if the daemon has not supplied the new id yet.
+    fn reset(&mut self) -> bool {
+        let Some(next) = self.membership.next_cluster.take() else { return false };
         self.outputs.push_back(Output::NeedCluster);
-        self.take_key(next.key);
-        let specs = self.specs.iter();
-        let specs = specs.filter_map(|(key, state)| Some((key.clone(), state.value.clone()?)));
-        self.outputs.push_back(Output::SaveSpecs(specs.collect()));
         self.forget_specs();
-        self.calls.clear();
-        self.membership.told.clear();
-        self.membership.own.state = ClusterState::Uninitialized;
-        self.membership.own.has_begun = false;
-        self.membership.own.cluster = cluster;
-        self.persist_identity();
-        self.gossip.change_cluster(self.now.elapsed, cluster, Roster::new());
-        self.membership.phase = Phase::Ready { synced: true };
-        self.peers.clear();
-        self.dirty.clear();
-        self.syncs = Syncs::default();
-        self.roster_changed();
         self.events.leave_cluster(&self.config);
-        self.refresh_digests();
-        let state = self.state();
-        self.after_writes(Output::ClusterChanged { cluster, state });
-        if let Some(ticket) = ticket {
-            let result = Ok(Done::Removed { handed_over: true });
-            self.after_writes(Output::Completed { ticket, result });
-        }
-        self.pump();
+        self.calls.cancel(|_, _| true);
+        self.syncs = Syncs::default();
+        let result = match self.membership.step() {
+            Some(Change::DrainSelf | Change::AnnounceSelf) => {
+                Ok(Done::Removed { handed_over: true })
+            }
+            _ => Err(self.membership.leaving_error()),
+        };
+        self.membership.phase = Phase::Ready { synced: true };
+        self.membership.identity.has_begun = false;
+        self.switch_cluster(next.id, next.key, ClusterState::Uninitialized, Roster::new());
+        self.finish_change(result);
+        true
     }
 }

@@ -1,119 +1,118 @@
-//! What this member and the others know of who is in the cluster: the roster, its own entry, its own identity on disk.
+//! Exchanges roster entries with other members, and keeps this member's identity on disk.
 
-use gossip::{Entry, Key};
+use gossip::{Key, Roster};
 use model::{BootGeneration, ClusterId, MemberId, Str};
-use rpc::{ClusterState, PushRoster, Refusal, Request};
+use rpc::{Answer, ClusterState, Header, Refusal, Reply, Request, RosterEntries, encode};
 
 use super::phase::Phase;
 use crate::member::calls::Purpose;
 use crate::member::{Member, key_ring};
 use crate::output::Output;
-use crate::persist::{Row, Write, encode};
+use crate::persist::{IDENTITY, ROSTER, Row, Write};
 
 impl Member {
-    /// Gossip's roster has changed: disk, peers, dedup's view.
+    /// Saves gossip's roster, and updates the peers.
     pub(in crate::member) fn roster_changed(&mut self) {
         let roster = self.gossip.roster();
-        self.membership.told.retain(|id| roster.removed(id).is_some());
-        let bytes = roster.to_bytes();
-        self.persist(Write::Put(Row::roster(), bytes));
-        self.follow_roster();
+        self.membership.notified.retain(|id| roster.removed(id).is_some());
+        self.persist(Write::Put(Row::single(ROSTER), roster.to_bytes()));
+        self.update_peers();
     }
 
-    /// Pushes roster entries to all other members.
-    pub(in crate::member) fn push_roster(
+    pub(in crate::member) fn push_roster(&mut self, entries: &RosterEntries, except: MemberId) {
+        for id in self.peer_ids().into_iter().filter(|id| *id != except) {
+            self.call(id, Request::Roster(entries.clone()), Purpose::Roster);
+        }
+    }
+
+    /// Merges a peer's entries, or leaves the cluster if they say that this member was removed.
+    pub(in crate::member) fn serve_roster(
         &mut self,
-        entries: Vec<(MemberId, Entry)>,
-        but: MemberId,
-    ) {
-        let to: Vec<MemberId> = self.members_but_me().filter(|id| *id != but).collect();
-        for id in to {
-            let push = PushRoster { entries: entries.clone() };
-            self.call(id, Request::PushRoster(push), Purpose::Push(id));
+        header: &Header,
+        entries: RosterEntries,
+    ) -> Answer {
+        let tombstone = entries.iter().find(|(id, entry)| *id == self.id && entry.removed);
+        let tombstone = tombstone.map(|(_, entry)| entry.epoch);
+        if tombstone >= Some(self.own_epoch()) {
+            return self.accept_removal(entries);
         }
-    }
-
-    /// Entries that a peer pushed.
-    pub(in crate::member) fn take_roster(&mut self, push: PushRoster) {
-        let me = self.id;
-        let own = push.entries.iter().find(|(id, _)| *id == me).map(|(_, entry)| entry.clone());
-        let known = self.own_epoch();
-        if own.is_some_and(|entry| entry.removed && entry.epoch >= known) {
-            self.removed(push.entries, None);
-            return;
-        }
-        self.gossip.merge_roster(self.now.elapsed, push.entries);
+        self.gossip.merge_roster(self.now.elapsed, entries);
         self.view_changed = true;
-    }
-
-    /// Gossip heard that this member was removed.
-    pub(in crate::member) fn own_removal(&mut self, by: Option<MemberId>) {
-        match by {
-            None => self.removed(Vec::new(), None),
-            // Only an answer to a call proves it.
-            Some(by) => self.ping(by),
+        // The caller has an outdated entry for this member, or did not know which member is at this address.
+        if tombstone.is_some() || header.to.is_none() {
+            self.send_own_entry(header.from);
         }
+        if tombstone.is_some() { Err(Refusal::AddedAgain) } else { Ok(Reply::Ok) }
     }
 
-    /// What a refusal of a member says of this one's place in the cluster.
-    pub(in crate::member) fn refused(&mut self, purpose: &Purpose, refusal: &Refusal) {
-        let by = purpose.peer();
-        match refusal {
-            Refusal::Removed { epoch, cluster } => {
-                self.refused_as_removed(by, *epoch, *cluster);
+    fn accept_removal(&mut self, entries: RosterEntries) -> Answer {
+        if self.membership.is_stopping() {
+            return Err(Refusal::NotNow("this member is shutting down".into()));
+        }
+        // This member may have added others before it learned of its removal. They and the cluster do not know each
+        // other, so they get its roster first, and this member leaves after the next reminder.
+        let mut unknown = self.peer_ids();
+        unknown.retain(|id| {
+            let epoch = self.gossip.roster().get(id).map_or(0, |entry| entry.epoch);
+            self.is_active(*id) && !entries.iter().any(|(other, e)| other == id && e.epoch >= epoch)
+        });
+        for id in &unknown {
+            self.call(*id, Request::Roster(entries.clone()), Purpose::Roster);
+        }
+        if !unknown.is_empty() {
+            return Err(Refusal::NotNow("it first informs the members that it added".into()));
+        }
+        self.become_removed(entries);
+        Ok(Reply::Ok)
+    }
+
+    /// Reacts to the refusals that concern this member's place in the cluster.
+    pub(in crate::member) fn handle_refusal(
+        &mut self,
+        by: MemberId,
+        purpose: Purpose,
+        refusal: &Refusal,
+    ) {
+        match *refusal {
+            // A tombstone outranks an entry of the same epoch.
+            Refusal::Removed { epoch } if epoch >= self.own_epoch() => {
+                self.membership.identity.epoch = self.membership.identity.epoch.max(epoch);
+                self.become_removed(Vec::new());
             }
-            // Its disk is of before this member was added.
-            Refusal::Stranger if !matches!(purpose, Purpose::Push(_)) => {
-                if let Some(by) = by {
-                    self.show_own_entry(by);
-                }
-            }
-            // Addresses were given anew: neither may know where the other one is.
-            Refusal::OtherMember { id } if *id != self.id => {
-                let entry = by.and_then(|by| self.gossip.roster().live(&by));
-                if let Some(address) = entry.map(|entry| entry.addresses.rpc.clone()) {
-                    self.show_own_entry_at(address);
+            // The peer has not heard that this member was added, or added again.
+            Refusal::Removed { .. } => self.send_own_entry(by),
+            Refusal::UnknownCaller if purpose != Purpose::Roster => self.send_own_entry(by),
+            // Addresses were reassigned, so neither member may know where the other one is.
+            Refusal::OtherMember { id } if id != self.id => {
+                if let Some(entry) = self.gossip.roster().live(&by) {
+                    self.send_own_entry_to_address(entry.addresses.rpc.clone());
                 }
             }
             _ => {}
         }
     }
 
-    fn refused_as_removed(&mut self, by: Option<MemberId>, epoch: u64, cluster: ClusterId) {
-        // Of one epoch the tombstone stands above the entry.
-        if cluster == self.cluster() && epoch >= u64::from(self.own_epoch()) {
-            self.membership.own.epoch =
-                self.membership.own.epoch.max(epoch.min(u64::from(u32::MAX)) as u32);
-            self.removed(Vec::new(), None);
-        } else if cluster == self.cluster()
-            && let Some(by) = by
-        {
-            // It was added again, and the adder died before it could tell.
-            self.show_own_entry(by);
+    fn send_own_entry(&mut self, to: MemberId) {
+        if self.gossip.roster().live(&self.id).is_some() {
+            self.call(
+                to,
+                Request::Roster(self.gossip.roster().records([self.id])),
+                Purpose::Roster,
+            );
         }
     }
 
-    /// Shows the entry of this member to whichever member is at an address; that one shows its own in return.
-    pub(super) fn show_own_entry_at(&mut self, address: Str) {
-        let push = PushRoster { entries: self.gossip.roster().records([self.id]) };
-        self.call_address(address, None, Request::PushRoster(push), Purpose::ShowOwnEntry);
+    /// Introduces this member to the member at an address, which sends its entry in return.
+    pub(super) fn send_own_entry_to_address(&mut self, address: Str) {
+        let request = Request::Roster(self.gossip.roster().records([self.id]));
+        self.call_address(address, None, request, Purpose::Roster);
     }
 
-    /// Looks for the member that may be where this one was before it got another address.
-    pub(in crate::member) fn ask_at_former_address(&mut self) {
+    /// Looks for a member that has taken over this member's previous address.
+    pub(in crate::member) fn search_former_address(&mut self) {
         if let Some(address) = self.membership.former_address.clone() {
-            self.show_own_entry_at(address);
+            self.send_own_entry_to_address(address);
         }
-    }
-
-    /// The entry of this member speaks for itself.
-    pub(in crate::member) fn show_own_entry(&mut self, to: MemberId) {
-        if self.gossip.roster().live(&self.id).is_none() {
-            return;
-        }
-        let entries = self.gossip.roster().records([self.id]);
-        let push = PushRoster { entries };
-        self.call(to, Request::PushRoster(push), Purpose::Push(to));
     }
 
     /// This member's epoch in the roster.
@@ -121,36 +120,57 @@ impl Member {
         self.gossip.roster().get(&self.id).map_or(0, |entry| entry.epoch)
     }
 
-    /// Another member is in the roster: this one belongs to a cluster from now on.
+    /// Marks this member as part of a cluster, because its roster has another member.
     pub(in crate::member) fn initialize(&mut self) {
         if self.state() == ClusterState::Uninitialized {
             if self.membership.phase == Phase::Joining {
-                self.start_among_others();
+                self.start_in_cluster();
             }
-            self.membership.own.state = ClusterState::Initialized;
-            self.persist_identity();
-            let (cluster, state) = (self.cluster(), self.state());
-            self.after_writes(Output::ClusterChanged { cluster, state });
+            self.membership.identity.state = ClusterState::Initialized;
+            self.cluster_changed();
         }
     }
 
-    /// Peers remember a later start of this member: goes on above it, durably first.
-    pub(in crate::member) fn adopt_boot(&mut self, boot: BootGeneration) {
-        self.membership.own.boot = boot;
+    pub(super) fn switch_cluster(
+        &mut self,
+        cluster: ClusterId,
+        key: Key,
+        state: ClusterState,
+        roster: Roster,
+    ) {
+        (self.membership.identity.cluster, self.membership.identity.state) = (cluster, state);
+        self.set_key(key);
         self.persist_identity();
-        self.membership.adopting = Some((self.gate.last(), boot));
+        self.gossip.change_cluster(self.now.elapsed, cluster, roster);
+        self.roster_changed();
+        self.after_writes(Output::ClusterChanged { cluster, state });
     }
 
-    /// Writes what a member keeps of itself.
+    /// Saves the identity, then informs the daemon.
+    pub(super) fn cluster_changed(&mut self) {
+        self.persist_identity();
+        self.after_writes(Output::ClusterChanged { cluster: self.cluster(), state: self.state() });
+    }
+
+    /// Peers remember a later start of this member, so it continues with a higher boot generation once that is saved.
+    pub(in crate::member) fn adopt_boot(&mut self, boot: BootGeneration) {
+        self.membership.identity.boot = boot;
+        self.persist_identity();
+        self.membership.adopting = Some((self.gate.written, boot));
+    }
+
     pub(in crate::member) fn persist_identity(&mut self) {
-        self.membership.own.highest = self.specs.highest();
-        self.persist(Write::Put(Row::identity(), encode(&self.membership.own)));
+        self.membership.identity.highest = self.specs.highest();
+        self.persist(Write::Put(Row::single(IDENTITY), encode(&self.membership.identity)));
     }
 
-    /// The cluster has another key of its own from now on.
-    pub(super) fn take_key(&mut self, key: Key) {
+    pub(super) fn set_key(&mut self, key: Key) {
         self.gossip.set_keys(key_ring(&self.config, &key));
         self.outputs.push_back(Output::ClusterKey(key.clone()));
-        self.membership.own.key = key;
+        self.membership.identity.key = key;
     }
+}
+
+pub(super) fn all_entries(roster: &Roster) -> RosterEntries {
+    roster.entries().map(|(id, entry)| (*id, entry.clone())).collect()
 }

@@ -1,24 +1,24 @@
-//! How it must end: the dead come back, nobody does anything for some minutes, and then all agree.
+//! The final check: dead members restart, there are no commands for a few minutes, and then all must agree.
 
 use std::time::Duration;
 
 use super::run::{Order, Run};
 use crate::tests::world::{World, member_id};
 
-/// By then whoever was removed has been told, and halves that met again have compared their rosters.
+/// By then, removed members have been notified, and the sides of a healed partition have compared their rosters.
 const CALM: Duration = Duration::from_mins(5);
 
-/// Time between two looks: what has come to rest stays so.
+/// Time between checks. The result must be stable for two of them.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// What is wrong at the end.
+/// Returns the violation at the end, if any.
 pub(super) fn calm(mut run: Run) -> Option<String> {
     if let Some(order) = run.unanswered() {
         return Some(format!("{order:?} has not ended"));
     }
     let world = &mut run.world;
     for node in &mut world.nodes {
-        node.told = None;
+        node.inputs = None;
     }
     for at in 0..world.nodes.len() {
         if world.nodes[at].member.is_none() {
@@ -37,7 +37,7 @@ pub(super) fn calm(mut run: Run) -> Option<String> {
     }
 }
 
-/// What was answered with success and nobody has asked to be undone is so.
+/// Every successful command is still in effect, unless another command reversed it.
 fn undone(run: &Run) -> Option<String> {
     let orders = || run.row.orders.iter().map(|(_, order)| *order);
     let removed = |who: usize| orders().any(|order| order == Order::Remove(who));
@@ -53,12 +53,12 @@ fn undone(run: &Run) -> Option<String> {
     })
 }
 
-/// `a` has `b` in its roster.
+/// True if `a` has `b` in its roster.
 pub(super) fn knows(world: &World, a: usize, b: usize) -> bool {
     world.member(a).roster().live(&member_id(b)).is_some()
 }
 
-/// Who knows whom is mutual, and who know each other agree.
+/// Members list each other mutually, and members that list each other agree.
 fn disagreement(world: &World) -> Option<String> {
     for a in 0..world.nodes.len() {
         for b in 0..a {
@@ -79,7 +79,7 @@ fn disagreement(world: &World) -> Option<String> {
     None
 }
 
-/// An event that was raised was sent, no more often than it must be, and nobody holds it any more.
+/// A raised event was sent, not more often than allowed, and is no longer pending anywhere.
 fn unsent(run: &Run) -> Option<String> {
     let held: usize =
         (0..run.world.nodes.len()).map(|at| run.world.member(at).pending_count()).sum();
@@ -87,7 +87,7 @@ fn unsent(run: &Run) -> Option<String> {
         return Some(format!("{held} events are pending"));
     }
     let sent = run.world.sent.len();
-    // Who has been removed has no handler for what it raises then: that the others raise it, too, is what counts.
+    // A removed member has no handler for its events, so only the events of the others count.
     let stays = |at: usize| !run.row.orders.iter().any(|(_, order)| *order == Order::Remove(at));
     let raised = run.asked.iter().any(|(at, order, ..)| *order == Order::Raise && stays(*at));
     (sent > run.row.copies || (raised && sent == 0)).then(|| {

@@ -1,4 +1,4 @@
-//! The configurations.
+//! The configurations to check.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::run::Order;
 use crate::Command;
 use crate::tests::world::World;
 
-/// What may still go wrong.
+/// The remaining budget of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Faults {
     pub(super) losses: u8,
@@ -21,27 +21,27 @@ pub(super) struct Faults {
 #[derive(Clone, Copy)]
 pub(super) struct Row {
     what: &'static str,
-    /// The members before anybody asks for anything.
+    /// Creates the members before any command.
     pub(super) begin: fn() -> World,
-    /// What people ask of which member, at any moment.
+    /// The commands and the members that receive them, at any moment.
     pub(super) orders: &'static [(usize, Order)],
     /// Calls that arrive in any order.
     pub(super) free: &'static [Call],
-    /// So do their answers; else each is there at once.
+    /// True if their responses also arrive in any order, instead of at once.
     pub(super) late_answers: bool,
     pub(super) faults: Faults,
-    /// How often the event is sent at most.
+    /// Maximum number of times the event is sent.
     pub(super) copies: usize,
-    /// What else is wrong with an end.
+    /// An additional check of each final state.
     pub(super) ends: fn(&World) -> Option<String>,
-    /// It is checked with all tests.
+    /// True if it runs with the unit tests.
     pub(super) quick: bool,
 }
 
-/// Who belongs to a cluster.
-const MEMBERSHIP: &[Call] = &[Call::Join, Call::PushRoster, Call::Drain, Call::Removed];
-/// Who handles an event, and what a member leaves behind.
-const EVENTS: &[Call] = &[Call::Drain, Call::Removed, Call::HandOver, Call::Frame];
+/// The calls that change the membership.
+const MEMBERSHIP: &[Call] = &[Call::Join, Call::Roster, Call::Drain];
+/// The calls involved in delivering and handing over an event.
+const EVENTS: &[Call] = &[Call::Drain, Call::Roster, Call::Frame];
 
 const NONE: Faults = Faults { losses: 0, deaths: 0, starts: 0 };
 const LOSS: Faults = Faults { losses: 1, ..NONE };
@@ -57,7 +57,7 @@ impl Row {
     }
 }
 
-/// So many members, of which the first ones are a cluster.
+/// Creates `all` members, of which the first `cluster` form a cluster.
 fn members(all: usize, cluster: usize) -> World {
     let mut world = World::new(all);
     for at in 1..cluster {
@@ -78,13 +78,13 @@ fn any(_: &World) -> Option<String> {
     None
 }
 
-/// These know each other.
+/// Checks that these members list each other.
 fn together(world: &World, members: &[usize]) -> Option<String> {
     let apart = members.iter().find(|at| !knows(world, members[0], **at));
     apart.map(|at| format!("{} does not have {at} in its cluster", members[0]))
 }
 
-/// Two members of one cluster, of whom nobody wants anything.
+/// Two members of one cluster, without commands.
 const PAIR: Row = Row {
     what: "",
     begin: || members(2, 2),
@@ -97,7 +97,7 @@ const PAIR: Row = Row {
     quick: true,
 };
 
-/// Whoever is removed never hears of it.
+/// A planted fault: the removed member never learns of its removal.
 pub(super) fn planted() -> Row {
     let begin = || {
         let mut world = members(2, 2);
@@ -123,7 +123,7 @@ pub(super) fn rows() -> Vec<Row> {
             orders: &[(0, Add(2)), (1, Add(2))],
             ends: |world| {
                 let free = !knows(world, 0, 2) && !knows(world, 1, 2);
-                free.then(|| "nobody has it".to_owned())
+                free.then(|| "neither has added it".to_owned())
             },
             ..PAIR
         },
@@ -178,7 +178,7 @@ pub(super) fn rows() -> Vec<Row> {
         rows.push(kind);
         for faults in [LOSS, DEATH, REBIRTH] {
             let copies = kind.copies * (1 + usize::from(faults.deaths));
-            // With a fault a command may fail, and people ask again.
+            // With a fault, a command may fail, and the user would repeat it.
             rows.push(Row { faults, quick: false, copies, ends: any, ..kind });
         }
     }

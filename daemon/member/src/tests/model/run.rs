@@ -1,4 +1,4 @@
-//! One way through a configuration: the world, what people have asked for, and what may happen next.
+//! One path through a configuration: the world, the commands so far, and the possible next steps.
 
 use std::time::Duration;
 
@@ -9,21 +9,21 @@ use super::rows::{Faults, Row};
 use crate::tests::world::{Happening, World, event, member_id};
 use crate::*;
 
-/// After that what was asked for ought to have ended.
+/// All commands must have completed by then.
 const TIMEOUT: Duration = Duration::from_mins(3);
 
-/// What is asked of a member.
+/// A command for a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
-    /// Add that one.
+    /// Add this member.
     Add(usize),
-    /// Remove that one.
+    /// Remove this member.
     Remove(usize),
     /// Raise the event.
     Raise,
 }
 
-/// A call, an answer, or the word of a receiver, on its way to a member.
+/// A call, a response, or a receiver's result, in flight to a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Letter {
     to: usize,
@@ -33,20 +33,20 @@ pub(super) struct Letter {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Somebody asks that of a member.
+    /// A member receives a command.
     Ask(usize, Order),
     Arrives(Letter),
     Lost(Letter),
     Dies(usize),
     Starts(usize),
-    /// Nothing is on its way: timers go on.
+    /// Nothing is in flight, so time advances.
     Time,
 }
 
 pub(super) struct Run {
     pub(super) row: Row,
     pub(super) world: World,
-    /// Who was asked for what, in which of its lives, and the ticket of a command.
+    /// For each command: the member, the command, the number of the member's start, and the ticket.
     pub(super) asked: Vec<(usize, Order, u64, Option<Ticket>)>,
     left: Faults,
     began: Duration,
@@ -56,7 +56,7 @@ impl Run {
     pub(super) fn new(row: &Row) -> Self {
         let mut world = (row.begin)();
         for node in &mut world.nodes {
-            node.told = Some(Xxh3::new());
+            node.inputs = Some(Xxh3::new());
         }
         let began = world.now;
         Self { row: *row, world, asked: Vec::new(), left: row.faults, began }
@@ -89,7 +89,7 @@ impl Run {
             }
             Step::Lost(letter) => {
                 self.left.losses -= 1;
-                // Nobody answers a call that is lost: its deadline ends it.
+                // A lost call gets no response, and ends at its deadline.
                 if let Happening::Input(at, _, Input::Answer { id, .. }) = self.open(letter) {
                     let result = Err(CallError::Lost("the connection broke".to_owned()));
                     self.world.input(at, Input::Answer { id, result });
@@ -98,8 +98,8 @@ impl Run {
             Step::Dies(at) => {
                 self.left.deaths -= 1;
                 self.world.kill(*at);
-                if let Some(told) = &mut self.world.nodes[*at].told {
-                    told.update(b"dies");
+                if let Some(inputs) = &mut self.world.nodes[*at].inputs {
+                    inputs.update(b"dies");
                 }
             }
             Step::Starts(at) => {
@@ -113,7 +113,7 @@ impl Run {
                         return;
                     }
                 }
-                // Nothing more happens until patience is over.
+                // Nothing else happens before the timeout.
                 self.world.now = self.began + TIMEOUT;
             }
         }
@@ -128,7 +128,7 @@ impl Run {
         self.world.queue.remove(&key).expect("just seen")
     }
 
-    /// Lets all happen that takes no time.
+    /// Runs everything that takes no time.
     fn settle(&mut self) {
         loop {
             let at_once = |happening: &Happening| {
@@ -142,7 +142,7 @@ impl Run {
         }
     }
 
-    /// What may be overtaken, if it is that.
+    /// Returns the letter for a happening that can be reordered.
     fn letter(&self, happening: &Happening) -> Option<Letter> {
         let Happening::Input(to, life, input) = happening else { return None };
         let node = &self.world.nodes[*to];
@@ -176,7 +176,7 @@ impl Run {
         self.world.nodes[at].member.is_some()
     }
 
-    /// What nobody has asked for yet, and still may.
+    /// The commands that can still be given.
     fn unasked(&self) -> Vec<(usize, Order)> {
         let asked =
             |order: &(usize, Order)| self.asked.iter().any(|(at, what, ..)| (*at, *what) == *order);
@@ -184,7 +184,7 @@ impl Run {
         self.row.orders.iter().copied().filter(|o| !asked(o) && may(o.0)).collect()
     }
 
-    /// What was asked of a member that lives on, and has not ended.
+    /// A command that has not completed, although its member is still running.
     pub(super) fn unanswered(&self) -> Option<(usize, Order)> {
         let waits = |(at, _, life, ticket): &&(usize, Order, u64, Option<Ticket>)| {
             let lives = self.is_up(*at) && self.world.nodes[*at].life == *life;
@@ -198,7 +198,7 @@ impl Run {
         late || (self.unasked().is_empty() && self.unanswered().is_none())
     }
 
-    /// All that may happen now; nothing: this is an end, for all that was asked for has been answered.
+    /// The possible next steps. There are none once all commands have completed.
     pub(super) fn next(&self) -> Vec<Step> {
         let (letters, unasked) = (self.letters(), self.unasked());
         if self.is_over() {
@@ -226,12 +226,12 @@ impl Run {
         steps
     }
 
-    /// Machines are what they were told; the rest is on its way.
+    /// A fingerprint of each member's inputs so far, and of everything in flight.
     pub(super) fn print(&self) -> u128 {
         let mut all = Xxh3::new();
         for node in &self.world.nodes {
-            let told = node.told.as_ref().map_or(0, Xxh3::digest128);
-            all.update(format!("{told} {} {}", node.life, node.member.is_some()).as_bytes());
+            let inputs = node.inputs.as_ref().map_or(0, Xxh3::digest128);
+            all.update(format!("{inputs} {} {}", node.life, node.member.is_some()).as_bytes());
         }
         let rest = (self.letters(), self.unasked(), self.left, self.world.now);
         all.update(format!("{rest:?}").as_bytes());

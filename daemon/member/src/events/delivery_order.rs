@@ -1,0 +1,192 @@
+//! The order in which members may deliver an event. All members must compute the same order.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use alert::{Event, Silences, Topics};
+use dedup::{Cluster, order};
+use model::{MemberId, Str, Time};
+
+use crate::input::Now;
+
+/// The members that are up and the tasks they run, as far as this member knows.
+#[derive(Debug)]
+pub(crate) struct DeliveryOrder {
+    me: MemberId,
+    /// The members that are up, including this one. The value is true if the member is ready.
+    pub(super) members: BTreeMap<MemberId, bool>,
+    /// The members that run each task.
+    pub(crate) tasks: BTreeMap<Str, BTreeMap<MemberId, TaskInstance>>,
+    /// `[alert] deduplicate-inline`.
+    deduplicate_inline: bool,
+    /// This member sends nothing before this time.
+    pub(super) not_before: Duration,
+    pub(crate) silences: Silences,
+    pub(super) now: Now,
+}
+
+/// A task on one member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TaskInstance {
+    /// Hash of the script and vars.
+    pub(super) version: u64,
+    /// True once its windows have filled.
+    pub(crate) ready: bool,
+    /// For local tasks only: none of its events are sent before this time.
+    pub(super) not_before: Duration,
+}
+
+impl DeliveryOrder {
+    pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
+        let (members, tasks, silences) =
+            ([(me, true)].into(), BTreeMap::new(), Silences::default());
+        Self { me, members, tasks, deduplicate_inline, not_before: Duration::ZERO, silences, now }
+    }
+
+    pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
+        self.tasks.entry(task.clone()).or_default().insert(member, instance);
+    }
+
+    /// Removes those of a member's tasks that match.
+    pub(crate) fn remove_tasks(&mut self, member: MemberId, matches: impl Fn(&Str) -> bool) {
+        self.tasks.retain(|task, instances| {
+            if matches(task) {
+                instances.remove(&member);
+            }
+            !instances.is_empty()
+        });
+    }
+
+    pub(crate) fn task(&self, member: MemberId, task: &str) -> Option<TaskInstance> {
+        self.tasks.get(task)?.get(&member).copied()
+    }
+
+    /// The members that are up, in the hash order of a topic.
+    pub(crate) fn of_topic(&self, topic: &str) -> Vec<MemberId> {
+        order(topic, self.members.keys().copied())
+    }
+
+    /// True if the event's task has full windows on that member.
+    pub(super) fn is_full(&self, member: MemberId, event: &Event) -> bool {
+        let task = self.task(member, &event.body.data.task);
+        task.is_some_and(|task| task.ready && task.version == event.version)
+    }
+
+    /// True if the event's task has full windows on another member. A member that has not joined its cluster yet cannot
+    /// know, and assumes so.
+    pub(super) fn is_full_elsewhere(&self, event: &Event) -> bool {
+        let mut others = self.members.iter().filter(|(id, _)| **id != self.me);
+        self.not_before == Duration::MAX
+            || others.any(|(id, ready)| *ready && self.is_full(*id, event))
+    }
+
+    /// The end of the silence that currently holds the event back.
+    pub(crate) fn silenced_until(&self, event: &Event) -> Option<Time> {
+        let now = self.now.wall;
+        self.silences.end_for(event, now, now).filter(|end| *end > now)
+    }
+
+    /// The member that writes a task's output points, which are the same on all members that run it.
+    pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
+        let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(*id));
+        let is_any_ready = up.clone().any(|(_, instance)| instance.ready);
+        let candidates = up.filter(|(_, instance)| instance.ready || !is_any_ready);
+        order(task, candidates.map(|(id, _)| *id)).first().copied()
+    }
+}
+
+impl Cluster for DeliveryOrder {
+    /// First come the members that run the task with full windows, then those whose windows are still filling, then the
+    /// rest. The rest cannot deliver for inline handlers.
+    fn order(&self, event: &Event) -> Vec<MemberId> {
+        let inline = Topics::is_anonymous(&event.topic);
+        if event.body.source.is_replay() || (inline && !self.deduplicate_inline) {
+            return vec![self.me];
+        }
+        let instances = self.tasks.get(&event.body.data.task);
+        let rank = |id: &MemberId| {
+            let instance = instances.and_then(|instances| instances.get(id));
+            match instance.filter(|instance| instance.version == event.version) {
+                Some(instance) if instance.ready && self.members[id] => Some(0),
+                Some(_) => Some(1),
+                // A replaced task still delivers the events that it raised.
+                None if inline => (*id == self.me && instance.is_some()).then_some(2),
+                None => Some(if self.members[id] { 2 } else { 3 }),
+            }
+        };
+        let mut order = self.of_topic(&event.topic);
+        order.retain(|id| rank(id).is_some());
+        order.sort_by_key(rank);
+        order
+    }
+
+    fn not_before(&self, event: &Event) -> Duration {
+        let task = self.task(self.me, &event.body.data.task);
+        task.map_or(Duration::ZERO, |task| task.not_before).max(self.not_before)
+    }
+
+    fn silence_end(&self, event: &Event, since: Duration) -> Option<Duration> {
+        let waited = self.now.elapsed.saturating_sub(since);
+        let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
+        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::tests::world::{event, member_id};
+
+    fn run(version: u64, ready: bool) -> TaskInstance {
+        TaskInstance { version, ready, not_before: Duration::ZERO }
+    }
+
+    /// The order for an event of version 1 of task `t`, as member 0 sees it, as member numbers.
+    fn order_of(topic: &str, up: &[(usize, bool)], runs: &[(usize, TaskInstance)]) -> Vec<usize> {
+        let mut order = DeliveryOrder::new(member_id(0), true, Now::default());
+        order.members = up.iter().map(|(n, ready)| (member_id(*n), *ready)).collect();
+        for (n, run) in runs {
+            order.put_task(member_id(*n), &"t".into(), *run);
+        }
+        let event = Event { version: 1, ..event(topic, "a", 1) };
+        let number = |id| (0..9).find(|n| member_id(*n) == id).expect("one of them");
+        order.order(&event).into_iter().map(number).collect()
+    }
+
+    #[test]
+    fn members_that_run_the_task_go_first_and_those_that_are_ready_before_others() {
+        let all: Vec<_> = (0..4).map(|n| (n, true)).collect();
+        let hashed = order_of("cpu", &all, &[]);
+        let last = hashed[3];
+        let moved = |first: usize| {
+            let others = hashed.iter().copied().filter(|n| *n != first);
+            std::iter::once(first).chain(others).collect::<Vec<_>>()
+        };
+        assert_eq!(order_of("cpu", &all, &[(last, run(1, true))]), moved(last));
+        assert_eq!(order_of("cpu", &all, &[(last, run(2, true))]), hashed, "that is another task");
+        let (filling, ready) = ((hashed[2], run(1, false)), (last, run(1, true)));
+        assert_eq!(order_of("cpu", &all, &[filling, ready])[..2], [last, hashed[2]]);
+        let starting: Vec<_> = all.iter().map(|(n, _)| (*n, *n != hashed[0])).collect();
+        assert_eq!(order_of("cpu", &starting, &[]).last(), Some(&hashed[0]));
+    }
+
+    #[test]
+    fn handlers_of_a_script_are_known_only_where_the_task_runs() {
+        let all: Vec<_> = (0..3).map(|n| (n, true)).collect();
+        assert!(order_of("main:t:alert2", &all, &[]).is_empty());
+        assert_eq!(order_of("main:t:alert2", &all, &[(1, run(1, true))]), [1]);
+        let replaced = order_of("main:t:alert2", &all, &[(0, run(2, true)), (1, run(1, true))]);
+        assert_eq!(replaced, [1, 0], "for events raised before the task was replaced");
+    }
+
+    #[test]
+    fn a_replay_is_delivered_by_this_member_only() {
+        let mut order = DeliveryOrder::new(member_id(0), true, Now::default());
+        order.members.insert(member_id(1), true);
+        let mut event = event("cpu", "a", 1);
+        Arc::make_mut(&mut event.body).source = alert::Source::of_node(Some("r1"), "t", "alert2");
+        assert_eq!(order.order(&event), [member_id(0)]);
+    }
+}

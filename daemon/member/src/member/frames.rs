@@ -1,0 +1,182 @@
+//! Sends de-duplication messages to a peer in batches (frames), one frame at a time, and resends lost frames.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use dedup::Message;
+use model::MemberId;
+use rpc::{Frame, Request};
+
+use super::Member;
+use super::calls::Purpose;
+
+/// Maximum number of messages queued for one peer.
+const MAX_QUEUED: usize = 100_000;
+/// Maximum size of those messages. Event bodies are shared between peers.
+const MAX_QUEUED_BYTES: usize = 256 << 20;
+/// Maximum size of a frame. A larger message is sent alone.
+const FRAME_BYTES: usize = 256 << 10;
+/// Minimum time between frames, because a call costs more than its content. The first frame is sent at once.
+const GAP: Duration = Duration::from_millis(100);
+/// Time before a lost or refused frame is sent again.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// The messages for one peer. They stay here until the peer has them.
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    messages: VecDeque<Message>,
+    bytes: usize,
+    /// The number of messages at the front that are in flight.
+    in_flight: usize,
+    not_before: Duration,
+}
+
+impl Outbox {
+    /// Returns false if the outbox is full.
+    fn push(&mut self, message: Message) -> bool {
+        let fits = self.messages.len() < MAX_QUEUED && self.bytes < MAX_QUEUED_BYTES;
+        if fits {
+            self.bytes += message.weight();
+            self.messages.push_back(message);
+        }
+        fits
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.messages.is_empty()
+    }
+
+    /// The time of the next frame.
+    pub(super) fn due(&self) -> Option<Duration> {
+        (!self.is_empty() && self.in_flight == 0).then_some(self.not_before)
+    }
+
+    fn next_frame(&mut self, now: Duration) -> Vec<Message> {
+        let mut bytes = 0;
+        let fits = |message: &&Message| {
+            bytes += message.weight();
+            bytes <= FRAME_BYTES
+        };
+        self.in_flight = self.messages.iter().take_while(fits).count().max(1);
+        self.not_before = if self.in_flight < self.messages.len() { now } else { now + GAP };
+        self.messages.iter().take(self.in_flight).cloned().collect()
+    }
+
+    fn frame_ended(&mut self, now: Duration, arrived: bool) {
+        let count = std::mem::take(&mut self.in_flight);
+        if arrived {
+            self.bytes -= self.messages.drain(..count).map(|m| m.weight()).sum::<usize>();
+        } else if count > 0 {
+            self.not_before = now + RETRY;
+        }
+    }
+}
+
+impl Member {
+    pub(super) fn queue_message(&mut self, to: MemberId, message: Message) {
+        *self.counters.messages.entry(message.name()).or_default() += 1;
+        let fits = self.peers.entry(to).or_default().outbox.push(message);
+        self.counters.messages_dropped += u64::from(!fits);
+    }
+
+    pub(super) fn send_frame(&mut self, to: MemberId) {
+        let Some(peer) = self.peers.get_mut(&to) else { return };
+        let messages = peer.outbox.next_frame(self.now.elapsed);
+        let frame = Frame { messages, is_handover: self.membership.is_handing_over() };
+        self.call(to, Request::Frame(frame), Purpose::Frame);
+    }
+
+    pub(super) fn frame_ended(&mut self, to: MemberId, arrived: bool) {
+        if let Some(peer) = self.peers.get_mut(&to) {
+            peer.outbox.frame_ended(self.now.elapsed, arrived);
+        }
+    }
+
+    /// Drops the messages for a peer that is gone. Positions are synced when it returns.
+    pub(super) fn drop_messages(&mut self, id: MemberId) {
+        self.calls.cancel(|to, purpose| to == Some(id) && purpose == Purpose::Frame);
+        if let Some(peer) = self.peers.get_mut(&id) {
+            (peer.outbox, peer.positions_synced) = (Outbox::default(), false);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use alert::Position;
+    use dedup::{Offer, Progress, QueueId};
+
+    use super::*;
+    use crate::tests::world::event;
+
+    const NOW: Duration = Duration::from_secs(1);
+
+    fn progress(n: usize) -> Message {
+        let queue = QueueId(n as u128);
+        Message::Progress(Progress { queue, position: Position::FIRST, worker: None })
+    }
+
+    fn offer(bytes: usize) -> Message {
+        let mut event = event("t", "a", 1);
+        Arc::make_mut(&mut event.body).message = "x".repeat(bytes).into();
+        Message::Offer(Offer { event: event.into(), handler: "h".into() })
+    }
+
+    /// Sends all messages, and returns the number in each frame.
+    fn drain(outbox: &mut Outbox) -> Vec<usize> {
+        let mut frames = Vec::new();
+        while outbox.due().is_some() {
+            frames.push(outbox.next_frame(NOW).len());
+            outbox.frame_ended(NOW, true);
+        }
+        frames
+    }
+
+    #[test]
+    fn the_first_frame_is_sent_at_once_and_the_next_one_after_a_gap() {
+        let mut outbox = Outbox::default();
+        assert_eq!(outbox.due(), None);
+        assert!(outbox.push(progress(0)));
+        assert!(outbox.due().is_some_and(|at| at <= NOW));
+        assert_eq!(outbox.next_frame(NOW).len(), 1);
+        assert!(outbox.push(progress(1)) && outbox.push(progress(2)));
+        assert_eq!(outbox.due(), None, "one frame at a time");
+        outbox.frame_ended(NOW, true);
+        assert_eq!(outbox.due(), Some(NOW + GAP));
+        assert_eq!(drain(&mut outbox), [2]);
+    }
+
+    #[test]
+    fn a_lost_frame_is_resent_before_newer_messages() {
+        let mut outbox = Outbox::default();
+        assert!(outbox.push(progress(0)) && outbox.push(progress(1)));
+        outbox.next_frame(NOW);
+        assert!(outbox.push(progress(2)));
+        outbox.frame_ended(NOW, false);
+        assert_eq!(outbox.due(), Some(NOW + RETRY));
+        assert_eq!(outbox.next_frame(NOW), [progress(0), progress(1), progress(2)]);
+    }
+
+    #[test]
+    fn the_messages_for_an_unresponsive_peer_are_limited() {
+        let mut outbox = Outbox::default();
+        assert_eq!((0..MAX_QUEUED + 3).filter(|n| outbox.push(progress(*n))).count(), MAX_QUEUED);
+        drain(&mut outbox);
+        let large = offer(1 << 20);
+        let count = (0..400).filter(|_| outbox.push(large.clone())).count();
+        assert!((200..=256).contains(&count), "limited by size: {count}");
+        drain(&mut outbox);
+        assert_eq!(outbox.bytes, 0);
+    }
+
+    #[test]
+    fn frames_have_a_size_limit_and_a_larger_message_is_sent_alone() {
+        let mut outbox = Outbox::default();
+        for bytes in [FRAME_BYTES * 3, 100, FRAME_BYTES / 2, FRAME_BYTES] {
+            assert!(outbox.push(offer(bytes)));
+        }
+        assert_eq!(drain(&mut outbox), [1, 2, 1]);
+    }
+}

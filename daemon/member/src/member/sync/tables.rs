@@ -1,0 +1,133 @@
+//! The shared tables, as the sync procedure sees them. A table provides four things: a test for a difference, the keys
+//! and hashes of its rows, a way to read a row, and a way to merge one.
+//!
+//! Merging must be commutative, associative and idempotent, because rows arrive in any order and more than once.
+
+use alert::Level;
+use dedup::QueueId;
+use model::MemberId;
+use rpc::SharedTable::{self, OkStates, Positions, Specs, States, Tasks};
+use rpc::{Digests, RowKey, Rows, TaskList, TopicState, encode};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::events::states::{position_hash, row_key};
+use crate::member::Member;
+
+/// Positions come first, because alerts wait for them. Specs come before states, which a topic deletion invalidates.
+pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Tasks, States, OkStates];
+
+/// XOR of the digests of specs, states and OK states: all zero if two members agree.
+pub(super) fn difference(a: &Digests, b: &Digests) -> [u64; 3] {
+    [a.specs ^ b.specs, a.events ^ b.events, a.ok.zip(b.ok).map_or(0, |(a, b)| a ^ b)]
+}
+
+impl Member {
+    pub(in crate::member) fn digests(&self) -> Digests {
+        Digests {
+            boot: self.boot(),
+            specs: self.specs.digest(),
+            events: self.events.states.digest(),
+            ok: self.events.states.ok_digest(),
+            tasks: self.tasks_version,
+            ready: self.membership.takes_part(),
+        }
+    }
+
+    /// True if a peer with these digests may have rows that this member lacks.
+    pub(super) fn needs_pull(&self, table: SharedTable, peer: MemberId, theirs: &Digests) -> bool {
+        let Some(peer) = self.peers.get(&peer) else { return false };
+        let [specs, states, ok_states] = difference(&self.digests(), theirs);
+        match table {
+            // Positions have no digest. It would always differ, because members only track the queues that concern them.
+            Positions => !peer.positions_synced,
+            Specs => specs != 0,
+            Tasks => peer.tasks_version < Some((theirs.boot, theirs.tasks)),
+            States => states != 0,
+            OkStates => ok_states != 0,
+        }
+    }
+
+    /// The keys and hashes of a table's rows in key order, starting at `from`. For tasks, `source` selects the list.
+    pub(super) fn row_hashes(
+        &self,
+        table: SharedTable,
+        source: MemberId,
+        from: RowKey,
+    ) -> Box<dyn Iterator<Item = (RowKey, u64)> + '_> {
+        match table {
+            Positions => {
+                let positions = self.events.dedup.done_from(QueueId(from));
+                Box::new(positions.map(|(QueueId(key), at)| (key, position_hash(key as u64, at))))
+            }
+            Specs => Box::new(self.specs.hashes_from(from)),
+            Tasks => {
+                let own = Some((self.boot(), self.tasks_version));
+                let version = self.peers.get(&source).map_or(own, |peer| peer.tasks_version);
+                Box::new((from == 0).then(|| (0, xxh3_64(&encode(&version)))).into_iter())
+            }
+            States | OkStates => Box::new(self.events.states.hashes_from(from, table == OkStates)),
+        }
+    }
+
+    /// Adds a row to `rows`, if it still exists. Returns its approximate size on the wire.
+    pub(super) fn read_row(&self, table: SharedTable, key: RowKey, rows: &mut Rows) -> usize {
+        match table {
+            Positions => {
+                rows.positions.push((QueueId(key), self.events.dedup.done(QueueId(key))));
+                32
+            }
+            Specs => self.specs.row(key).map_or(0, |spec| encode(rows.specs.push_mut(spec)).len()),
+            Tasks => {
+                let version = (self.boot(), self.tasks_version);
+                encode(rows.tasks.insert(TaskList { version, tasks: self.events.local_tasks() }))
+                    .len()
+            }
+            States | OkStates => self.events.state_row(key).map_or(0, |state| {
+                let after_deletion = self.specs.deletion(&state.topic);
+                encode(rows.states.push_mut(TopicState { after_deletion, ..state })).len()
+            }),
+        }
+    }
+
+    pub(in crate::member) fn merge_rows(&mut self, from: MemberId, rows: Rows) {
+        for (queue, position) in rows.positions {
+            self.events.merge_position(from, queue, position);
+        }
+        for (key, state) in rows.specs {
+            self.merge_spec(&key, state);
+        }
+        if let (Some(list), Some(peer)) = (rows.tasks, self.peers.get_mut(&from))
+            && peer.tasks_version < Some(list.version)
+        {
+            peer.tasks_version = Some(list.version);
+            self.events.set_tasks_of(from, list.tasks);
+        }
+        for state in rows.states {
+            if state.after_deletion >= self.specs.deletion(&state.topic) {
+                self.events.merge_state(state);
+            }
+        }
+    }
+
+    /// Merges the response to a pull.
+    pub(super) fn merge_page(
+        &mut self,
+        from: MemberId,
+        table: SharedTable,
+        rows: Rows,
+        is_last: bool,
+    ) {
+        for state in &rows.states {
+            // The peer cannot always pull an OK state (see `events::states`), so it is pushed if the peer's is outdated.
+            let own = self.events.states.version(&state.topic, &state.id);
+            if own.is_some_and(|own| own > state.version() && own.1 == Level::Ok) {
+                self.push_row(from, OkStates, row_key(&state.topic, &state.id));
+            }
+        }
+        self.merge_rows(from, rows);
+        if let Some(peer) = self.peers.get_mut(&from).filter(|_| table == Positions && is_last) {
+            peer.positions_synced = true;
+            self.events.positions_synced();
+        }
+    }
+}
