@@ -5,7 +5,7 @@ use std::time::Duration;
 use gossip::{Addresses, Key, KeyRing};
 use model::{BootGeneration, ClusterId, MemberId, Str};
 
-use crate::persist::Row;
+use crate::persist::StoreKey;
 
 /// Settings, already validated by the daemon.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ pub struct NewCluster {
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     /// Rows of the definitions store, in any order.
-    pub rows: Vec<(Row, Vec<u8>)>,
+    pub rows: Vec<(StoreKey, Vec<u8>)>,
     /// Journal records, oldest first.
     pub journal: Vec<Vec<u8>>,
 }

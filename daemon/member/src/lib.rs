@@ -33,7 +33,7 @@ pub use input::{
 pub use member::Member;
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
-    Damaged, Row, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
+    Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
     stored_key, stored_member,
 };
 pub use view::{

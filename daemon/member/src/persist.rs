@@ -29,8 +29,8 @@ pub struct WriteNumber(pub u64);
 /// A write to the definitions store or the journal. The bytes are opaque to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Write {
-    Put(Row, Vec<u8>),
-    Delete(Row),
+    Put(StoreKey, Vec<u8>),
+    Delete(StoreKey),
     Journal(Vec<u8>),
 }
 
@@ -51,13 +51,13 @@ impl Write {
 
 /// The address of a row in the definitions store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Row {
+pub struct StoreKey {
     /// One of [`TABLES`].
     pub table: &'static str,
     pub key: Vec<u8>,
 }
 
-impl Row {
+impl StoreKey {
     /// The only row of a one-row table.
     pub(crate) fn single(table: &'static str) -> Self {
         Self { table, key: Vec::new() }

@@ -145,7 +145,7 @@ impl Specs {
     }
 
     /// The JSON of all handlers, ordered by topic and id.
-    pub(crate) fn handlers(&self) -> impl Iterator<Item = &Str> {
+    pub fn handlers(&self) -> impl Iterator<Item = &Str> {
         let handlers = self.iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
         handlers.filter_map(|(_, state)| state.value.as_ref())
     }

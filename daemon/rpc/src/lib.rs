@@ -21,7 +21,7 @@ pub use membership::{ClusterState, HelloReply, Join, RosterEntries};
 pub use message::{Answer, Frame, Header, Question, Reply, Request};
 pub use refusal::Refusal;
 pub use spec::{PastWrite, SpecKey, SpecState, Stamp};
-pub use sync::{Digests, Page, Pull, RangeDigest, RowKey, Rows, SharedTable};
+pub use sync::{Digests, Pull, PullPage, RangeDigest, RowKey, SharedRows, SharedTable};
 pub use sync::{RunningTask, StateVersion, TaskList, TopicState};
 pub use wire::{WireError, decode, encode};
 pub use wire::{decode_answer, decode_request, encode_answer, encode_request};

@@ -11,7 +11,7 @@ use crate::call::Call;
 use crate::membership::{HelloReply, Join, RosterEntries};
 use crate::refusal::Refusal;
 use crate::spec::{SpecKey, SpecState};
-use crate::sync::{Digests, Page, Pull, Rows};
+use crate::sync::{Digests, Pull, PullPage, SharedRows};
 use crate::write::Write;
 
 /// Identifies the caller and the intended callee.
@@ -45,7 +45,7 @@ pub enum Request {
     /// Fetches the rows of a shared table that differ from the caller's.
     Pull(Pull),
     /// Rows of shared tables that changed on the caller.
-    Push(Box<Rows>),
+    Push(Box<SharedRows>),
     /// Forwarded points. The callee passes them to its local tasks only.
     Write(Write),
     /// A query that the daemon answers. The member only authorizes the caller.
@@ -76,7 +76,7 @@ pub enum Reply {
     /// The specs that the new member contributes to the cluster.
     Joined(Vec<(SpecKey, SpecState)>),
     Digests(Digests),
-    Page(Box<Page>),
+    Page(Box<PullPage>),
     /// JSON, in response to [`Request::Ask`].
     Text(Str),
 }

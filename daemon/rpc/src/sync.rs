@@ -59,15 +59,15 @@ pub struct RangeDigest {
 
 /// The response to a [`Pull`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Page {
-    pub rows: Rows,
+pub struct PullPage {
+    pub rows: SharedRows,
     /// The start of the next pull; `None` at the end of the table.
     pub next: Option<RowKey>,
 }
 
 /// Rows of the shared tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rows {
+pub struct SharedRows {
     pub positions: Vec<(QueueId, Position)>,
     pub specs: Vec<(SpecKey, SpecState)>,
     pub tasks: Option<TaskList>,

@@ -105,9 +105,9 @@ fn frame() -> Frame {
 }
 
 /// One row of each table.
-fn rows() -> Rows {
+fn rows() -> SharedRows {
     let tasks = vec![RunningTask { id: "t".into(), version: 3, ready: true }];
-    Rows {
+    SharedRows {
         positions: vec![(QueueId(7), position())],
         specs: vec![spec()],
         tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks }),
@@ -169,7 +169,7 @@ fn answers() -> Vec<Answer> {
         }))),
         Ok(Reply::Joined(vec![spec()])),
         Ok(Reply::Digests(Digests::default())),
-        Ok(Reply::Page(Box::new(Page { rows: rows(), next: Some(1) }))),
+        Ok(Reply::Page(Box::new(PullPage { rows: rows(), next: Some(1) }))),
         Ok(Reply::Text("[]".into())),
         Err(Refusal::Removed { epoch: 3 }),
         Err(Refusal::Busy { retry_after_ms: 5 }),

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use member::{Row, Stored, Write, WriteNumber};
+use member::{StoreKey, Stored, Write, WriteNumber};
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
-    rows: BTreeMap<Row, Vec<u8>>,
+    rows: BTreeMap<StoreKey, Vec<u8>>,
     pub(crate) journal: Vec<Vec<u8>>,
     tail: VecDeque<(WriteNumber, Write)>,
     /// A full disk makes no write durable.

@@ -9,7 +9,9 @@ use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, KeyRing, Output, Roster};
 use model::line::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
-use rpc::{Call, Frame, Header, Page, PastWrite, Pull, RangeDigest, Reply, Request, Rows};
+use rpc::{
+    Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request, SharedRows,
+};
 use rpc::{RunningTask, SharedTable, SpecKey, SpecState, Stamp, TaskList, TopicState, Write};
 use uuid::Uuid;
 
@@ -123,18 +125,18 @@ fn write(lines: String) -> Write {
 }
 
 /// Many rows of each table.
-fn rows() -> [Rows; 4] {
+fn rows() -> [SharedRows; 4] {
     let task =
         |n: usize| RunningTask { id: format!("t{n}").into(), version: hash(n) as u64, ready: true };
     let tasks = TaskList { version: (BootGeneration(7), 1), tasks: (0..500).map(task).collect() };
     [
-        Rows {
+        SharedRows {
             positions: (0..1000).map(|n| (QueueId(hash(n)), POSITION)).collect(),
-            ..Rows::default()
+            ..SharedRows::default()
         },
-        Rows { specs: (0..500).map(spec).collect(), ..Rows::default() },
-        Rows { tasks: Some(tasks), ..Rows::default() },
-        Rows { states: (0..2000).map(state).collect(), ..Rows::default() },
+        SharedRows { specs: (0..500).map(spec).collect(), ..SharedRows::default() },
+        SharedRows { tasks: Some(tasks), ..SharedRows::default() },
+        SharedRows { states: (0..2000).map(state).collect(), ..SharedRows::default() },
     ]
 }
 
@@ -162,7 +164,8 @@ fn request(request: &Request) -> Vec<u8> {
 }
 
 fn replies() -> Vec<(Call, Reply)> {
-    let pages = rows().map(|rows| (Call::Pull, Reply::Page(Box::new(Page { rows, next: None }))));
+    let pages =
+        rows().map(|rows| (Call::Pull, Reply::Page(Box::new(PullPage { rows, next: None }))));
     [(Call::Push, Reply::Ok)].into_iter().chain(pages).collect()
 }
 

@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::input::SpecFile;
 use crate::output::Severity::{Error, Warn};
 use crate::output::{Done, Output};
-use crate::persist::{Row, Write};
+use crate::persist::{StoreKey, Write};
 use crate::specs::{Conflict, FileVerdict, Specs, row_key};
 
 /// An expired silence stays listed for this long.
@@ -108,8 +108,8 @@ impl Member {
 
     fn persist_spec(&mut self, key: &SpecKey) {
         self.persist(match self.specs.state(key) {
-            Some(state) => Write::Put(Row::spec(key), encode(&(key, state))),
-            None => Write::Delete(Row::spec(key)),
+            Some(state) => Write::Put(StoreKey::spec(key), encode(&(key, state))),
+            None => Write::Delete(StoreKey::spec(key)),
         });
     }
 

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use model::MemberId;
-use rpc::{Digests, Page, Reply, Request, RowKey, SharedTable};
+use rpc::{Digests, PullPage, Reply, Request, RowKey, SharedTable};
 
 use super::Member;
 use super::calls::{CallResult, Purpose};
@@ -138,7 +138,7 @@ impl Member {
                 self.pull_next_table(Job { theirs, difference, ..job });
             }
             Ok(Ok(Reply::Page(page))) => {
-                let Page { rows, next } = *page;
+                let PullPage { rows, next } = *page;
                 self.merge_page(job.peer, job.tables[0], rows, next.is_none());
                 match next {
                     Some(from) => self.pull(job, from),

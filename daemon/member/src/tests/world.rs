@@ -53,7 +53,7 @@ pub(super) struct Node {
     given: u64,
     /// Hash of all inputs of the member, for tests that compare histories.
     pub(super) inputs: Option<Xxh3>,
-    rows: BTreeMap<Row, Vec<u8>>,
+    rows: BTreeMap<StoreKey, Vec<u8>>,
     journal: Vec<Vec<u8>>,
     unsynced: Vec<(WriteNumber, Write)>,
     wake: Option<Duration>,

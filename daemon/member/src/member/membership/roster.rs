@@ -8,14 +8,14 @@ use super::phase::Phase;
 use crate::member::calls::Purpose;
 use crate::member::{Member, key_ring};
 use crate::output::Output;
-use crate::persist::{IDENTITY, ROSTER, Row, Write};
+use crate::persist::{IDENTITY, ROSTER, StoreKey, Write};
 
 impl Member {
     /// Saves gossip's roster, and updates the peers.
     pub(in crate::member) fn roster_changed(&mut self) {
         let roster = self.gossip.roster();
         self.membership.notified.retain(|id| roster.removed(id).is_some());
-        self.persist(Write::Put(Row::single(ROSTER), roster.to_bytes()));
+        self.persist(Write::Put(StoreKey::single(ROSTER), roster.to_bytes()));
         self.update_peers();
     }
 
@@ -161,7 +161,7 @@ impl Member {
 
     pub(in crate::member) fn persist_identity(&mut self) {
         self.membership.identity.highest = self.specs.highest();
-        self.persist(Write::Put(Row::single(IDENTITY), encode(&self.membership.identity)));
+        self.persist(Write::Put(StoreKey::single(IDENTITY), encode(&self.membership.identity)));
     }
 
     pub(super) fn set_key(&mut self, key: Key) {

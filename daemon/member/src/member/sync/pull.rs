@@ -6,7 +6,7 @@
 use std::iter::from_fn;
 
 use model::MemberId;
-use rpc::{Page, Pull, RangeDigest, RowKey, SharedTable};
+use rpc::{Pull, PullPage, RangeDigest, RowKey, SharedTable};
 
 use super::PAGE_BYTES;
 use crate::member::Member;
@@ -17,12 +17,12 @@ const RANGE_ROWS: usize = 16;
 const MAX_RANGES: usize = 2_000;
 
 impl Member {
-    pub(in crate::member) fn serve_pull(&mut self, caller: MemberId, pull: &Pull) -> Page {
+    pub(in crate::member) fn serve_pull(&mut self, caller: MemberId, pull: &Pull) -> PullPage {
         if pull.table == SharedTable::Positions && pull.from == 0 {
             // The caller may have just started, and must not repeat the deliveries that are in progress here.
             self.events.dedup.report_deliveries(caller);
         }
-        let (mut page, mut bytes) = (Page::default(), 0);
+        let (mut page, mut bytes) = (PullPage::default(), 0);
         page.next =
             differing(self.row_hashes(pull.table, self.id, pull.from), &pull.ranges, |key| {
                 bytes += self.read_row(pull.table, key, &mut page.rows);

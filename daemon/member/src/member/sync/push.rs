@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::MemberId;
-use rpc::{Request, RowKey, Rows, SharedTable};
+use rpc::{Request, RowKey, SharedRows, SharedTable};
 
 use super::PAGE_BYTES;
 use crate::member::Member;
@@ -61,7 +61,7 @@ impl Member {
     pub(in crate::member) fn send_push(&mut self, to: MemberId) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
         let mut changes = std::mem::take(&mut peer.changes);
-        let (mut rows, mut bytes) = (Rows::default(), 0);
+        let (mut rows, mut bytes) = (SharedRows::default(), 0);
         while bytes < PAGE_BYTES
             && let Some((table, key)) = changes.queued.pop_first()
         {

@@ -7,7 +7,7 @@ use alert::Level;
 use dedup::QueueId;
 use model::MemberId;
 use rpc::SharedTable::{self, OkStates, Positions, Specs, States, Tasks};
-use rpc::{Digests, RowKey, Rows, TaskList, TopicState, encode};
+use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState, encode};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::events::states::{position_hash, row_key};
@@ -70,7 +70,7 @@ impl Member {
     }
 
     /// Adds a row to `rows`, if it still exists. Returns its approximate size on the wire.
-    pub(super) fn read_row(&self, table: SharedTable, key: RowKey, rows: &mut Rows) -> usize {
+    pub(super) fn read_row(&self, table: SharedTable, key: RowKey, rows: &mut SharedRows) -> usize {
         match table {
             Positions => {
                 rows.positions.push((QueueId(key), self.events.dedup.done(QueueId(key))));
@@ -89,7 +89,7 @@ impl Member {
         }
     }
 
-    pub(in crate::member) fn merge_rows(&mut self, from: MemberId, rows: Rows) {
+    pub(in crate::member) fn merge_rows(&mut self, from: MemberId, rows: SharedRows) {
         for (queue, position) in rows.positions {
             self.events.merge_position(from, queue, position);
         }
@@ -114,7 +114,7 @@ impl Member {
         &mut self,
         from: MemberId,
         table: SharedTable,
-        rows: Rows,
+        rows: SharedRows,
         is_last: bool,
     ) {
         for state in &rows.states {
