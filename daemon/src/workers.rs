@@ -129,7 +129,7 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) fn new(key: TaskKey, id: Str, task: Task, feed: Arc<Feed>) -> Self {
-        let warming_up = task.warmth().partial;
+        let warming_up = task.is_partial();
         Self {
             key,
             id,
@@ -437,8 +437,7 @@ impl Loop {
         for written in written {
             self.host.loopback(running, written);
         }
-        let warmth = running.task.warmth();
-        if running.warming_up && !warmth.partial {
+        if running.warming_up && !running.task.is_partial() {
             running.warming_up = false;
             self.host.warm(&running.id);
         }

@@ -1,274 +1,177 @@
-//! What a task asks of the world, and what the world answers.
+//! The effects that a task produces, and the responses to its requests.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 
 use model::{Duration, Group, Point, Str};
 
 use crate::series::Series;
 use crate::udf::ToAgent;
 
-/// Names a request of one task until it is answered. Unique within the task's run.
+/// Maximum number of groups in an [`Effect::Remember`].
+pub const MAX_REMEMBERED: usize = 10_000;
+
+/// Identifies a request until it is answered. Unique within one run of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(pub u64);
 
-/// How serious a log line is.
+/// The severity of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// `DEBUG`
     Debug,
-    /// `INFO`
     Info,
-    /// `WARN`
     Warn,
-    /// `ERROR`
     Error,
 }
 
-/// What leaves a task. The daemon takes them in order with [`crate::Task::poll_effect`].
+/// An output of a task. The daemon fetches them in order with [`crate::Task::poll_effect`].
+///
+/// Each `node` is a node name such as `eval2`.
 #[derive(Debug)]
 pub enum Effect {
-    /// Do something for a node and give the result to [`crate::Task::handle_answer`] with this
-    /// token. The node waits for it; the rest of the task goes on.
-    Request {
-        /// Names the request in the answer.
-        token: Token,
-        /// What to do.
-        request: Request,
-    },
-    /// An alert node raised an event for a topic. `Event::new(topic, body)` makes it.
-    Raise {
-        /// The anonymous topic of the node (`main:TASK:alert2`) or the named one.
-        topic: Str,
-        /// What happened; shared when both topics get it.
-        body: Arc<alert::Body>,
-        /// It follows from a window that has not filled since the task started.
-        partial: bool,
-    },
-    /// An alert fired that another one inhibits: no topic gets it.
-    Inhibited {
-        /// The topic that would have got it.
-        topic: Str,
-        /// What happened.
-        body: Arc<alert::Body>,
-    },
-    /// A topic must take over the state another one had for an event (restoring a group's level).
-    Restore {
-        /// Topic to change.
-        topic: Str,
-        /// Event id.
-        id: Str,
-        /// The state to set.
-        state: alert::EventState,
-    },
-    /// A dead-man switch knows these groups to be alive: to be given back in [`crate::Settings::alive`] when the
-    /// task starts again, so that it notices those that have fallen silent meanwhile.
-    Remember {
-        /// The node.
-        node: Str,
-        /// Its groups, in place of those before.
-        alive: Vec<Group>,
-    },
-    /// A `kapacitorLoopback` node writes points back into the member.
-    Loopback {
-        /// Where they are written, as each point says too.
-        database: Str,
-        /// Where they are written.
-        retention_policy: Str,
-        /// The points, in order.
-        points: Vec<Arc<Point>>,
-    },
-    /// A `@name()` node has something for its agent (see [`crate::Plan::agents`]); what the agent gives back
-    /// goes to [`crate::Task::handle_agent`].
-    Agent {
-        /// The node, `scale2`.
-        node: Str,
-        /// What it has.
-        message: ToAgent,
-    },
-    /// Write lines to an InfluxDB. The task does not wait for it; the counters tell how it went.
+    /// Perform the request and pass the result to [`crate::Task::handle_answer`] with this token. The
+    /// node waits for it while the rest of the task continues.
+    Request { token: Token, request: Request },
+    /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's anonymous
+    /// topic (`main:TASK:alert2`) or its named one. `partial` is true if the event derives from a window
+    /// that has not filled since the task started.
+    Raise { topic: Str, body: Arc<alert::Body>, partial: bool },
+    /// An alert fired but was inhibited. `topic` would have received it.
+    Inhibited { topic: Str, body: Arc<alert::Body> },
+    /// Set the state of event `id` in a topic, so that it matches the node's other topic.
+    Restore { topic: Str, id: Str, state: alert::EventState },
+    /// Store the live groups of a `deadman`, replacing earlier ones, and pass them back in
+    /// [`crate::Settings::alive`] at the next start. It can then detect groups that went silent meanwhile.
+    Remember { node: Str, alive: Vec<Group> },
+    /// Write the points of a `kapacitorLoopback` node back to this member.
+    Loopback { database: Str, retention_policy: Str, points: Vec<Arc<Point>> },
+    /// Send a message to the agent of a `@name()` node (see [`crate::Plan::agents`]). Its output goes to
+    /// [`crate::Task::handle_agent`].
+    Agent { node: Str, message: ToAgent },
+    /// Write lines to an InfluxDB. The task does not wait; the counters record the outcome.
     Write(Write),
-    /// Create a database, before anything that is written there from now on.
+    /// Create a database before any later write to it.
     CreateDatabase(Arc<Destination>),
-    /// A line for the log: of a `log` node, or an error of a node (level `Error`).
-    Log {
-        /// Node it comes from, `eval2`.
-        node: Str,
-        /// How serious.
-        level: Level,
-        /// The `.prefix()` of a log node, else empty.
-        prefix: Str,
-        /// The line.
-        text: String,
-    },
+    /// Log the output of a `log` node with its `.prefix()`, or an error of any node.
+    Log { node: Str, level: Level, prefix: Str, text: String },
 }
 
-/// Where an `influxDBOut` node writes.
+impl Effect {
+    /// The state that this effect gives to an event in a topic, if any.
+    pub(crate) fn event_state(&self, in_topic: &str, of_id: &str) -> Option<alert::EventState> {
+        let is_it = |topic: &str, id: &str| topic == in_topic && id == of_id;
+        match self {
+            Self::Raise { topic, body, .. } if is_it(topic, &body.id) => Some(body.state()),
+            Self::Restore { topic, id, state } if is_it(topic, id) => Some(state.clone()),
+            _ => None,
+        }
+    }
+}
+
+/// The target of an `influxDBOut` node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Destination {
     /// Name of the `[[influxdb]]`; empty for the default one.
     pub influxdb: Str,
-    /// Database.
     pub database: Str,
-    /// Retention policy; empty for the database's default.
+    /// Empty for the database's default.
     pub retention_policy: Str,
-    /// How many nodes of an InfluxDB cluster must have it; may be empty.
+    /// The write consistency for an InfluxDB cluster; may be empty.
     pub consistency: Str,
-    /// Unit of the times in the lines, as InfluxDB spells it.
+    /// The unit of the timestamps, in InfluxDB's notation.
     pub precision: Str,
 }
 
-/// Points of an `influxDBOut` node for one request.
+/// One write request of an `influxDBOut` node.
 #[derive(Debug)]
 pub struct Write {
-    /// The node.
     pub node: Str,
-    /// Where to.
     pub to: Arc<Destination>,
-    /// The points, one a line.
+    /// The points in line protocol.
     pub lines: String,
-    /// How many.
     pub points: u64,
-    /// To be raised by the host.
+    /// The host updates these.
     pub counters: Arc<WriteCounters>,
 }
 
-/// What came of the writes of a node.
+/// The outcome of a node's writes.
 #[derive(Debug, Default)]
 pub struct WriteCounters {
-    /// Points that InfluxDB has taken.
+    /// Points that InfluxDB has accepted.
     pub written: AtomicU64,
-    /// Writes that failed, whether they were tried again or not.
+    /// Failed writes, including those that were retried.
     pub errors: AtomicU64,
 }
 
-impl WriteCounters {
-    /// By the names of the node's statistics.
-    pub(crate) fn named(&self) -> Vec<(&'static str, i64)> {
-        let value = |n: &AtomicU64| i64::try_from(n.load(Ordering::Relaxed)).unwrap_or(i64::MAX);
-        vec![("points_written", value(&self.written)), ("write_errors", value(&self.errors))]
-    }
-}
-
-/// What a node asks of the host.
+/// A node's request to the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Send a POST; the answer is [`Answer::Http`].
+    /// Send a POST. The response is [`Answer::Http`].
     HttpPost(Box<HttpPost>),
-    /// Ask an InfluxDB for data; the answer is [`Answer::Series`].
+    /// Query an InfluxDB. The response is [`Answer::Series`].
     Query(Box<Query>),
-    /// Read or set how many replicas a resource of Kubernetes has; the answer is [`Answer::Replicas`].
+    /// Read or set the replica count of a Kubernetes resource. The response is [`Answer::Replicas`].
     Scale(Box<Scale>),
 }
 
-/// A question of a `k8sAutoscale` node.
+/// A request of a `k8sAutoscale` node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scale {
-    /// The task. Of the members that run it one sets counts.
+    /// Only one of the members that run this task sets replica counts.
     pub task: Str,
     /// The `id` of a `[[kubernetes]]`; empty for the only one.
     pub cluster: Str,
-    /// What it is about.
     pub resource: Resource,
-    /// How many replicas it shall have; `None` only reads.
+    /// The new replica count; `None` only reads it.
     pub replicas: Option<i64>,
 }
 
-/// A resource of Kubernetes that can be scaled.
+/// A Kubernetes resource that can be scaled.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resource {
-    /// Its namespace.
     pub namespace: Str,
-    /// In the plural of the API: `deployments`.
+    /// The plural used in the API, such as `deployments`.
     pub kind: Str,
-    /// Its name.
     pub name: Str,
 }
 
-/// A statement for an InfluxDB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
     /// Name of the `[[influxdb]]`; empty for the default one.
     pub influxdb: Str,
-    /// One `SELECT`.
+    /// A single `SELECT`.
     pub statement: String,
 }
 
-/// A POST of an `httpPost` node.
+/// A request of an `httpPost` node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpPost {
-    /// Where to, rendered.
+    /// The rendered URL.
     pub url: String,
-    /// The `[[httppost]]` endpoint it goes by: the daemon adds its headers and credentials.
+    /// The `[[httppost]]` endpoint whose headers and credentials the daemon adds.
     pub endpoint: Option<Str>,
-    /// The `url` that the endpoint had when the task started: its credentials go to no other one.
+    /// The endpoint's `url` when the task started. Its credentials are sent to no other URL.
     pub endpoint_url: Str,
-    /// Headers of the script, in order; they win over the endpoint's.
+    /// The script's headers, in order. They override the endpoint's.
     pub headers: Vec<(Str, Str)>,
-    /// `application/json` unless an endpoint's row template made the body.
+    /// `application/json`, unless the endpoint's row template rendered the body.
     pub content_type: Option<&'static str>,
-    /// The body.
     pub body: String,
-    /// Give up after this; zero waits as long as the daemon does.
+    /// Zero selects the daemon's default.
     pub timeout: Duration,
 }
 
-/// What came of a [`Request`].
+/// The result of a [`Request`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// The server answered.
+    /// The body is truncated at the daemon's limit.
     Http {
-        /// Status code.
         status: u16,
-        /// Body, cut at the daemon's limit.
         body: String,
     },
-    /// What a query found.
     Series(Vec<Series>),
-    /// How many replicas a resource has now; `None`: another member sets it.
+    /// The current replica count; `None` if another member sets it.
     Replicas(Option<i64>),
-    /// Nothing came of it, whatever was asked; the text says why.
+    /// Any kind of request failed, for this reason.
     Failed(String),
-}
-
-/// Error lines one node may log per call of the task; further errors are counted only.
-pub(crate) const LOGGED_ERRORS_PER_CALL: u32 = 10;
-
-/// Effects on their way out.
-#[derive(Debug, Default)]
-pub(crate) struct Effects {
-    queue: VecDeque<Effect>,
-    last_token: u64,
-}
-
-impl Effects {
-    /// Appends an effect.
-    pub(crate) fn push(&mut self, effect: Effect) {
-        self.queue.push_back(effect);
-    }
-
-    /// Takes the oldest.
-    pub(crate) fn pop(&mut self) -> Option<Effect> {
-        self.queue.pop_front()
-    }
-
-    /// The state an event id has by what waits here: raised or restored, but not taken yet.
-    pub(crate) fn waiting_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        self.queue.iter().rev().find_map(|effect| match effect {
-            Effect::Raise { topic: t, body, .. } if **t == *topic && *body.id == *id => {
-                Some(body.state())
-            }
-            Effect::Restore { topic: t, id: i, state } if **t == *topic && **i == *id => {
-                Some(state.clone())
-            }
-            _ => None,
-        })
-    }
-
-    /// A token not used before.
-    pub(crate) fn next_token(&mut self) -> Token {
-        self.last_token += 1;
-        Token(self.last_token)
-    }
 }

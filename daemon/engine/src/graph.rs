@@ -1,347 +1,333 @@
-//! The graph of a running task: nodes in order, and how a message goes through them.
+//! The nodes of a running task, and how messages travel through them.
 //!
-//! A message is handed down depth first: whatever a node emits is handled by its children before
-//! the node goes on. Children always stand after their parents, so the slots behind a node are free
-//! to be borrowed while it runs. A node that waits for the world keeps later messages in its inbox.
+//! Delivery is depth first: the children handle each message that a node emits before the node
+//! continues. Children always have higher ids than their parents, so the slots after a node can be
+//! borrowed while it runs. A node that waits for a response queues later messages in its inbox.
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
-use model::{Batch, Duration, Group, Point, Str, Tags, Time};
-use smallvec::SmallVec;
+use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
-use crate::effect::{Answer, Effect, Effects, LOGGED_ERRORS_PER_CALL, Level, Request, Token};
-use crate::node::{Edge, Kind, Run};
+use crate::effect::{Answer, Effect, Level, Request, Token};
+use crate::message::{GroupedPoint, Message, MessageRef};
+use crate::node::RunningNode;
+use crate::plan::{Link, PlannedNode};
 use crate::task::{FailedMessages, Outage, World};
 
-/// Messages that may wait in the inboxes of a task before it asks for no more points; the
-/// original's edges hold as many.
-pub(crate) const MAX_WAITING: usize = 1_000;
+/// Errors that one node may log per call of the task. Further errors are only counted.
+const LOGGED_ERRORS_PER_CALL: u32 = 10;
 
-/// How far ahead of the clock a time may be that nodes take for the time it is. One beyond it, from a host whose
-/// clock is wrong, would end windows and joins until that time has come.
-pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
+/// Weight of one measurement in the moving average of a node's execution time.
+const SMOOTHING: f64 = 0.1;
 
-/// A point with the group it is in.
-#[derive(Clone, Debug)]
-pub(crate) struct Grouped {
-    /// The point.
-    pub(crate) point: Arc<Point>,
-    /// Its group under the dimensions in force at this edge.
-    pub(crate) group: Group,
+/// The nodes of a task, indexed by id. Node 0 is the root.
+pub(crate) struct Graph {
+    pub(crate) slots: Vec<Slot>,
+    pub(crate) context: Context,
 }
 
-impl Grouped {
-    /// The same group with another point.
-    pub(crate) fn with(&self, point: Point) -> Self {
-        Self { point: Arc::new(point), group: self.group.clone() }
-    }
+/// State that all nodes of a task share.
+#[derive(Default)]
+pub(crate) struct Context {
+    pub(crate) effects: VecDeque<Effect>,
+    /// Measure the execution time of nodes. Costs two clock reads per message and node.
+    pub(crate) timed: bool,
+    /// Time spent in the children of the node that is being measured.
+    time_in_children: Elapsed,
+    now: Time,
+    last_token: u64,
+    /// The current message derives from a window that was not full.
+    partial: bool,
+    /// The current message derives from rows that a query filled in.
+    filled: bool,
+    /// The input on which the current message arrives.
+    input: usize,
+    /// The database of computed points. Not global, so that threads do not share its reference count.
+    empty: Str,
 }
 
-/// A message that is kept: in an inbox, or by a node that joins several inputs.
-#[derive(Clone)]
-pub(crate) enum Message {
-    /// Of a stream.
-    Point(Grouped),
-    /// Of a batch edge.
-    Batch(Batch),
-    /// No data of the group older than the time follows.
-    Barrier(Group, Time),
-    /// Forget the group.
-    DeleteGroup(Group),
+/// A node with its bookkeeping.
+pub(crate) struct Slot {
+    pub(crate) node: Box<dyn RunningNode>,
+    pub(crate) info: NodeInfo,
+    /// Queued messages, each with its `partial` flag.
+    pub(crate) inbox: VecDeque<(Message, bool)>,
 }
 
-impl Message {
-    fn passing(&self) -> Passing<'_> {
-        match self {
-            Self::Point(point) => Passing::Point(point),
-            Self::Batch(batch) => Passing::Batch(batch),
-            Self::Barrier(group, time) => Passing::Barrier(group, *time),
-            Self::DeleteGroup(group) => Passing::DeleteGroup(group),
-        }
-    }
-}
-
-/// An edge to a child: its id, and which of its inputs the edge is.
-#[derive(Clone, Copy)]
-pub(crate) struct Link {
-    /// Id of the child.
-    pub(crate) node: usize,
-    /// 0 for the node before the `|`, then the arguments of `join` and `union` in order.
-    pub(crate) input: usize,
-}
-
-/// A message on its way.
-#[derive(Clone, Copy)]
-enum Passing<'a> {
-    Point(&'a Grouped),
-    Batch(&'a Batch),
-    Barrier(&'a Group, Time),
-    DeleteGroup(&'a Group),
-}
-
-impl Passing<'_> {
-    fn keep(self) -> Message {
-        match self {
-            Self::Point(p) => Message::Point(p.clone()),
-            Self::Batch(b) => Message::Batch(b.clone()),
-            Self::Barrier(g, t) => Message::Barrier(g.clone(), t),
-            Self::DeleteGroup(g) => Message::DeleteGroup(g.clone()),
-        }
-    }
-}
-
-/// What the graph knows of a node beside its machine.
+#[derive(Default)]
 pub(crate) struct NodeInfo {
-    /// `eval2`
+    pub(crate) id: usize,
     pub(crate) name: Str,
-    /// Its kind.
-    pub(crate) kind: &'static Kind,
-    /// The edge its children get.
-    pub(crate) gives: Edge,
-    /// Edges to its children.
-    pub(crate) children: SmallVec<[Link; 2]>,
-    /// Nodes that get what it emits without being its children.
-    pub(crate) watchers: SmallVec<[usize; 1]>,
-    /// How far ahead of the clock the times of its data may be: [`MAX_AHEAD`], and what nodes before it add.
-    pub(crate) lead: Duration,
-    /// `.quiet()`: errors are counted, not logged.
-    pub(crate) quiet: bool,
-    /// Messages taken.
+    children: Vec<Link>,
+    watchers: Vec<usize>,
+    /// How far ahead of the clock its data may be.
+    lead: Duration,
+    quiet: bool,
+    /// Messages received.
     pub(crate) collected: u64,
-    /// Messages put on each of its edges.
+    /// Messages sent to each child.
     pub(crate) emitted: u64,
-    /// Errors counted.
     pub(crate) errors: u64,
-    /// The last messages that failed.
     pub(crate) failed: FailedMessages,
-    /// Answers to its requests.
-    answers: u64,
-    /// Moving average of the time per message.
+    /// Moving average of the execution time per message.
     pub(crate) average: Elapsed,
+    answers: u64,
+    /// Errors logged in the current call.
     logged: u32,
-    /// The request it waits for, and whether the message it is about was partial.
-    waiting: Option<(Token, bool)>,
+    /// The open request, and the `partial` flag of the message that caused it.
+    pub(crate) waiting: Option<(Token, bool)>,
 }
 
 impl NodeInfo {
-    /// The number of the last message. Queries have none: what counts is their answers.
+    /// The number of the last message. A query receives no messages, so its responses count instead.
     fn last_message(&self) -> u64 {
         self.collected.max(self.answers)
     }
 
-    /// The number of the last message that the node is done with.
+    /// The number of the last message that was handled completely.
     pub(crate) fn done(&self) -> u64 {
         let has_open_request = self.waiting.is_some() && self.collected > self.answers;
         self.last_message() - u64::from(has_open_request)
     }
 
-    fn took(&mut self, time: Elapsed) {
-        self.average = if self.average.is_zero() {
-            time
-        } else {
-            self.average.mul_f64(1.0 - SMOOTHING) + time.mul_f64(SMOOTHING)
-        };
+    fn record_time(&mut self, time: Elapsed) {
+        let weight = if self.average.is_zero() { 1.0 } else { SMOOTHING };
+        self.average = self.average.mul_f64(1.0 - weight) + time.mul_f64(weight);
     }
-}
-
-/// A node's place in a running task.
-pub(crate) struct Slot {
-    /// Its machine.
-    pub(crate) run: Box<dyn Run>,
-    /// What the graph knows of it.
-    pub(crate) info: NodeInfo,
-    inbox: VecDeque<(Message, bool)>,
 }
 
 impl Slot {
-    /// A node at rest.
-    pub(crate) fn new(
-        name: Str,
-        kind: &'static Kind,
-        gives: Edge,
-        children: SmallVec<[Link; 2]>,
-        quiet: bool,
-        run: Box<dyn Run>,
-    ) -> Self {
+    /// `lead` is how far ahead of the clock the task's input may be.
+    pub(crate) fn new(planned: &PlannedNode, node: Box<dyn RunningNode>, lead: Duration) -> Self {
         let info = NodeInfo {
-            name,
-            kind,
-            gives,
-            children,
-            watchers: SmallVec::new(),
-            lead: MAX_AHEAD,
-            quiet,
-            collected: 0,
-            emitted: 0,
-            errors: 0,
-            failed: FailedMessages::default(),
-            answers: 0,
-            average: Elapsed::ZERO,
-            logged: 0,
-            waiting: None,
+            id: planned.id,
+            name: planned.name.clone(),
+            children: planned.children.clone(),
+            watchers: planned.watchers.clone(),
+            lead: Duration(lead.0.saturating_add(planned.lead.0)),
+            quiet: planned.quiet,
+            ..NodeInfo::default()
         };
-        Self { run, info, inbox: VecDeque::new() }
+        Self { node, info, inbox: VecDeque::new() }
     }
 
-    /// Messages that wait for it.
-    pub(crate) fn queued(&self) -> usize {
-        self.inbox.len()
-    }
-
-    /// Whether it waits for an answer.
-    pub(crate) fn is_waiting(&self) -> bool {
-        self.info.waiting.is_some()
+    /// True if the node waits for a response or has queued messages.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.info.waiting.is_some() || !self.inbox.is_empty()
     }
 }
 
-/// What every node sees while a call of the task lasts.
-pub(crate) struct Context<'c> {
-    now: Time,
-    world: &'c dyn World,
-    effects: &'c mut Effects,
-    /// Whether what is handled now comes from a window that was not full.
-    partial: bool,
-    /// Whether it is a row that a query filled in.
-    filled: bool,
-    /// The input by which the message on its way comes to the next node.
-    input: usize,
-    timed: bool,
-    below: Elapsed,
-}
-
-impl<'c> Context<'c> {
-    /// The context of one call.
-    pub(crate) fn new(now: Time, world: &'c dyn World, effects: &'c mut Effects) -> Self {
-        let (partial, filled, timed) = (false, false, false);
-        Self { now, world, effects, partial, filled, input: 0, timed, below: Elapsed::ZERO }
+impl Graph {
+    /// Begins a call of the task: sets the time and lets each node log errors again.
+    pub(crate) fn begin_call(&mut self, now: Time) {
+        (self.context.now, self.context.timed) = (now, false);
+        self.slots.iter_mut().for_each(|slot| slot.info.logged = 0);
     }
 
-    /// Whether nodes measure how long they take (it costs two clock reads per message and node).
-    pub(crate) fn set_timed(&mut self, timed: bool) {
-        self.timed = timed;
+    /// Delivers a point to the root.
+    pub(crate) fn point(&mut self, point: &GroupedPoint, world: &dyn World) {
+        deliver(&mut self.slots, MessageRef::Point(point), &mut self.context, world);
+    }
+
+    /// Returns a node and its output, for calls outside the flow of messages.
+    pub(crate) fn node<'a>(&'a mut self, id: usize, world: &'a dyn World) -> NodeAndOut<'a> {
+        first(&mut self.slots[id..], &mut self.context, world)
+    }
+
+    /// Delivers a response to the node that waits for it, then the node's inbox until it waits again.
+    pub(crate) fn answer(&mut self, token: Token, answer: Answer, world: &dyn World) {
+        let waits = |slot: &Slot| slot.info.waiting.is_some_and(|(open, _)| open == token);
+        let Some(id) = self.slots.iter().position(waits) else { return };
+        let info = &mut self.slots[id].info;
+        self.context.partial = info.waiting.take().is_some_and(|(_, partial)| partial);
+        info.answers += 1;
+        let (node, mut out) = self.node(id, world);
+        node.answer(answer, &mut out);
+        while self.slots[id].info.waiting.is_none()
+            && let Some((message, partial)) = self.slots[id].inbox.pop_front()
+        {
+            self.context.partial = partial;
+            self.slots[id].info.collected += 1;
+            dispatch(self.node(id, world), message.borrowed());
+        }
+        self.context.partial = false;
+    }
+
+    /// True if a node before `id` may still receive data from its UDF agent.
+    pub(crate) fn is_open(&self, id: usize) -> bool {
+        self.slots[..id].iter().any(|slot| slot.node.is_open())
     }
 }
 
-/// Where a node's products go.
-pub(crate) struct Out<'a, 'c> {
+type NodeAndOut<'a> = (&'a mut dyn RunningNode, Out<'a>);
+
+/// Returns the first node of `slots` with an output to the others.
+#[inline]
+fn first<'a>(
+    slots: &'a mut [Slot],
+    context: &'a mut Context,
+    world: &'a dyn World,
+) -> NodeAndOut<'a> {
+    let (slot, tail) = slots.split_first_mut().expect("edges lead to nodes of the task");
+    (&mut *slot.node, Out { info: &mut slot.info, tail, context, world })
+}
+
+/// Delivers a message to the first node of `slots`, or queues it there.
+fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
+    if slots[0].is_busy() {
+        return slots[0].inbox.push_back((message.owned(), context.partial));
+    }
+    slots[0].info.collected += 1;
+    if !context.timed {
+        return dispatch(first(slots, context, world), message);
+    }
+    let (siblings, start) = (std::mem::take(&mut context.time_in_children), world.clock());
+    dispatch(first(slots, context, world), message);
+    let total = world.clock().saturating_sub(start);
+    slots[0].info.record_time(total.saturating_sub(context.time_in_children));
+    context.time_in_children = siblings + total;
+}
+
+#[inline]
+fn dispatch((node, mut out): NodeAndOut<'_>, message: MessageRef<'_>) {
+    match message {
+        MessageRef::Point(point) => node.point(point, &mut out),
+        MessageRef::Batch(batch) => node.batch(batch, &mut out),
+        MessageRef::Barrier(group, time) => node.barrier(group, time, &mut out),
+        MessageRef::DeleteGroup(group) => node.delete_group(group, &mut out),
+    }
+}
+
+/// A node's output: messages for its children, errors, and effects for the daemon.
+pub(crate) struct Out<'a> {
     info: &'a mut NodeInfo,
+    /// The nodes with higher ids.
     tail: &'a mut [Slot],
-    base: usize,
-    context: &'a mut Context<'c>,
+    context: &'a mut Context,
+    world: &'a dyn World,
 }
 
-impl Out<'_, '_> {
-    /// Hands a point to every child.
-    pub(crate) fn point(&mut self, point: &Grouped) {
-        self.pass(Passing::Point(point));
+impl Out<'_> {
+    pub(crate) fn point(&mut self, point: &GroupedPoint) {
+        self.emit(MessageRef::Point(point));
     }
 
-    /// Hands a batch to every child.
     pub(crate) fn batch(&mut self, batch: &Batch) {
-        self.pass(Passing::Batch(batch));
+        self.emit(MessageRef::Batch(batch));
     }
 
-    /// Hands a batch of a window to every child; `partial` when the window had not filled yet since
-    /// the task started. It holds for everything that follows from this batch.
-    pub(crate) fn window(&mut self, batch: &Batch, partial: bool) {
-        let before = self.context.partial;
-        self.context.partial |= partial;
-        self.pass(Passing::Batch(batch));
-        self.context.partial = before;
-    }
-
-    /// Hands a batch that a query filled in to every child. `stats` and `deadman` do not count it.
-    pub(crate) fn filled(&mut self, batch: &Batch) {
-        self.context.filled = true;
-        self.pass(Passing::Batch(batch));
-        self.context.filled = false;
-    }
-
-    /// Hands a barrier to every child.
     pub(crate) fn barrier(&mut self, group: &Group, time: Time) {
-        self.pass(Passing::Barrier(group, time));
+        self.emit(MessageRef::Barrier(group, time));
     }
 
-    /// Tells every child to forget a group.
     pub(crate) fn delete_group(&mut self, group: &Group) {
-        self.pass(Passing::DeleteGroup(group));
+        self.emit(MessageRef::DeleteGroup(group));
+    }
+
+    /// Emits a batch of a window. If `partial`, everything derived from it is marked partial.
+    pub(crate) fn window(&mut self, batch: &Batch, partial: bool) {
+        self.emit_as(
+            MessageRef::Batch(batch),
+            self.context.partial || partial,
+            self.context.filled,
+        );
+    }
+
+    /// Emits a batch that a query filled in. `stats` and `deadman` do not count it.
+    pub(crate) fn filled(&mut self, batch: &Batch) {
+        self.emit_as(MessageRef::Batch(batch), self.context.partial, true);
+    }
+
+    /// Emits a message that derives from earlier messages, with their `partial` flag.
+    pub(crate) fn held(&mut self, message: &Message, partial: bool) {
+        self.emit_as(message.borrowed(), partial, false);
+    }
+
+    fn emit_as(&mut self, message: MessageRef<'_>, partial: bool, filled: bool) {
+        let before = (self.context.partial, self.context.filled);
+        (self.context.partial, self.context.filled) = (partial, filled);
+        self.emit(message);
+        (self.context.partial, self.context.filled) = before;
     }
 
     #[inline]
-    fn pass(&mut self, message: Passing<'_>) {
+    fn emit(&mut self, message: MessageRef<'_>) {
         self.info.emitted += 1;
+        let base = self.info.id + 1;
         for Link { node, input } in &self.info.children {
             self.context.input = *input;
-            deliver(&mut self.tail[node - self.base..], *node, message, self.context);
+            deliver(&mut self.tail[node - base..], message, self.context, self.world);
         }
-        if self.context.filled {
-            return;
-        }
-        for node in &self.info.watchers {
-            show(&mut self.tail[node - self.base..], *node, message, self.context);
+        if !self.context.filled {
+            for node in &self.info.watchers {
+                dispatch(first(&mut self.tail[node - base..], self.context, self.world), message);
+            }
         }
     }
 
-    /// Hands on what a node kept or made of earlier messages, as partial as those were.
-    pub(crate) fn held(&mut self, message: &Message, partial: bool) {
-        let Context { partial: before, filled, .. } = *self.context;
-        (self.context.partial, self.context.filled) = (partial, false);
-        self.pass(message.passing());
-        (self.context.partial, self.context.filled) = (before, filled);
+    /// Creates a stream point that was not written to any database.
+    pub(crate) fn new_point(&self, name: &Str, group: &Group, data: BatchPoint) -> GroupedPoint {
+        let BatchPoint { fields, tags, time } = data;
+        let (database, retention_policy) = (self.context.empty.clone(), self.context.empty.clone());
+        let point = Point { database, retention_policy, name: name.clone(), tags, fields, time };
+        GroupedPoint { point: point.into(), group: group.clone() }
     }
 
-    /// The input by which the message came that the node is given. To be asked before anything is
-    /// emitted, and not by nodes that make requests.
+    /// The input on which the current message arrived. Valid only until the node emits something, and
+    /// only in nodes that make no requests.
     pub(crate) fn input(&self) -> usize {
         self.context.input
     }
 
-    /// Counts an error about one message and logs it, unless the node is quiet or logged enough in
-    /// this call.
+    /// Counts an error and logs it, unless the node is quiet or has reached its limit for this call.
     pub(crate) fn error(&mut self, text: impl fmt::Display) {
         self.info.errors += 1;
         if self.info.quiet {
             return;
         }
         self.info.failed.add(self.info.last_message(), self.context.now);
-        if self.info.logged >= LOGGED_ERRORS_PER_CALL {
-            return;
+        if self.info.logged < LOGGED_ERRORS_PER_CALL {
+            self.info.logged += 1;
+            self.info.failed.error = text.to_string();
+            self.log(Level::Error, Str::default(), self.info.failed.error.clone());
         }
-        self.info.logged += 1;
-        let text = text.to_string();
-        self.info.failed.error.clone_from(&text);
-        self.log(Level::Error, "".into(), text);
     }
 
-    /// Whether the script said `.quiet()`.
+    /// Returns the value, or reports the error as [`Out::error`] does.
+    pub(crate) fn ok<T>(&mut self, result: Result<T, impl fmt::Display>) -> Option<T> {
+        result.map_err(|error| self.error(error)).ok()
+    }
+
     pub(crate) fn is_quiet(&self) -> bool {
         self.info.quiet
     }
 
-    /// Writes a log line.
+    /// The node's name, such as `eval2`.
+    pub(crate) fn name(&self) -> Str {
+        self.info.name.clone()
+    }
+
     pub(crate) fn log(&mut self, level: Level, prefix: Str, text: String) {
-        let node = self.info.name.clone();
-        self.context.effects.push(Effect::Log { node, level, prefix, text });
+        self.effect(Effect::Log { node: self.name(), level, prefix, text });
     }
 
-    /// Asks the host for something; the node gets no further message until the answer came.
+    /// Sends a request to the host. The node receives no messages until the response has arrived.
     pub(crate) fn request(&mut self, request: Request) {
-        let token = self.context.effects.next_token();
+        self.context.last_token += 1;
+        let token = Token(self.context.last_token);
         self.info.waiting = Some((token, self.context.partial));
-        self.context.effects.push(Effect::Request { token, request });
+        self.effect(Effect::Request { token, request });
     }
 
-    /// Counts a time that the node took beside its messages.
-    pub(crate) fn took(&mut self, time: Elapsed) {
-        self.info.took(time);
-    }
-
-    /// Hands an effect to the daemon.
     pub(crate) fn effect(&mut self, effect: Effect) {
-        self.context.effects.push(effect);
+        self.context.effects.push_back(effect);
+    }
+
+    /// Adds time spent outside of message handling to the node's average execution time.
+    pub(crate) fn record_time(&mut self, time: Elapsed) {
+        self.info.record_time(time);
     }
 
     /// Wall-clock time of this call.
@@ -349,192 +335,37 @@ impl Out<'_, '_> {
         self.context.now
     }
 
-    /// Whether a time is too far ahead of the clock to move a node's own time.
+    /// True if a time is too far ahead of the clock to advance a node's own time.
     pub(crate) fn is_ahead(&self, time: Time) -> bool {
         time > self.context.now.plus(self.info.lead)
     }
 
-    /// The time of a message, or that of the clock if it is too far ahead: for what nodes measure.
-    pub(crate) fn reached(&self, time: Time) -> Time {
+    /// Returns `time`, or the clock's time if it is too far ahead. For measuring durations.
+    pub(crate) fn plausible(&self, time: Time) -> Time {
         if self.is_ahead(time) { self.context.now } else { time }
     }
 
-    /// Counts and names data that a node leaves out because it is too far ahead of the clock.
-    pub(crate) fn left_out(&mut self, name: &str, tags: &Tags, time: Time) {
+    /// Reports data that is dropped because it is too far ahead of the clock.
+    pub(crate) fn report_ahead(&mut self, name: &str, tags: &Tags, time: Time) {
         let tags: String = tags.iter().map(|(key, value)| format!(",{key}={value}")).collect();
-        let ahead =
-            Duration::from_secs(time.since(self.context.now).0 / 1_000_000_000).to_go_string();
+        let ahead = Duration::from_secs(time.since(self.now()).0 / 1_000_000_000).to_go_string();
         self.error(format_args!(
-            "left out data of {name}{tags}: their time {time} is {ahead} ahead of this member's clock"
+            "dropped data of {name}{tags}: its time {time} is {ahead} ahead of this member's clock"
         ));
     }
 
-    /// State of an event in a topic: what this task has just raised counts already.
+    /// State of an event in a topic, including effects of this task that were not polled yet.
     pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
-        let waiting = self.context.effects.waiting_state(topic, id);
-        waiting.or_else(|| self.context.world.topic_state(topic, id))
+        let pending = self.context.effects.iter().rev().find_map(|it| it.event_state(topic, id));
+        pending.or_else(|| self.world.topic_state(topic, id))
     }
 
-    /// An InfluxDB that did not answer at some time after `since`.
     pub(crate) fn outage(&self, since: Time) -> Option<Outage> {
-        self.context.world.outage(since)
+        self.world.outage(since)
     }
 
-    /// Whether what is handled now follows from a window that has not filled since the start.
+    /// True if the current message derives from a window that has not filled since the task started.
     pub(crate) fn is_partial(&self) -> bool {
         self.context.partial
-    }
-}
-
-/// Gives a message to the first of `slots`, which is node number `at`.
-fn deliver(slots: &mut [Slot], at: usize, message: Passing<'_>, context: &mut Context<'_>) {
-    let Some((slot, tail)) = slots.split_first_mut() else { return };
-    if slot.info.waiting.is_some() || !slot.inbox.is_empty() {
-        slot.inbox.push_back((message.keep(), context.partial));
-        return;
-    }
-    if context.timed {
-        run_timed(slot, tail, at, message, context);
-    } else {
-        run(slot, tail, at, message, context);
-    }
-}
-
-/// Shows a message to the first of `slots`, which is node number `at`, and only looks.
-fn show(slots: &mut [Slot], at: usize, message: Passing<'_>, context: &mut Context<'_>) {
-    let Some((slot, tail)) = slots.split_first_mut() else { return };
-    let mut out = Out { info: &mut slot.info, tail, base: at + 1, context };
-    hand_over(&mut *slot.run, message, &mut out);
-}
-
-fn hand_over(run: &mut dyn Run, message: Passing<'_>, out: &mut Out<'_, '_>) {
-    match message {
-        Passing::Point(point) => run.point(point, out),
-        Passing::Batch(batch) => run.batch(batch, out),
-        Passing::Barrier(group, time) => run.barrier(group, time, out),
-        Passing::DeleteGroup(group) => run.delete_group(group, out),
-    }
-}
-
-#[inline]
-fn run(
-    slot: &mut Slot,
-    tail: &mut [Slot],
-    at: usize,
-    message: Passing<'_>,
-    context: &mut Context<'_>,
-) {
-    slot.info.collected += 1;
-    let mut out = Out { info: &mut slot.info, tail, base: at + 1, context };
-    hand_over(&mut *slot.run, message, &mut out);
-}
-
-/// Weight of one measurement in the moving average of a node's time.
-const SMOOTHING: f64 = 0.1;
-
-fn run_timed(
-    slot: &mut Slot,
-    tail: &mut [Slot],
-    at: usize,
-    message: Passing<'_>,
-    context: &mut Context<'_>,
-) {
-    let before = std::mem::replace(&mut context.below, Elapsed::ZERO);
-    let start = context.world.clock();
-    run(slot, tail, at, message, context);
-    let whole = context.world.clock().saturating_sub(start);
-    let own = whole.saturating_sub(context.below);
-    context.below = before + whole;
-    slot.info.took(own);
-}
-
-/// The nodes of a task in order of their ids.
-pub(crate) struct Graph {
-    /// The nodes; number 0 is the root.
-    pub(crate) slots: Vec<Slot>,
-}
-
-impl Graph {
-    /// Gives a point to the root.
-    pub(crate) fn point(&mut self, point: &Grouped, context: &mut Context<'_>) {
-        deliver(&mut self.slots, 0, Passing::Point(point), context);
-    }
-
-    /// Allows each node its error lines again.
-    pub(crate) fn start_call(&mut self) {
-        for slot in &mut self.slots {
-            slot.info.logged = 0;
-        }
-    }
-
-    /// Lets node number `at` do something outside the flow of messages.
-    pub(crate) fn with(
-        &mut self,
-        at: usize,
-        context: &mut Context<'_>,
-        f: impl FnOnce(&mut dyn Run, &mut Out<'_, '_>),
-    ) {
-        let Some((slot, tail)) = self.slots[at..].split_first_mut() else { return };
-        let mut out = Out { info: &mut slot.info, tail, base: at + 1, context };
-        f(&mut *slot.run, &mut out);
-    }
-
-    /// The node that waits for `token`, which stops waiting, and whether its message was partial.
-    pub(crate) fn take_waiting(&mut self, token: Token) -> Option<(usize, bool)> {
-        for (at, slot) in self.slots.iter_mut().enumerate() {
-            if let Some((waiting, partial)) = slot.info.waiting
-                && waiting == token
-            {
-                slot.info.waiting = None;
-                return Some((at, partial));
-            }
-        }
-        None
-    }
-
-    /// Gives an answer to node number `at` and works off its inbox.
-    pub(crate) fn answer(
-        &mut self,
-        at: usize,
-        partial: bool,
-        answer: Answer,
-        context: &mut Context<'_>,
-    ) {
-        context.partial = partial;
-        self.slots[at].info.answers += 1;
-        self.with(at, context, |run, out| run.answer(answer, out));
-        context.partial = false;
-        self.resume(at, context);
-    }
-
-    /// Works off the inbox of node number `at` until it waits again.
-    fn resume(&mut self, at: usize, context: &mut Context<'_>) {
-        loop {
-            let Some((slot, tail)) = self.slots[at..].split_first_mut() else { return };
-            if slot.is_waiting() {
-                return;
-            }
-            let Some((message, partial)) = slot.inbox.pop_front() else { return };
-            context.partial = partial;
-            run(slot, tail, at, message.passing(), context);
-            context.partial = false;
-        }
-    }
-
-    /// Whether a node before number `at` may still hear from its agent.
-    pub(crate) fn is_open(&self, at: usize) -> bool {
-        self.slots[..at].iter().any(|slot| slot.run.is_open())
-    }
-
-    /// Forgets what sources wait for.
-    pub(crate) fn end_sources(&mut self) {
-        for slot in self.slots.iter_mut().filter(|slot| slot.run.is_source()) {
-            slot.info.waiting = None;
-        }
-    }
-
-    /// Messages waiting in inboxes.
-    pub(crate) fn queued(&self) -> usize {
-        self.slots.iter().map(Slot::queued).sum()
     }
 }

@@ -1,55 +1,57 @@
-//! Groups inside a task: which group a point is in, and what a node keeps per group.
+//! Finds the group of a point, and stores a node's state per group.
 
 use hashbrown::HashTable;
-use model::{Dimensions, Group, Point, Str, Tags};
+use model::{Dimensions, Group, Str, Tags};
 
-/// Groups a [`Grouper`] always remembers to hand out the same shared key again. Of more it forgets those that
-/// nobody else has: groups are equal by value, so only memory and speed depend on it.
+use crate::graph::Out;
+
+/// Groups that a [`Grouper`] always caches. Beyond this, it drops those that are no longer
+/// referenced. Groups compare by value, so the cache affects only memory and speed.
 const REMEMBERED: usize = 1 << 14;
 
-/// What to group by.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum By {
-    /// Named tags, sorted, unique.
+pub(crate) enum Grouping {
+    /// Tag names, sorted and unique.
     Tags(Vec<Str>),
-    /// `*`: all tags a point has, but these.
+    /// `*`: all tags of a point except these.
     Star(Vec<Str>),
 }
 
-/// Finds the group of a point: at once when a point of the same series came lately (writers share
-/// the tags of a series), else by hashing the values of its dimensions. Allocates only for a group
-/// not seen before.
+impl Grouping {
+    pub(crate) fn tags(mut names: Vec<Str>) -> Self {
+        names.sort();
+        names.dedup();
+        Self::Tags(names)
+    }
+}
+
+/// Finds the group of a point. Points of one series share their tags, so a recent series is found
+/// by address. Otherwise the dimension values are hashed. Allocates only for a new group.
 pub(crate) struct Grouper {
-    by: By,
+    by: Grouping,
     none: Group,
     known: HashTable<Group>,
-    /// The last one that was made: the next one differs in values of tags, as a rule.
+    /// The group created last. The next one usually differs only in its tag values.
     last: Group,
-    /// How many it may remember until it looks which of them are still in use.
+    /// The size of `known` at which unused groups are dropped.
     limit: usize,
-    /// Tags seen lately with their group, placed by their address.
+    /// Recent tags with their group, indexed by a hash of their address.
     recent: Vec<Option<(Tags, Group)>>,
 }
 
-/// Most places for series seen lately; a power of two.
+/// The maximum size of `Grouper::recent`; a power of two.
 const MAX_RECENT: usize = 1 << 12;
 
 impl Grouper {
-    /// A grouper by `by`.
-    pub(crate) fn new(by: By) -> Self {
+    pub(crate) fn new(by: Grouping) -> Self {
         let (none, known) = (Group::none(), HashTable::new());
         Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: vec![None; 8] }
     }
 
-    /// The group of a point of measurement `point.name`.
-    pub(crate) fn group(&mut self, by_name: bool, point: &Point) -> Group {
-        self.group_of(by_name, &point.name, &point.tags)
-    }
-
-    /// The group of data called `name` with `tags`.
+    /// Returns the group of data with this measurement and these tags.
     #[inline]
     pub(crate) fn group_of(&mut self, by_name: bool, name: &Str, tags: &Tags) -> Group {
-        if !by_name && matches!(&self.by, By::Tags(names) if names.is_empty()) {
+        if !by_name && matches!(&self.by, Grouping::Tags(names) if names.is_empty()) {
             return self.none.clone();
         }
         let place = self.place(tags);
@@ -68,7 +70,7 @@ impl Grouper {
         group
     }
 
-    /// The place of tags among those seen lately.
+    /// The index of these tags in `recent`.
     fn place(&self, tags: &Tags) -> usize {
         let mixed = (tags.address() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
         mixed as usize & (self.recent.len() - 1)
@@ -91,12 +93,11 @@ impl Grouper {
 
     fn make(&self, by_name: bool, name: &Str, tags: &Tags) -> Group {
         let names = match &self.by {
-            By::Tags(names) => names.clone(),
-            By::Star(except) => tags
+            Grouping::Tags(names) => names.clone(),
+            Grouping::Star(except) => tags
                 .iter()
-                .map(|(key, _)| key)
+                .map(|(key, _)| key.clone())
                 .filter(|key| !except.contains(key))
-                .cloned()
                 .collect(),
         };
         let dimensions = Dimensions { by_name, tags: names };
@@ -106,7 +107,7 @@ impl Grouper {
         Group::of(&dimensions, name, tags)
     }
 
-    /// Forgets groups that no node keeps anything of.
+    /// Drops groups for which no node keeps state.
     fn forget_unused(&mut self) {
         self.recent.fill(None);
         self.known.retain(|group| group.is_shared());
@@ -114,15 +115,14 @@ impl Grouper {
         self.known.shrink_to(self.limit, Group::key_hash);
     }
 
-    /// The hash of the group of this data.
     fn hash(&self, by_name: bool, name: &Str, tags: &Tags) -> u64 {
         let name = by_name.then_some(name);
         match &self.by {
-            By::Tags(names) => {
+            Grouping::Tags(names) => {
                 let values = names.iter().map(|key| tags.get(key).map_or("", |value| value));
                 Group::hash_of(name, values)
             }
-            By::Star(except) => {
+            Grouping::Star(except) => {
                 let left = tags.iter().filter(|(key, _)| !except.contains(key));
                 Group::hash_of(name, left.map(|(_, value)| &**value))
             }
@@ -132,11 +132,11 @@ impl Grouper {
     fn is(&self, group: &Group, by_name: bool, name: &Str, tags: &Tags) -> bool {
         is_named(group, by_name, name)
             && match &self.by {
-                By::Tags(names) => names
+                Grouping::Tags(names) => names
                     .iter()
                     .zip(group.tags())
                     .all(|(key, (_, value))| tags.get(key).map_or("", |v| v) == &**value),
-                By::Star(except) => {
+                Grouping::Star(except) => {
                     tags.iter().filter(|(k, _)| !except.contains(k)).eq(group.tags().iter())
                 }
             }
@@ -147,20 +147,20 @@ fn is_named(group: &Group, by_name: bool, name: &Str) -> bool {
     group.name().map_or(!by_name, |known| by_name && known == name)
 }
 
-/// What a node keeps per group, found by the group's hash, listed in order of appearance.
+/// A node's state per group. Lookup is by hash, and iteration is in order of appearance.
 #[derive(Debug)]
 pub(crate) struct Groups<S> {
-    /// Places of the groups.
+    /// Positions in `pieces`.
     index: HashTable<u32>,
-    /// All of them are full but the last: one long table would have half of its room to spare.
+    /// All pieces but the last are full. A single vector could leave half of its capacity unused.
     pieces: Vec<Vec<Slot<S>>>,
     last: usize,
 }
 
-/// A group with its state; empty once it is forgotten.
+/// A group with its state; `None` once it is removed.
 type Slot<S> = Option<(Group, S)>;
 
-/// Places in a piece; a power of two.
+/// Slots per piece; a power of two.
 const PIECE: usize = 64;
 
 impl<S> Default for Groups<S> {
@@ -174,7 +174,7 @@ fn slot<S>(pieces: &[Vec<Slot<S>>], at: usize) -> Option<&(Group, S)> {
 }
 
 impl<S> Groups<S> {
-    /// The state of `group`, made by `make` when the group is new.
+    /// Returns the state of `group`, created with `make` if the group is new.
     pub(crate) fn entry(&mut self, group: &Group, make: impl FnOnce() -> S) -> &mut S {
         let at = match self.position(group) {
             Some(at) => at,
@@ -185,7 +185,7 @@ impl<S> Groups<S> {
         &mut slot.expect("the index names only filled slots").1
     }
 
-    /// Appends a group that is not there yet; gives its place.
+    /// Appends a new group and returns its position.
     fn add(&mut self, group: Group, state: S) -> usize {
         if self.pieces.last().is_none_or(|piece| piece.len() == PIECE) {
             self.pieces.push(Vec::new());
@@ -198,20 +198,19 @@ impl<S> Groups<S> {
         at
     }
 
-    /// Places in use, by groups that are forgotten, too.
+    /// Slots in use, including those of removed groups.
     fn places(&self) -> usize {
         let last = self.pieces.last().map_or(0, Vec::len);
         self.pieces.len().saturating_sub(1) * PIECE + last
     }
 
-    /// The state of `group`, if it has one.
     pub(crate) fn get_mut(&mut self, group: &Group) -> Option<&mut S> {
         let at = self.position(group)?;
         self.pieces[at / PIECE][at % PIECE].as_mut().map(|(_, state)| state)
     }
 
     fn position(&self, group: &Group) -> Option<usize> {
-        // Data come in runs of a group, or in the order of last time.
+        // Data usually arrives in runs of one group, or in the same order as before.
         let guesses = [self.last, self.last + 1];
         let is_same =
             |at: &usize| slot(&self.pieces, *at).is_some_and(|(known, _)| known.is_same(group));
@@ -224,7 +223,6 @@ impl<S> Groups<S> {
         self.index.find(group.key_hash(), is).map(|at| *at as usize)
     }
 
-    /// Forgets `group` and gives its state back.
     pub(crate) fn remove(&mut self, group: &Group) -> Option<S> {
         let at = self.position(group)?;
         let found = self.index.find_entry(group.key_hash(), |known| *known as usize == at);
@@ -238,22 +236,27 @@ impl<S> Groups<S> {
         state
     }
 
-    /// Groups and their states in order of appearance.
+    /// Removes a group and, if it was known, forwards the deletion.
+    pub(crate) fn delete(&mut self, group: &Group, out: &mut Out<'_>) {
+        if self.remove(group).is_some() {
+            out.delete_group(group);
+        }
+    }
+
+    /// Iterates in order of appearance.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Group, &S)> {
         self.pieces.iter().flatten().flatten().map(|(group, state)| (group, state))
     }
 
-    /// Forgets all and gives them back, in order of appearance.
+    /// Removes all groups and returns them in order of appearance.
     pub(crate) fn take(&mut self) -> impl Iterator<Item = (Group, S)> + use<S> {
         std::mem::take(self).pieces.into_iter().flatten().flatten()
     }
 
-    /// Groups and their states, to change, in order of appearance.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&Group, &mut S)> {
         self.pieces.iter_mut().flatten().flatten().map(|(group, state)| (&*group, state))
     }
 
-    /// Number of groups.
     pub(crate) fn len(&self) -> usize {
         self.index.len()
     }
@@ -269,7 +272,7 @@ mod tests {
 
     #[test]
     fn a_known_group_is_handed_out_again() {
-        let mut by = Grouper::new(By::Tags(vec!["a".into(), "b".into()]));
+        let mut by = Grouper::new(Grouping::Tags(vec!["a".into(), "b".into()]));
         let one = by.group_of(false, &"m".into(), &tags(&[("a", "1")]));
         assert_eq!(one.id(), "a=1,b=");
         assert_eq!(one, by.group_of(false, &"n".into(), &tags(&[("a", "1"), ("c", "2")])));
@@ -286,7 +289,7 @@ mod tests {
 
     #[test]
     fn groups_that_nobody_has_any_more_are_forgotten() {
-        let mut by = Grouper::new(By::Tags(vec!["a".into()]));
+        let mut by = Grouper::new(Grouping::Tags(vec!["a".into()]));
         let mut group = |name: String| by.group_of(false, &"m".into(), &tags(&[("a", &name)]));
         let kept: Vec<Group> = (0..100).map(|i| group(format!("kept{i}"))).collect();
         for i in 0..10 * REMEMBERED {
@@ -300,7 +303,7 @@ mod tests {
 
     #[test]
     fn star_groups_by_all_tags_but_the_excluded() {
-        let mut by = Grouper::new(By::Star(vec!["x".into()]));
+        let mut by = Grouper::new(Grouping::Star(vec!["x".into()]));
         let one = by.group_of(false, &"m".into(), &tags(&[("a", "1"), ("x", "2")]));
         assert_eq!(one.id(), "a=1");
         assert_eq!(one, by.group_of(false, &"m".into(), &tags(&[("a", "1"), ("x", "3")])));
@@ -309,7 +312,7 @@ mod tests {
 
     #[test]
     fn groups_are_listed_in_order_of_appearance_after_removals() {
-        let mut by = Grouper::new(By::Tags(vec!["a".into()]));
+        let mut by = Grouper::new(Grouping::Tags(vec!["a".into()]));
         let mut state = Groups::default();
         let all: Vec<Group> = (0..40)
             .map(|i| by.group_of(false, &"m".into(), &tags(&[("a", &i.to_string())])))

@@ -1,113 +1,80 @@
-//! Lambdas of scripts at work on points: what a name means, and what a verdict is.
-//!
-//! The expression engine is `tick::lambda`; this file ties it to points, batches and groups.
-
-use std::fmt;
+//! Evaluates a script's lambdas on points. The expression engine itself is `tick::lambda`.
 
 use jiff::tz::TimeZone;
-use model::{BatchPoint, Fields, Point, Str, Tags, Time};
+use model::{Str, Time};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind};
-use tick::lambda::{self, Env, EvalError, Expected, Found, PointScope, Scope};
-pub(crate) use tick::lambda::{FunctionState, LValue};
+use tick::lambda::{Compiled, Env, EvalError, Found, PointScope, Scope};
+pub(crate) use tick::lambda::{Expected, FunctionState, LValue};
 use tick::limit::Work;
 
+use crate::graph::Out;
+use crate::message::PointView;
 use crate::task::Settings;
 
-/// Something with fields, tags and a time.
-pub(crate) trait Source {
-    /// Field values.
-    fn fields(&self) -> &Fields;
-    /// All tags.
-    fn tags(&self) -> &Tags;
-    /// Event time.
-    fn time(&self) -> Time;
-}
-
-impl Source for Point {
-    fn fields(&self) -> &Fields {
-        &self.fields
-    }
-    fn tags(&self) -> &Tags {
-        &self.tags
-    }
-    fn time(&self) -> Time {
-        self.time
-    }
-}
-
-impl Source for BatchPoint {
-    fn fields(&self) -> &Fields {
-        &self.fields
-    }
-    fn tags(&self) -> &Tags {
-        &self.tags
-    }
-    fn time(&self) -> Time {
-        self.time
-    }
-}
-
-/// Why an expression failed on a point.
-#[derive(Clone, Debug)]
-pub(crate) enum Failure {
-    /// The engine's words.
-    Evaluation(EvalError),
-    /// A node's words about a result.
-    Result(String),
-}
-
-impl Failure {
-    /// With these words.
-    pub(crate) fn text(text: String) -> Self {
-        Self::Result(text)
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Evaluation(error) => error.fmt(f),
-            Self::Result(text) => f.write_str(text),
-        }
-    }
-}
-
-/// A compiled lambda with what its evaluation needs of the task.
-#[derive(Clone, Debug)]
-struct Compiled {
-    code: lambda::Compiled,
+/// A compiled lambda with the task settings that its functions need.
+pub(crate) struct Expression {
+    code: Compiled,
     zone: TimeZone,
     seed: u64,
 }
 
-impl Compiled {
-    fn new(lambda: &Lambda, expected: Expected, settings: &Settings) -> Result<Self, String> {
-        let code = lambda::Compiled::new(lambda, expected).map_err(|e| e.to_string())?;
-        Ok(Self { code, zone: settings.zone.clone(), seed: settings.seed })
+impl Expression {
+    pub(crate) fn compile(lambda: &Lambda, ty: Expected, task: &Settings) -> Result<Self, String> {
+        let code = Compiled::new(lambda, ty).map_err(|e| e.to_string())?;
+        Ok(Self { code, zone: task.zone.clone(), seed: task.seed })
     }
 
-    fn env<'a>(&'a self, now: Time, work: &'a Work) -> Env<'a> {
-        Env { now, zone: &self.zone, seed: self.seed, work }
+    /// The field and tag names that it refers to, sorted.
+    pub(crate) fn references(&self) -> &[Str] {
+        self.code.references()
+    }
+
+    /// `extra` holds further named values. Fields and tags of the same name take precedence.
+    pub(crate) fn evaluate(
+        &self,
+        point: PointView<'_>,
+        extra: &[(Str, LValue)],
+        now: Time,
+        work: &Work,
+        state: &mut FunctionState,
+    ) -> Result<LValue, EvalError> {
+        let env = Env { now, zone: &self.zone, seed: self.seed, work };
+        self.code.eval(state, &ExtendedScope { point: scope(point), extra }, &env)
+    }
+
+    /// Evaluates a condition. A failure is reported as `{context}: {error}` and returns `None`.
+    pub(crate) fn test(
+        &self,
+        point: PointView<'_>,
+        state: &mut FunctionState,
+        context: &str,
+        out: &mut Out<'_>,
+    ) -> Option<bool> {
+        let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
+        let result = self.code.test(state, &scope(point), &env);
+        result.map_err(|error| out.error(format_args!("{context}: {error}"))).ok()
     }
 }
 
-fn scope(source: &impl Source) -> PointScope<'_> {
-    PointScope { fields: source.fields(), tags: source.tags(), time: source.time() }
+/// The usual `context` of [`Expression::test`], as in the original.
+pub(crate) const EVALUATING: &str = "error while evaluating expression";
+
+fn scope(PointView { fields, tags, time, .. }: PointView<'_>) -> PointScope<'_> {
+    PointScope { fields, tags, time }
 }
 
-/// A point and the results of earlier expressions, which win over missing names only.
-struct WithResults<'a> {
+struct ExtendedScope<'a> {
     point: PointScope<'a>,
-    results: &'a [(Str, LValue)],
+    extra: &'a [(Str, LValue)],
 }
 
-impl Scope for WithResults<'_> {
+impl Scope for ExtendedScope<'_> {
     fn lookup(&self, name: &str) -> Found<'_> {
         match self.point.lookup(name) {
             Found::Missing => {
-                let result = self.results.iter().rev().find(|(known, _)| **known == *name);
-                result.map_or(Found::Missing, |(_, value)| Found::Computed(value))
+                let extra = self.extra.iter().rev().find(|(known, _)| **known == *name);
+                extra.map_or(Found::Missing, |(_, value)| Found::Computed(value))
             }
             found => found,
         }
@@ -119,108 +86,18 @@ impl Scope for WithResults<'_> {
 
     fn names(&self) -> Vec<String> {
         let mut names = self.point.names();
-        names.extend(self.results.iter().map(|(name, _)| name.to_string()));
+        names.extend(self.extra.iter().map(|(name, _)| name.to_string()));
         names.sort();
         names.dedup();
         names
     }
 }
 
-/// An expression of an `eval`: gives a value.
-#[derive(Clone, Debug)]
-pub(crate) struct Expression(Compiled);
-
-impl Expression {
-    /// Compiles; the error is the static check's.
-    pub(crate) fn compile(lambda: &Lambda, settings: &Settings) -> Result<Self, String> {
-        Compiled::new(lambda, Expected::Any, settings).map(Self)
-    }
-
-    /// Names it refers to, sorted.
-    pub(crate) fn references(&self) -> &[Str] {
-        self.0.code.references()
-    }
-
-    /// The value on a point; `results` are those of earlier expressions, with which it shares `work`.
-    pub(crate) fn evaluate(
-        &self,
-        source: &impl Source,
-        results: &[(Str, LValue)],
-        now: Time,
-        work: &Work,
-        state: &mut FunctionState,
-    ) -> Result<LValue, Failure> {
-        let scope = WithResults { point: scope(source), results };
-        self.0.code.eval(state, &scope, &self.0.env(now, work)).map_err(Failure::Evaluation)
-    }
-}
-
-/// An expression that judges: gives true or false.
-#[derive(Clone, Debug)]
-pub(crate) struct Condition(Compiled);
-
-impl Condition {
-    /// Compiles; the error is the static check's.
-    pub(crate) fn compile(lambda: &Lambda, settings: &Settings) -> Result<Self, String> {
-        Compiled::new(lambda, Expected::Bool, settings).map(Self)
-    }
-
-    /// The verdict on a point.
-    pub(crate) fn judge(
-        &self,
-        source: &impl Source,
-        now: Time,
-        state: &mut FunctionState,
-    ) -> Result<bool, Failure> {
-        let work = Work::default();
-        self.0
-            .code
-            .test(state, &scope(source), &self.0.env(now, &work))
-            .map_err(Failure::Evaluation)
-    }
-}
-
-/// An expression that counts: gives a whole number.
-#[derive(Clone, Debug)]
-pub(crate) struct WholeNumber(Compiled);
-
-impl WholeNumber {
-    /// Compiles; the error is the static check's.
-    pub(crate) fn compile(lambda: &Lambda, settings: &Settings) -> Result<Self, String> {
-        Compiled::new(lambda, Expected::Int, settings).map(Self)
-    }
-
-    /// The number for a point; `more` are names beside its fields and tags.
-    pub(crate) fn evaluate(
-        &self,
-        source: &impl Source,
-        more: &[(Str, LValue)],
-        now: Time,
-        state: &mut FunctionState,
-    ) -> Result<i64, Failure> {
-        let (scope, work) = (WithResults { point: scope(source), results: more }, Work::default());
-        let env = self.0.env(now, &work);
-        match self.0.code.eval(state, &scope, &env).map_err(Failure::Evaluation)? {
-            LValue::Int(number) => Ok(number),
-            other => Err(Failure::text(format!("{} is no whole number", other.kind()))),
-        }
-    }
-}
-
 /// `(a) AND (b)`
-pub(crate) fn conjunction(a: &Lambda, b: &Lambda) -> Lambda {
-    let (left, right) = (&*a.expr, &*b.expr);
-    let expr = Expr {
-        pos: right.pos,
-        depth: left.depth.max(right.depth) + 1,
-        comment: None,
-        kind: ExprKind::Binary {
-            op: BinaryOp::And,
-            left: Box::new(left.clone()),
-            right: Box::new(right.clone()),
-            parens: false,
-            multi_line: false,
-        },
-    };
-    Lambda { expr: expr.into() }
+pub(crate) fn conjunction(a: Lambda, b: Lambda) -> Lambda {
+    let (left, right) = (Box::new((*a.expr).clone()), Box::new((*b.expr).clone()));
+    let (pos, depth) = (right.pos, left.depth.max(right.depth) + 1);
+    let op = BinaryOp::And;
+    let kind = ExprKind::Binary { op, left, right, parens: false, multi_line: false };
+    Lambda { expr: Expr { pos, depth, comment: None, kind }.into() }
 }

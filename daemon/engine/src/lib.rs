@@ -1,20 +1,21 @@
-//! A task as a machine: a [`Plan`] is built from a script, a [`Task`] is started from a plan, is
-//! given points and answers, and hands out [`Effect`]s.
+//! Runs TICKscript tasks. A [`Plan`] is built from a script, and a [`Task`] is started from a plan. The
+//! task receives points and responses, and produces [`Effect`]s.
 //!
-//! Layer 3. Imports `model`, `tick`, `template`, `alert`. Sans-IO: no clock, socket, thread or file;
-//! `now`, the world and answers come in as values, everything that leaves is a value.
+//! Layer 3. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or file.
+//! The time and all responses come in as values, and all output is returned as values.
 //!
-//! Invariants: a task runs to completion per point, nodes are called in the order of the graph, so
-//! what a task makes depends only on what it was given; a point nobody wants costs a few look-ups in
-//! the shared [`Index`], whatever the number of tasks.
+//! Invariants: each point runs through the whole task before the next, and nodes are called in graph
+//! order, so a task's output depends only on its input. A point that no task wants costs a few lookups in
+//! the shared [`Index`], regardless of the number of tasks.
 //!
-//! Start with [`Plan::build`] and [`Task`]; the kinds of nodes are in `node.rs`.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Start with [`Plan::build`] and [`Task`]. The kinds of nodes are listed in `node.rs`.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod effect;
 mod graph;
 mod group;
 mod lambda;
+mod message;
 mod node;
 mod plan;
 mod series;
@@ -27,18 +28,20 @@ mod udf;
 mod tests;
 
 pub use effect::{
-    Answer, Destination, Effect, HttpPost, Level, Query, Request, Resource, Scale, Token, Write,
-    WriteCounters,
+    Answer, Destination, Effect, HttpPost, Level, MAX_REMEMBERED, Query, Request, Resource, Scale,
+    Token, Write, WriteCounters,
 };
-pub use node::{Edge, Filter, MAX_REMEMBERED, PastQueries, UserQuery};
-pub use plan::{Definition, MAX_NODES, Plan, PlanError};
+pub use node::Edge;
+pub use node::deadman::DeadmanTexts;
+pub use node::query::{PastQueries, UserQuery};
+pub use plan::{Definition, Plan, PlanError};
 pub use series::{Series, SeriesList};
 pub use tag_filter::TagFilter;
 pub use task::{
-    DeadmanTexts, EdgeStats, Failure, NoSideloads, NodeStats, Outage, Settings, Sideload,
-    Sideloads, Task, TaskStats, Warmth, World,
+    EdgeStats, Failure, NoSideloads, NodeStats, Outage, Settings, Sideload, Sideloads, Task,
+    TaskStats, World,
 };
-pub use task_index::{Index, Matches, TaskKey};
+pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{
     AgentSpec, Data, FromAgent, Function, Functions, OptionType, OptionValue, SetOption, ToAgent,
 };

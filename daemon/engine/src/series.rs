@@ -1,95 +1,108 @@
-//! What an InfluxDB answers, read straight from its JSON. Many tasks that ask for many series make this the most of
-//! what a batch query costs, so names that series have in common are shared, and buffers are used again.
+//! Parses the JSON results of InfluxDB queries.
+//!
+//! With many tasks and series, this is most of the cost of a batch query. So names are shared between
+//! series, and buffers are reused.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use model::{Batch, BatchPoint, Dimensions, Fields, Group, Str, Tags, Time, Value};
-use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::Deserialize;
+use serde::de::{Deserializer, SeqAccess, Visitor};
+use serde_json::Value as Json;
 
-/// Names of measurements, tags and fields that are shared in an answer; of more each series has its own.
+/// Measurement, tag and field names shared within one result. Further names are allocated each time.
 const MAX_SHARED: usize = 32;
 
-/// A series of what an InfluxDB answers.
+/// One series of a query result.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
-    /// Measurement.
+    /// The measurement.
     pub name: Str,
-    /// The tags it is grouped by.
+    /// The tags that it is grouped by.
     pub tags: Tags,
-    /// Its rows, without those that have no value.
+    /// Its rows, except those in which every value is null.
     pub points: Vec<BatchPoint>,
 }
 
 impl Series {
-    /// Its points as a batch of the group that they have under these dimensions.
+    /// Converts it to a batch, grouped by these dimensions.
     pub fn into_batch(self, dimensions: &Dimensions, tmax: Time) -> Batch {
         let group = Group::of(dimensions, &self.name, &self.tags);
         Batch { group, name: self.name, tmax, points: self.points.into() }
     }
 }
 
-/// The series of an answer. Every number is a float, as in the original: JSON does not tell which were integers.
+/// The series of a result. As in the original, every number is a float: JSON does not mark integers.
 #[derive(Debug, Default)]
 pub struct SeriesList(pub Vec<Series>);
 
 impl<'de> Deserialize<'de> for SeriesList {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct List;
-        impl<'de> Visitor<'de> for List {
-            type Value = SeriesList;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a list of series")
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut all: A) -> Result<SeriesList, A::Error> {
-                let (mut reader, mut list) = (Reader::default(), Vec::new());
-                while let Some(table) = all.next_element()? {
-                    list.push(reader.series(table));
-                }
-                Ok(SeriesList(list))
-            }
-        }
-        from.deserialize_seq(List)
+        from.deserialize_seq(Reader::default())
     }
 }
 
-/// Makes series of tables, one after the other.
+/// A series as InfluxDB writes it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Table<'a> {
+    #[serde(borrow)]
+    name: Text<'a>,
+    tags: BTreeMap<Text<'a>, Text<'a>>,
+    columns: Vec<Text<'a>>,
+    values: Vec<Vec<Json>>,
+}
+
+/// A string that is borrowed unless it contains escapes.
+#[derive(Default, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// Converts each table as soon as it is parsed, so that only one is in memory.
 #[derive(Default)]
 struct Reader {
     shared: Vec<Str>,
-    tags: Vec<(Str, Str)>,
     fields: Vec<(Str, Value)>,
 }
 
-impl Reader {
-    fn series(&mut self, table: Table<'_>) -> Series {
-        let Table { name, tags, columns, values } = table;
-        let name = self.share(&name);
-        for (key, value) in tags.0 {
-            let key = self.share(&key);
-            self.tags.push((key, value.0.as_ref().into()));
+impl<'de> Visitor<'de> for Reader {
+    type Value = SeriesList;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of series")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut all: A) -> Result<SeriesList, A::Error> {
+        let mut list = Vec::new();
+        while let Some(table) = all.next_element()? {
+            list.push(self.series(table));
         }
-        let tags = Tags::drain_from(&mut self.tags);
+        Ok(SeriesList(list))
+    }
+}
+
+impl Reader {
+    fn series(&mut self, Table { name, tags, columns, values }: Table<'_>) -> Series {
+        let tags: Tags =
+            tags.into_iter().map(|(key, it)| (self.share(&key.0), it.0.into())).collect();
         let mut points = Vec::with_capacity(values.len());
         for row in values {
             let mut time = None;
-            for (column, cell) in columns.iter().zip(row) {
-                if **column == *"time" {
-                    time = cell.time();
-                } else if let Some(value) = cell.value() {
+            for (Text(column), cell) in columns.iter().zip(row) {
+                if column == "time" {
+                    time = cell.as_i64().map(Time).or_else(|| cell.as_str()?.parse().ok());
+                } else if let Some(value) = field_value(cell) {
                     let column = self.share(column);
                     self.fields.push((column, value));
                 }
             }
-            if self.fields.is_empty() {
-                continue;
+            if !self.fields.is_empty() {
+                let fields = Fields::drain_from(&mut self.fields);
+                points.extend(time.map(|time| BatchPoint { fields, tags: tags.clone(), time }));
             }
-            let fields = Fields::drain_from(&mut self.fields);
-            points.extend(time.map(|time| BatchPoint { fields, tags: tags.clone(), time }));
         }
-        Series { name, tags, points }
+        Series { name: self.share(&name.0), tags, points }
     }
 
     fn share(&mut self, name: &str) -> Str {
@@ -104,144 +117,12 @@ impl Reader {
     }
 }
 
-/// A series as it is written.
-#[derive(serde::Deserialize)]
-struct Table<'a> {
-    #[serde(borrow, default)]
-    name: Text<'a>,
-    #[serde(borrow, default)]
-    tags: Pairs<'a>,
-    #[serde(borrow, default)]
-    columns: Vec<Text<'a>>,
-    #[serde(borrow, default)]
-    values: Vec<Vec<Cell<'a>>>,
-}
-
-/// A text, borrowed unless something in it was escaped.
-#[derive(Default)]
-struct Text<'a>(Cow<'a, str>);
-
-impl std::ops::Deref for Text<'_> {
-    type Target = str;
-
-    fn deref(&self) -> &str {
-        &self.0
-    }
-}
-
-impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        match Cell::deserialize(from)? {
-            Cell::Text(text) => Ok(text),
-            _ => Err(D::Error::custom("a name is no text")),
-        }
-    }
-}
-
-/// An object of texts.
-#[derive(Default)]
-struct Pairs<'a>(Vec<(Text<'a>, Text<'a>)>);
-
-impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Object;
-        impl<'de> Visitor<'de> for Object {
-            type Value = Pairs<'de>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("tags")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut all: A) -> Result<Pairs<'de>, A::Error> {
-                let mut pairs = Vec::new();
-                while let Some(pair) = all.next_entry()? {
-                    pairs.push(pair);
-                }
-                Ok(Pairs(pairs))
-            }
-        }
-        from.deserialize_map(Object)
-    }
-}
-
-/// A value as it is written. What a column cannot have counts as null.
-enum Cell<'a> {
-    Null,
-    Bool(bool),
-    Int(i64),
-    Float(f64),
-    Text(Text<'a>),
-}
-
-impl Cell<'_> {
-    fn time(&self) -> Option<Time> {
-        match self {
-            Self::Int(nanos) => Some(Time(*nanos)),
-            Self::Text(text) => text.parse().ok(),
-            _ => None,
-        }
-    }
-
-    fn value(self) -> Option<Value> {
-        match self {
-            Self::Null => None,
-            Self::Bool(value) => Some(Value::Bool(value)),
-            Self::Int(number) => Some(Value::Float(number as f64)),
-            Self::Float(number) => Some(Value::Float(number)),
-            Self::Text(text) => Some(Value::Str((*text).into())),
-        }
-    }
-}
-
-impl<'de: 'a, 'a> Deserialize<'de> for Cell<'a> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Any;
-        impl<'de> Visitor<'de> for Any {
-            type Value = Cell<'de>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a value")
-            }
-
-            fn visit_unit<E>(self) -> Result<Cell<'de>, E> {
-                Ok(Cell::Null)
-            }
-
-            fn visit_bool<E>(self, value: bool) -> Result<Cell<'de>, E> {
-                Ok(Cell::Bool(value))
-            }
-
-            fn visit_i64<E>(self, number: i64) -> Result<Cell<'de>, E> {
-                Ok(Cell::Int(number))
-            }
-
-            fn visit_u64<E>(self, number: u64) -> Result<Cell<'de>, E> {
-                Ok(i64::try_from(number).map_or(Cell::Float(number as f64), Cell::Int))
-            }
-
-            fn visit_f64<E>(self, number: f64) -> Result<Cell<'de>, E> {
-                Ok(Cell::Float(number))
-            }
-
-            fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Cell<'de>, E> {
-                Ok(Cell::Text(Text(Cow::Borrowed(text))))
-            }
-
-            fn visit_str<E>(self, text: &str) -> Result<Cell<'de>, E> {
-                Ok(Cell::Text(Text(Cow::Owned(text.to_owned()))))
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut all: A) -> Result<Cell<'de>, A::Error> {
-                while all.next_element::<IgnoredAny>()?.is_some() {}
-                Ok(Cell::Null)
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut all: A) -> Result<Cell<'de>, A::Error> {
-                while all.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
-                Ok(Cell::Null)
-            }
-        }
-        from.deserialize_any(Any)
+/// Arrays and objects count as null.
+fn field_value(cell: Json) -> Option<Value> {
+    match cell {
+        Json::Bool(value) => Some(Value::Bool(value)),
+        Json::String(text) => Some(Value::Str(text.into())),
+        other => other.as_f64().map(Value::Float),
     }
 }
 

@@ -1,6 +1,7 @@
-//! What a condition asks of tags, so that an index finds the tasks that want a point.
+//! The tag values that a condition requires, so that the index can find the tasks that want a
+//! point.
 //!
-//! It is necessary, not sufficient: the task judges the condition itself.
+//! A match is necessary but not sufficient: the task still evaluates the condition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +10,13 @@ use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 use tick::lambda::{Compiled, Expected};
 
-/// The values that tags must have, by tag. Without tags it asks nothing.
+/// The accepted values for each tag. An empty filter accepts everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TagFilter(BTreeMap<Str, BTreeSet<Str>>);
 
 impl TagFilter {
-    /// What a condition asks of every point for which it is true. `None`: it counts, and so must see all points.
+    /// Returns a filter that every point satisfying the condition passes. Returns `None` for a
+    /// stateful condition, which must see all points.
     pub(crate) fn of(condition: &Lambda) -> Option<Self> {
         let code = Compiled::new(condition, Expected::Bool).ok()?;
         (!code.is_stateful()).then(|| Self::of_expression(&condition.expr))
@@ -38,7 +40,7 @@ impl TagFilter {
         }
     }
 
-    /// What both ask.
+    /// The filter for `self AND other`.
     pub(crate) fn and(mut self, other: Self) -> Self {
         for (tag, values) in other.0 {
             match self.0.get_mut(&tag) {
@@ -49,7 +51,7 @@ impl TagFilter {
         self
     }
 
-    /// What is left to ask when one of the two is enough.
+    /// The filter for `self OR other`.
     pub(crate) fn or(self, mut other: Self) -> Self {
         let both = |(tag, values): (Str, BTreeSet<Str>)| {
             let (mut less, mut more) = (other.0.remove(&tag)?, values);
@@ -62,7 +64,7 @@ impl TagFilter {
         Self(self.0.into_iter().filter_map(both).collect())
     }
 
-    /// The values of each tag; any of the tags may serve as index.
+    /// The accepted values by tag. The index can use any one of the tags.
     pub(crate) fn tags(self) -> impl Iterator<Item = (Str, BTreeSet<Str>)> {
         self.0.into_iter()
     }

@@ -1,11 +1,10 @@
-//! Who wants a point: from (database, retention policy, measurement, value of a tag) to tasks.
+//! Finds the tasks that want a point, by database, retention policy, measurement and tag value.
 //!
-//! Shared by all tasks of a member, so a point that nobody wants costs a few look-ups, however many tasks
-//! there are. A task with several matching `from` nodes gets a point once: the original delivers twice,
-//! which is a bug.
+//! All tasks of a member share the index, so an unwanted point costs a few lookups regardless of
+//! the number of tasks. A task with several matching `from` nodes gets a point once. The original
+//! delivers it twice, which is a bug.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,45 +12,69 @@ use model::line::Wanted;
 use model::{Point, Str, Tags};
 use rustc_hash::FxBuildHasher;
 
-use crate::node::Filter;
 use crate::tag_filter::TagFilter;
 
-/// A task in the index: a number the daemon gives it.
+/// The points that a `from` node selects. An empty string matches anything.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Filter {
+    pub database: Str,
+    pub retention_policy: Str,
+    pub measurement: Str,
+    pub tags: TagFilter,
+}
+
+impl Filter {
+    /// True if it accepts points of this database and retention policy.
+    pub fn matches_pair(&self, database: &str, retention_policy: &str) -> bool {
+        (self.database.is_empty() || *self.database == *database)
+            && (self.retention_policy.is_empty() || *self.retention_policy == *retention_policy)
+    }
+
+    /// Ignores `tags`, which is only a hint for the index.
+    pub(crate) fn matches(&self, point: &Point) -> bool {
+        let accepts = |filter: &Str, name: &Str| filter.is_empty() || filter == name;
+        accepts(&self.measurement, &point.name)
+            && accepts(&self.database, &point.database)
+            && accepts(&self.retention_policy, &point.retention_policy)
+    }
+}
+
+/// Identifies a task in the index. The daemon assigns the numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskKey(pub u64);
 
-/// Tasks by what they want.
+/// Tasks by the points that they want.
 #[derive(Debug, Default)]
 pub struct Index {
     tasks: BTreeMap<TaskKey, Vec<Entry>>,
     pairs: HashMap<(Str, Str), Matches, FxBuildHasher>,
-    /// Changes of what stands in `pairs`.
+    /// The number of changes to `pairs`.
     changes: u64,
 }
 
-/// A place where a task stands in the index. There is one for each measurement that it names, or a single one if
-/// it wants others, too.
+/// An index entry of a task. There is one for each measurement that it names, or a single one if it
+/// wants all measurements.
 #[derive(Debug)]
 struct Entry {
     pair: (Str, Str),
-    /// `None`: any.
+    /// `None` for all measurements.
     measurement: Option<Str>,
     tag: Option<TagValues>,
 }
 
-/// A tag and the values that a task wants of it.
+/// A tag and the values that a task accepts for it.
 type TagValues = (Str, BTreeSet<Str>);
 
-/// Tasks that want points of one (database, retention policy). Look it up once per write.
+/// The tasks that want points of one database and retention policy. Look it up once per write.
 #[derive(Debug, Default)]
 pub struct Matches {
     by_measurement: HashMap<Str, Tasks, FxBuildHasher>,
     any: Tasks,
-    /// The number of its last change: no other pair has the same.
+    /// The number of its last change, unique among all pairs.
     version: u64,
 }
 
-/// Tasks that want points of a measurement. Each stands either in `all`, or under one tag.
+/// The tasks that want points of a measurement. Each is listed either in `all` or under one tag.
 #[derive(Debug, Default)]
 struct Tasks {
     all: Vec<TaskKey>,
@@ -66,12 +89,11 @@ struct ByTag {
     by_value: HashMap<Str, Vec<TaskKey>, FxBuildHasher>,
 }
 
-/// Tasks that get the same points, and some of these points by their numbers.
+/// Tasks that get the same points, and a range of those points.
 type Found<'a> = (&'a [TaskKey], Range<usize>);
 
 impl Index {
-    /// Adds a task with its databases and retention policies and what [`crate::Plan::wanted`] says it wants of
-    /// them; replaces what was known of `key`.
+    /// Adds or replaces a task. `wanted` comes from [`crate::Plan::wanted`].
     pub fn insert(&mut self, key: TaskKey, dbrps: &[(Str, Str)], wanted: &[Filter]) {
         self.remove(key);
         let mut entries = Vec::new();
@@ -87,7 +109,6 @@ impl Index {
         self.tasks.insert(key, entries);
     }
 
-    /// Forgets a task.
     pub fn remove(&mut self, key: TaskKey) {
         for Entry { pair, measurement, tag } in self.tasks.remove(&key).unwrap_or_default() {
             let Some(matches) = self.pairs.get_mut(&pair) else { continue };
@@ -104,25 +125,26 @@ impl Index {
         }
     }
 
-    /// Who wants points of this pair; `None` when nobody does.
+    /// Returns the tasks that want points of this pair, or `None` if there are none.
     pub fn matches(&self, database: &Str, retention_policy: &Str) -> Option<&Matches> {
         self.pairs.get(&(database.clone(), retention_policy.clone()))
     }
 
-    /// The retention policies of a database that tasks take points of.
+    /// The retention policies of a database that tasks read from.
     pub fn policies(&self, database: &str) -> BTreeSet<&Str> {
         let pairs = self.pairs.keys().filter(|(known, _)| **known == *database);
         pairs.map(|(_, policy)| policy).collect()
     }
 
-    /// What a task asks of the tag by which the index finds it, as in a script; a task may have several such places.
+    /// The tag conditions by which the index finds a task, in script syntax.
     pub fn conditions(&self, key: TaskKey) -> BTreeSet<String> {
         let entries = self.tasks.get(&key).into_iter().flatten();
         entries.filter_map(|entry| entry.tag.as_ref()).map(condition).collect()
     }
 }
 
-/// What a task wants of a pair: tags by measurement. If it wants any measurement, that is all there is.
+/// A task's tag filters for a pair, by measurement. If it wants all measurements, the only key is
+/// `None`.
 fn by_measurement(pair: &(Str, Str), wanted: &[Filter]) -> BTreeMap<Option<Str>, TagFilter> {
     let wanted: Vec<&Filter> =
         wanted.iter().filter(|filter| filter.matches_pair(&pair.0, &pair.1)).collect();
@@ -130,10 +152,7 @@ fn by_measurement(pair: &(Str, Str), wanted: &[Filter]) -> BTreeMap<Option<Str>,
     let mut all = BTreeMap::<_, TagFilter>::new();
     for filter in wanted {
         let measurement = (!any).then(|| filter.measurement.clone());
-        let tags = match all.remove(&measurement) {
-            Some(other) => other.or(filter.tags.clone()),
-            None => filter.tags.clone(),
-        };
+        let tags = all.remove(&measurement).into_iter().fold(filter.tags.clone(), TagFilter::or);
         all.insert(measurement, tags);
     }
     all
@@ -141,12 +160,8 @@ fn by_measurement(pair: &(Str, Str), wanted: &[Filter]) -> BTreeMap<Option<Str>,
 
 /// `"host" == 'a' OR "host" == 'b'`
 fn condition((tag, values): &TagValues) -> String {
-    let mut text = String::new();
-    for value in values {
-        let or = if text.is_empty() { "" } else { " OR " };
-        let _ = write!(text, "{or}\"{tag}\" == '{}'", value.replace('\'', "\\'"));
-    }
-    text
+    let test = |value: &Str| format!("\"{tag}\" == '{}'", value.replace('\'', "\\'"));
+    values.iter().map(test).collect::<Vec<_>>().join(" OR ")
 }
 
 impl Matches {
@@ -157,12 +172,13 @@ impl Matches {
         }
     }
 
-    /// Tasks that want a measurement, and those that want any.
+    /// The tasks that want this measurement, and those that want all.
     fn tasks(&self, measurement: &str) -> impl Iterator<Item = &Tasks> {
         self.by_measurement.get(measurement).into_iter().chain([&self.any])
     }
 
-    /// Which task gets which of the points, in order of key. Tasks that get the same ones share a slice.
+    /// Distributes the points to tasks, in order of key. Tasks that get the same points share a
+    /// slice.
     pub fn share(&self, points: Vec<Arc<Point>>) -> Vec<(TaskKey, Arc<[Arc<Point>]>)> {
         let mut found = Vec::new();
         self.any.find(&points, 0, &mut found);
@@ -228,8 +244,8 @@ fn share(
 }
 
 impl Tasks {
-    /// Adds a task under the tag by which it shares its points with the fewest others; gives that tag. With many
-    /// tasks like `"cpu" == 'cpu-total' AND "host" == 'a'` it is the host.
+    /// Adds a task under the tag by which it shares points with the fewest other tasks, and returns
+    /// that tag. With many tasks like `"cpu" == 'cpu-total' AND "host" == 'a'`, that is the host.
     fn insert(&mut self, key: TaskKey, tags: TagFilter) -> Option<TagValues> {
         let rank = |(tag, values): &TagValues| {
             let known = self.by_tag.iter().find(|by_tag| by_tag.tag == *tag);
@@ -277,7 +293,8 @@ impl Tasks {
         self.all.is_empty() && self.by_tag.is_empty()
     }
 
-    /// Finds who wants which of these points, of which the first is number `at` of the write.
+    /// Appends the tasks that want each of these points. The first point has index `at` in the
+    /// write.
     fn find<'a>(&'a self, points: &[Arc<Point>], at: usize, found: &mut Vec<Found<'a>>) {
         if !self.all.is_empty() {
             found.push((&self.all, at..at + points.len()));
@@ -294,8 +311,8 @@ impl Tasks {
 }
 
 impl ByTag {
-    /// Who wants points with these tags. All tasks judge those without this one: in a script the name may be that of
-    /// a field.
+    /// The tasks that want a point with these tags. A point without the tag goes to all of them,
+    /// because the name in the script may refer to a field.
     fn tasks(&self, tags: &Tags) -> &[TaskKey] {
         let Some(value) = tags.get(&self.tag) else { return &self.all };
         self.by_value.get(value).map_or(&[], Vec::as_slice)

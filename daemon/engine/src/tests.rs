@@ -1,7 +1,7 @@
-//! Scripts over line protocol: what comes out, as text.
+//! Runs scripts over line protocol and compares the output as text.
 //!
-//! A scenario is a script and lines; the answer lists what each `httpPost` sent (`o <row>`, named by
-//! the last part of its URL), other effects, and the errors of nodes at the end.
+//! The text lists what each `httpPost` sent (`o <row>`, named after the last part of its URL),
+//! followed by other effects and the errors of nodes.
 
 mod alerts;
 mod chains;
@@ -30,7 +30,7 @@ use crate::{
     Request, Resource, Settings, Task, TaskKey, ToAgent, Token, World,
 };
 
-/// A world that knows nothing.
+/// A world without topic states or outages.
 struct Nowhere;
 
 impl World for Nowhere {}
@@ -135,7 +135,7 @@ fn value(text: &str) -> Value {
     }
 }
 
-/// A started task with everything it put out.
+/// A started task with all of its output.
 struct Bench {
     task: Task,
     index: Index,
@@ -147,9 +147,9 @@ struct Bench {
     open: Vec<Token>,
     answers: bool,
     log: String,
-    /// What agents of user-defined functions were sent.
+    /// Messages sent to the agents of user-defined functions.
     sent: Vec<(Str, ToAgent)>,
-    /// What it wants to be remembered.
+    /// The groups of the last `Effect::Remember`, by node.
     alive: BTreeMap<Str, Vec<Group>>,
 }
 
@@ -264,7 +264,7 @@ impl Bench {
         nodes.iter().filter(|n| n.errors > 0).map(|n| (n.name.to_string(), n.errors)).collect()
     }
 
-    /// Everything as text.
+    /// All output as text.
     fn text(&self) -> String {
         let mut text = String::new();
         for (name, body) in &self.posts {
@@ -277,7 +277,7 @@ impl Bench {
     }
 }
 
-/// Runs a script over lines and gives what came out.
+/// Runs a script over lines and returns its output.
 fn run(script: &str, lines: &[&str]) -> String {
     match Bench::start(script, &settings()) {
         Ok(mut bench) => {

@@ -1,5 +1,5 @@
-//! User-defined functions as the engine sees them: what a script may write after `@`, and what passes
-//! between a node and its *agent*, the program that does the work.
+//! The engine's view of user-defined functions: their signatures, and the messages between a node
+//! and its *agent*, the program that implements the function.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,52 +10,38 @@ use tick::Value;
 
 use crate::node::Edge;
 
-/// The configured functions by name; of one whose agent has not said what it is, the reason.
+/// The configured functions by name, or the reason why an agent has not described its function.
 pub type Functions = BTreeMap<Str, Result<Function, String>>;
 
-/// What an agent says of its function.
+/// An agent's description of its function.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Function {
-    /// What it takes.
     pub wants: Edge,
-    /// What it gives back.
     pub provides: Edge,
-    /// Its options by name, with the types of their values.
+    /// The argument types of each option.
     pub options: BTreeMap<Str, Vec<OptionType>>,
 }
 
-/// Types of an option's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionType {
-    /// `TRUE`
     Bool,
-    /// `5`
     Int,
-    /// `5.0`
     Double,
-    /// `'text'`
     String,
-    /// `10s`
     Duration,
 }
 
-/// A value of an option.
 #[derive(Clone, Debug, PartialEq)]
 pub enum OptionValue {
-    /// `TRUE`
     Bool(bool),
-    /// `5`
     Int(i64),
-    /// `5.0`
     Double(f64),
-    /// `'text'`
     String(Str),
-    /// `10s`
     Duration(Duration),
 }
 
 impl OptionValue {
-    /// What a script wrote, if options can have such values.
+    /// Converts a script value, if options can have its type.
     pub(crate) fn of(value: &Value) -> Option<Self> {
         Some(match value {
             Value::Bool(b) => Self::Bool(*b),
@@ -67,7 +53,6 @@ impl OptionValue {
         })
     }
 
-    /// Its type.
     pub fn kind(&self) -> OptionType {
         match self {
             Self::Bool(_) => OptionType::Bool,
@@ -79,58 +64,47 @@ impl OptionValue {
     }
 }
 
-/// As the protocol of agents spells it.
+/// The name in the agent protocol, such as `BOOL`.
 impl fmt::Display for OptionType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Bool => "BOOL",
-            Self::Int => "INT",
-            Self::Double => "DOUBLE",
-            Self::String => "STRING",
-            Self::Duration => "DURATION",
-        })
+        f.write_str(&format!("{self:?}").to_uppercase())
     }
 }
 
-/// An option as the script sets it. One that is set twice stands twice.
+/// An option with its arguments. An option that the script sets twice is listed twice.
 pub type SetOption = (Str, Vec<OptionValue>);
 
-/// The agent that a node of a plan needs.
+/// The agent that a node needs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AgentSpec {
-    /// The node, `scale2`.
+    /// The node's name, such as `scale2`.
     pub node: Str,
-    /// Name of its function.
     pub function: Str,
-    /// Options of the script, in order.
+    /// The script's options, in order.
     pub options: Vec<SetOption>,
 }
 
-/// Data that an agent is given, or gives.
+/// The input or output of an agent.
 #[derive(Clone, Debug)]
 pub enum Data {
-    /// Of a stream, with its group.
     Point(Arc<Point>, Group),
-    /// Of a batch edge.
     Batch(Batch),
 }
 
-/// From a node to its agent.
+/// A message from a node to its agent.
 #[derive(Clone, Debug)]
 pub enum ToAgent {
-    /// Data, in order.
     Data(Data),
-    /// Nothing follows: the agent gives back what it holds and ends.
+    /// The input has ended. The agent emits its buffered data and exits.
     End,
 }
 
-/// From an agent to its node.
+/// A message from an agent to its node.
 #[derive(Clone, Debug)]
 pub enum FromAgent {
-    /// Data, in order.
     Data(Data),
-    /// The agent failed, the text says why; another one takes its place and is given what comes next.
+    /// The agent failed for this reason. A new agent receives the following data.
     Failed(String),
-    /// Answers [`ToAgent::End`]: nothing follows.
+    /// The response to [`ToAgent::End`]; always the last message.
     Ended,
 }

@@ -1,13 +1,14 @@
-//! Runs a task over given data in virtual time, as fast as the processor allows.
+//! Runs a task over given data in virtual time, as fast as the CPU allows.
 //!
-//! Layer 4. Imports `model`, `alert` and `engine`. Sans-IO as the engine is: data, times and answers come in as
-//! values, effects go out with the time at which they happened.
+//! Layer 4. Imports `model`, `alert` and `engine`. Sans-IO like the engine: data, times and
+//! responses come in as values, and effects go out with their times.
 //!
-//! Invariant: the task sees what it would see if the data came at their times: every timeout that is due before
-//! them comes first, at its own time. The same input gives the same effects.
+//! Invariant: the task behaves as if the data had arrived at its own times. Every timeout that is
+//! due earlier fires first, at its own time. The same input produces the same effects.
 //!
-//! Start with [`Player`]. Where no member takes the events that the task raises, [`Receivers`] says who is told.
-#![deny(clippy::disallowed_methods, clippy::disallowed_types, missing_docs)]
+//! Start with [`Player`]. Without a member to handle the task's events, [`Receivers`] works out
+//! which receivers would be notified.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod player;
 mod receivers;

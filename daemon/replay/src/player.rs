@@ -1,7 +1,8 @@
 //! A task in virtual time.
 //!
-//! Inputs: [`Player::points`], [`Player::advance`], [`Player::at`], [`Player::answer`], [`Player::finish`]. Each lets
-//! the time pass first, then gives the input, and hands every effect to the [`Host`] before it returns.
+//! Inputs: [`Player::points`], [`Player::advance`], [`Player::at`], [`Player::answer`] and
+//! [`Player::finish`]. Each advances the time, applies the input, and passes every effect to the
+//! [`Host`] before it returns.
 
 use std::sync::Arc;
 
@@ -9,17 +10,18 @@ use engine::{Answer, Effect, Index, Plan, Settings, Task, TaskKey, Token, World}
 use model::line::Wanted as _;
 use model::{Point, Time};
 
-/// What stands around a task that is replayed: it does what the task asks for.
+/// The environment of a replayed task. It carries out the task's effects.
 pub trait Host: World {
-    /// Takes what left the task at `at`. The answer to a request is given to the task at once, at the same time.
-    /// `None` leaves the request open, for [`Player::answer`]: the node that made it waits, the others go on.
+    /// Handles an effect that occurred at `at`. A returned response reaches the task immediately.
+    /// `None` leaves a request open for [`Player::answer`]: its node waits while the others
+    /// continue.
     fn handle_effect(&mut self, at: Time, effect: Effect) -> Option<Answer>;
 }
 
 /// The only task in the index.
 const KEY: TaskKey = TaskKey(0);
 
-/// A task that is given data and times instead of a clock.
+/// A task driven by the times of its data instead of a clock.
 pub struct Player {
     task: Task,
     index: Index,
@@ -27,25 +29,25 @@ pub struct Player {
 }
 
 impl Player {
-    /// Starts a task at a time. The error is the bare text a user sees.
+    /// Starts a task at `now`. The error is shown to the user as it is.
     pub fn start(plan: &Plan, settings: &Settings, now: Time) -> Result<Self, String> {
         let mut index = Index::default();
         index.insert(KEY, &settings.dbrps, &plan.measurements());
         Ok(Self { task: Task::start(plan, settings)?, index, now })
     }
 
-    /// The virtual time. It never goes back.
+    /// The virtual time. It never moves backwards.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// The task, to look at.
     pub fn task(&self) -> &Task {
         &self.task
     }
 
-    /// Gives points at their times, in the order given; those that the task does not want only let the time pass.
-    /// A point that is older than the one before it comes late, at the time of that one.
+    /// Plays points at their times, in the given order. Points that the task does not want only
+    /// advance the time. A point older than the previous one arrives late, at the previous one's
+    /// time.
     pub fn points(&mut self, points: &[Arc<Point>], host: &mut impl Host) {
         for point in points {
             self.advance(point.time, host);
@@ -58,7 +60,7 @@ impl Player {
         }
     }
 
-    /// Whether the task reads the measurement of a point, from where it was written to.
+    /// True if the task reads the point's database, retention policy and measurement.
     pub fn wants(&self, point: &Point) -> bool {
         let matches = self.index.matches(&point.database, &point.retention_policy);
         matches.is_some_and(|matches| {
@@ -67,7 +69,7 @@ impl Player {
         })
     }
 
-    /// Lets the time pass until `to`: every timeout of the task up to then comes at its time.
+    /// Advances the time to `to`, firing each timeout of the task at its own time.
     pub fn advance(&mut self, to: Time, host: &mut impl Host) {
         while let Some(due) = self.task.poll_timeout().filter(|due| *due <= self.now.max(to)) {
             self.now = self.now.max(due);
@@ -77,7 +79,7 @@ impl Player {
         self.now = self.now.max(to);
     }
 
-    /// Lets the time pass until `time`, then gives the task an input of any other kind.
+    /// Advances the time to `time`, then applies any other kind of input.
     pub fn at<H: Host>(
         &mut self,
         time: Time,
@@ -89,13 +91,14 @@ impl Player {
         self.drain(host);
     }
 
-    /// Gives the answer to a request that the host has left open.
+    /// Passes the response to a request that the host left open.
     pub fn answer(&mut self, token: Token, answer: Answer, host: &mut impl Host) {
         self.task.handle_answer(self.now, token, answer, &*host);
         self.drain(host);
     }
 
-    /// Ends the task now: nodes emit what they hold back. False while a request is open that the task waits for.
+    /// Stops the task, so that nodes emit their buffered data. Returns false while it waits for an
+    /// open request.
     pub fn finish(&mut self, host: &mut impl Host) -> bool {
         self.task.stop(self.now, &*host);
         self.drain(host);

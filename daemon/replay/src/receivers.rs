@@ -1,7 +1,8 @@
-//! Who is told of an event: topics with their handlers, without any delivery.
+//! Works out which receivers an event reaches, without delivering it.
 //!
-//! Inputs: [`Receivers::raise`], [`Receivers::advance`]. Levels, matches, `publish` and `aggregate` are judged by the
-//! code that judges them in a member; what a member would hand to a receiver comes back.
+//! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish` and
+//! `aggregate` are evaluated by the same code as in a member. The events that a member would send
+//! are returned instead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -11,7 +12,7 @@ use alert::handler::{HandlerKind, KINDS, Work};
 use alert::{Aggregate, Event, EventState, Handler, HandlerError, HandlerSpec, Topics};
 use model::{Str, Time, nearest};
 
-/// Topics, what they remember, and the handlers that listen to them.
+/// Topics with their states and handlers.
 pub struct Receivers {
     topics: Topics,
     listeners: BTreeMap<Str, Vec<Listener>>,
@@ -23,28 +24,24 @@ struct Listener {
     aggregate: Option<Aggregate>,
 }
 
-/// An event on its way to one receiver.
+/// An event sent to one receiver.
 #[derive(Clone, Debug)]
 pub struct Told {
-    /// When.
     pub at: Time,
-    /// What; the same event may go to several receivers.
     pub event: Arc<Event>,
-    /// Whom.
     pub receiver: Receiver,
 }
 
-/// Who gets an event. Prints as `slack:#ops`, `log:/tmp/alerts.log`, `topic:cpu`.
+/// The recipient of an event. Displays as `slack:#ops`, `log:/tmp/alerts.log` or `topic:cpu`.
 #[derive(Clone, Debug)]
 pub enum Receiver {
-    /// A handler that sends it.
     Handler(Arc<Handler>),
-    /// A topic of which no handler is known.
+    /// A topic without known handlers.
     Topic(Str),
 }
 
 impl Receivers {
-    /// With handlers of topics and of scripts (see [`engine::Task::handlers`]).
+    /// `specs` holds both topic handlers and inline handlers (see [`engine::Task::handlers`]).
     pub fn new(specs: impl IntoIterator<Item = HandlerSpec>) -> Result<Self, HandlerError> {
         let mut listeners: BTreeMap<Str, Vec<Listener>> = BTreeMap::new();
         for spec in specs {
@@ -57,24 +54,24 @@ impl Receivers {
         Ok(Self { topics: Topics::new(true), listeners, mistakes: Vec::new() })
     }
 
-    /// What a topic remembers of an event, for [`engine::World::topic_state`].
+    /// The state of an event in a topic, for [`engine::World::topic_state`].
     pub fn state(&self, topic: &str, id: &str) -> Option<EventState> {
         self.topics.stored(topic, id)
     }
 
-    /// Gives a topic the state that another one has, for [`engine::Effect::Restore`].
+    /// Applies an [`engine::Effect::Restore`].
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) {
         self.topics.restore(topic, id, state);
     }
 
-    /// Takes an event; who is told of it, and of the summaries that were due before.
+    /// Raises an event. Returns its notifications, after those of any summaries that were due.
     pub fn raise(&mut self, now: Time, event: Event) -> Vec<Told> {
         let mut told = self.advance(now);
         self.collect(now, event, &mut told);
         told
     }
 
-    /// Lets the time pass; who is told of the summaries of `aggregate` handlers that are due.
+    /// Advances the time. Returns the notifications for the `aggregate` summaries that are due.
     pub fn advance(&mut self, now: Time) -> Vec<Told> {
         let mut told = Vec::new();
         loop {
@@ -88,7 +85,7 @@ impl Receivers {
         }
     }
 
-    /// Handlers whose match could not be judged, since this was asked last.
+    /// Returns the errors of `match` expressions since the last call.
     pub fn take_mistakes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.mistakes)
     }
@@ -129,7 +126,7 @@ impl Receivers {
     }
 }
 
-/// The options that say where a handler sends, the most telling ones first. None of them is a secret.
+/// The options that name a handler's destination, most specific first. None of them is a secret.
 const TARGETS: &[&str] = &[
     "channel",
     "to",
@@ -149,7 +146,7 @@ const TARGETS: &[&str] = &[
 ];
 
 impl Receiver {
-    /// Its kind, and the names by which it is known, the most telling one first.
+    /// Returns its kind and its destination names, most specific first.
     fn names(&self) -> (&str, Vec<&str>) {
         match self {
             Self::Topic(topic) => (TOPIC, vec![topic]),
@@ -162,8 +159,9 @@ impl Receiver {
         }
     }
 
-    /// Whether a text means it: `slack` is any handler of that kind, `slack:#ops` the one that sends there. A kind may
-    /// have the name that scripts give it: `email` is `smtp`.
+    /// True if the text refers to this receiver. `slack` matches any handler of that kind, and
+    /// `slack:#ops` only one with that destination. Script names of kinds work too: `email` means
+    /// `smtp`.
     pub fn is_called(&self, text: &str) -> bool {
         let (kind, target) = split(text);
         let is_kind = match self {
@@ -173,7 +171,7 @@ impl Receiver {
         is_kind && target.is_none_or(|target| self.names().1.contains(&target))
     }
 
-    /// Whether a text can mean any receiver; the error says what to write.
+    /// Checks that a text names a known kind of receiver. The error suggests a correction.
     pub fn check_name(text: &str) -> Result<(), String> {
         let (kind, _) = split(text);
         let sends = KINDS.iter().filter(|kind| matches!(kind.work, Work::Send(_)));
@@ -190,15 +188,15 @@ impl Receiver {
     }
 }
 
-/// What a topic is called, where handlers are called by their kind.
+/// The kind of a [`Receiver::Topic`].
 const TOPIC: &str = "topic";
 
-/// `slack:#ops`: the kind, and where it sends.
+/// Splits `slack:#ops` into kind and destination.
 fn split(text: &str) -> (&str, Option<&str>) {
     text.split_once(':').map_or((text, None), |(kind, target)| (kind, Some(target)))
 }
 
-/// Its name in topic handlers, and in scripts.
+/// The names of a kind in topic handlers and in scripts.
 fn kind_names(kind: &HandlerKind) -> impl Iterator<Item = &'static str> {
     [kind.name].into_iter().chain(kind.script.as_ref().map(|script| script.method.name))
 }

@@ -269,7 +269,7 @@ impl Runner {
             id: id.clone(),
             inline,
             version: definition.version(),
-            ready: !task.warmth().partial,
+            ready: !task.is_partial(),
         }));
         let mut running = Running::new(key, id.clone(), task, feed.clone());
         (running.version, running.alive) = (definition.version(), alive);

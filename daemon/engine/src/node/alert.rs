@@ -1,251 +1,179 @@
-//! `alert`: judges the level of each group and raises events for its topics.
+//! `alert`: determines the level of each group and raises events on its topics.
 //!
-//! What the script says stands here; how levels are decided is in `ladder`, when an event fires in
-//! `history`, its texts in `text`, handlers written in the script in `handlers`, what is
-//! forwarded in `forward`, the machine in `run`, what a dead-man switch does while InfluxDB is away in
-//! `outage`. Behaviour: manual page "alert".
+//! This file has the definition. `levels` evaluates the conditions, `history` decides when an event
+//! fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
+//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, and `run` ties them together.
 
 mod forward;
 mod handlers;
 mod history;
-mod ladder;
+mod levels;
 mod outage;
 mod run;
 mod text;
 
-use alert::Level;
 use model::{Duration, Str};
 use tick::{ArgType, Lambda, Shape, Signature};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use forward::Adds;
-use handlers::Inline;
+use self::forward::Additions;
+use self::handlers::InlineHandler;
+use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 
-/// `|alert()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("alert", &[]),
-    label: "alert",
-    go_type: "AlertNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[PROPERTIES, &handlers::METHODS, QUIET],
-    define: |_, _| Ok(Box::new(Alert::default())),
+pub(super) static KIND: NodeKind = NodeKind {
+    define: |_| Ok(Box::new(Alert::new())),
+    // The builder calls `Alert::call` and `Alert::describe` instead of using a property table.
+    ..NodeKind::new(Signature::method("alert", &[]), "AlertNode")
 };
 
-/// Properties of the node itself; each handler offers them too.
-const PROPERTIES: &[Signature] = &[
-    Signature::field("info", ArgType::Lambda),
-    Signature::field("warn", ArgType::Lambda),
-    Signature::field("crit", ArgType::Lambda),
-    Signature::field("infoReset", ArgType::Lambda),
-    Signature::field("warnReset", ArgType::Lambda),
-    Signature::field("critReset", ArgType::Lambda),
-    Signature::field("id", ArgType::String),
-    Signature::field("message", ArgType::String),
-    Signature::field("details", ArgType::String),
-    Signature::field("topic", ArgType::String),
-    Signature::field("category", ArgType::String),
-    Signature::variadic("inhibit", &[ArgType::String], ArgType::String),
-    Signature::field("history", ArgType::Int),
-    Signature::method("flapping", &[ArgType::Float, ArgType::Float]),
-    Signature::field("flapLow", ArgType::Float),
-    Signature::field("flapHigh", ArgType::Float),
-    Signature::variadic("stateChangesOnly", &[], ArgType::Duration),
-    Signature::field("stateChangesOnlyDuration", ArgType::Duration),
-    Signature::method("noRecoveries", &[]),
-    Signature::method("all", &[]),
-    Signature::field("levelTag", ArgType::String),
-    Signature::field("idTag", ArgType::String),
-    Signature::field("levelField", ArgType::String),
-    Signature::field("messageField", ArgType::String),
-    Signature::field("idField", ArgType::String),
-    Signature::field("durationField", ArgType::String),
+/// The node's own properties. They can also be called on each of its handlers.
+const PROPERTIES: &[Property<Alert>] = &[
+    Property::Lambda("info", |node| &mut node.conditions[0]),
+    Property::Lambda("warn", |node| &mut node.conditions[1]),
+    Property::Lambda("crit", |node| &mut node.conditions[2]),
+    Property::Lambda("infoReset", |node| &mut node.resets[0]),
+    Property::Lambda("warnReset", |node| &mut node.resets[1]),
+    Property::Lambda("critReset", |node| &mut node.resets[2]),
+    Property::Text("id", |node| node.id.get_or_insert_default()),
+    Property::Text("message", |node| node.message.get_or_insert_default()),
+    Property::Text("details", |node| node.details.get_or_insert_default()),
+    Property::Text("topic", |node| &mut node.topic),
+    Property::Text("category", |node| &mut node.category),
+    Property::Custom(
+        Signature::variadic("inhibit", &[ArgType::String], ArgType::String),
+        |node, args| {
+            node.inhibits.push((args.str(0), args.strs(1)));
+        },
+    ),
+    Property::Int("history", |node| &mut node.history),
+    Property::Custom(Signature::method("flapping", &[ArgType::Float; 2]), |node, args| {
+        (node.flapping, node.flap_low, node.flap_high) = (true, args.float(0), args.float(1));
+    }),
+    Property::Float("flapLow", |node| &mut node.flap_low),
+    Property::Float("flapHigh", |node| &mut node.flap_high),
+    Property::Custom(
+        Signature::variadic("stateChangesOnly", &[], ArgType::Duration),
+        |node, args| {
+            node.state_changes_only = true;
+            // As in the original, more than one interval counts as none.
+            if args.0.len() == 1 {
+                node.interval = args.duration(0);
+            }
+        },
+    ),
+    Property::Duration("stateChangesOnlyDuration", |node| &mut node.interval),
+    Property::Flag("noRecoveries", |node| &mut node.no_recoveries),
+    Property::Flag("all", |node| &mut node.all),
+    Property::Text("levelTag", |node| &mut node.additions.level_tag),
+    Property::Text("idTag", |node| &mut node.additions.id_tag),
+    Property::Text("levelField", |node| &mut node.additions.level_field),
+    Property::Text("messageField", |node| &mut node.additions.message_field),
+    Property::Text("idField", |node| &mut node.additions.id_field),
+    Property::Text("durationField", |node| &mut node.additions.duration_field),
 ];
 
-/// The alert node of a dead-man switch: CRITICAL where `dead`. Its texts are those of `[deadman]`.
-pub(super) fn watching(dead: Lambda, node: &Str, interval: Duration) -> Box<dyn Define> {
-    let watched = Some(Watched { node: node.clone(), interval });
-    Box::new(Alert { conditions: [None, None, Some(dead)], watched, ..Alert::default() })
-}
-
-/// The part that methods of the node give back: the node under another Go type, as in the original.
-const DATA: usize = usize::MAX;
-
-/// How many levels `history` holds without being told.
+/// The default number of levels kept for flapping detection.
 const DEFAULT_HISTORY: i64 = 21;
 
-/// An alert node as the script defines it.
-#[derive(Clone, Debug)]
-struct Alert {
-    /// Conditions and reset conditions of INFO, WARNING, CRITICAL.
+/// The object that a property call on an alert node applies to.
+#[derive(Clone, Copy)]
+pub(crate) enum AlertPart {
+    Node,
+    /// The node under the Go type that the original's methods return.
+    Data,
+    Handler(usize),
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Alert {
+    /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
     conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
-    /// Templates; `None` is the default.
+    /// Templates; `None` selects the default.
     id: Option<Str>,
     message: Option<Str>,
     details: Option<Str>,
-    /// The named topic; empty for none.
+    /// The named topic; may be empty.
     topic: Str,
     category: Str,
-    inhibits: Vec<Inhibit>,
+    /// Category and tag names of each `.inhibit()`.
+    inhibits: Vec<(Str, Vec<Str>)>,
     history: i64,
     flapping: bool,
     flap_low: f64,
     flap_high: f64,
     state_changes_only: bool,
-    /// With `state_changes_only`: fire again after this long; zero never.
+    /// With `state_changes_only`: fire again after this long. Zero means never.
     interval: Duration,
     no_recoveries: bool,
     all: bool,
-    adds: Adds,
-    handlers: Vec<Inline>,
-    watched: Option<Watched>,
+    additions: Additions,
+    pub(crate) handlers: Vec<InlineHandler>,
+    /// For `deadman`: the name of the watched node, and the interval.
+    watched: Option<(Str, Duration)>,
 }
 
-/// What a dead-man switch looks at.
-#[derive(Clone, Debug)]
-struct Watched {
-    node: Str,
-    interval: Duration,
-}
-
-impl Watched {
-    /// A text of `[deadman]` for this switch.
-    fn fill(&self, text: &str) -> Str {
-        let text = text.replace("NODE_NAME", &self.node);
-        text.replace("INTERVAL", &self.interval.to_go_string()).into()
+impl Alert {
+    fn new() -> Self {
+        Self { history: DEFAULT_HISTORY, ..Self::default() }
     }
-}
 
-/// One `.inhibit(category, tags…)`.
-#[derive(Clone, Debug)]
-struct Inhibit {
-    category: Str,
-    tags: Vec<Str>,
-}
-
-impl Default for Alert {
-    fn default() -> Self {
-        Self {
-            conditions: [None, None, None],
-            resets: [None, None, None],
-            id: None,
-            message: None,
-            details: None,
-            topic: "".into(),
-            category: "".into(),
-            inhibits: Vec::new(),
-            history: DEFAULT_HISTORY,
-            flapping: false,
-            flap_low: 0.0,
-            flap_high: 0.0,
-            state_changes_only: false,
-            interval: Duration(0),
-            no_recoveries: false,
-            all: false,
-            adds: Adds::default(),
-            handlers: Vec::new(),
-            watched: None,
-        }
+    /// The alert of a `deadman`: CRITICAL while `dead`, by default with the templates of `[deadman]`.
+    pub(super) fn deadman(dead: Lambda, node: &Str, interval: Duration) -> Self {
+        let watched = Some((node.clone(), interval));
+        Self { conditions: [None, None, Some(dead)], watched, ..Self::new() }
     }
-}
 
-/// The index of a level's condition.
-fn rung(level: Level) -> usize {
-    (level as usize).saturating_sub(1)
-}
-
-impl Define for Alert {
-    fn set(
+    /// Sets a property or adds a handler. Returns the part that the next call applies to.
+    pub(crate) fn call(
         &mut self,
-        part: Option<usize>,
+        part: AlertPart,
         name: &str,
-        args: &Args<'_>,
-    ) -> Result<Returned, String> {
-        if let Some(handler) = part.and_then(|part| self.handlers.get_mut(part))
-            && handler.owns(name)
+        args: Args<'_>,
+    ) -> Result<AlertPart, String> {
+        if let AlertPart::Handler(i) = part
+            && self.handlers[i].set(name, args)
         {
-            handler.set(name, args);
-            return Ok(Returned::Same);
+            return Ok(part);
         }
-        match name {
-            "info" => self.conditions[rung(Level::Info)] = args.lambda(0),
-            "warn" => self.conditions[rung(Level::Warning)] = args.lambda(0),
-            "crit" => self.conditions[rung(Level::Critical)] = args.lambda(0),
-            "infoReset" => self.resets[rung(Level::Info)] = args.lambda(0),
-            "warnReset" => self.resets[rung(Level::Warning)] = args.lambda(0),
-            "critReset" => self.resets[rung(Level::Critical)] = args.lambda(0),
-            "id" => self.id = Some(args.str(0)),
-            "message" => self.message = Some(args.str(0)),
-            "details" => self.details = Some(args.str(0)),
-            "topic" => self.topic = args.str(0),
-            "category" => self.category = args.str(0),
-            "inhibit" => {
-                self.inhibits.push(Inhibit { category: args.str(0), tags: args.strs(1) });
-            }
-            "history" => self.history = args.int(0),
-            "flapping" => {
-                self.flapping = true;
-                (self.flap_low, self.flap_high) = (args.float(0), args.float(1));
-            }
-            "flapLow" => self.flap_low = args.float(0),
-            "flapHigh" => self.flap_high = args.float(0),
-            "stateChangesOnly" => {
-                self.state_changes_only = true;
-                // More than one interval is taken for none, as the original does.
-                if args.len() == 1 {
-                    self.interval = args.duration(0);
-                }
-            }
-            "stateChangesOnlyDuration" => self.interval = args.duration(0),
-            "noRecoveries" => self.no_recoveries = true,
-            "all" => self.all = true,
-            "levelTag" => self.adds.level_tag = args.str(0),
-            "idTag" => self.adds.id_tag = args.str(0),
-            "levelField" => self.adds.level_field = args.str(0),
-            "messageField" => self.adds.message_field = args.str(0),
-            "idField" => self.adds.id_field = args.str(0),
-            "durationField" => self.adds.duration_field = args.str(0),
-            _ => {
-                self.handlers.push(Inline::new(name, args)?);
-                return Ok(Returned::Part(self.handlers.len() - 1));
-            }
-        }
-        // A field of the node that is set on a handler goes on with the handler, a method with the
-        // node, as the original does.
-        match PROPERTIES.iter().find(|property| property.name == name).map(|p| p.shape) {
-            Some(Shape::Method { .. }) => Ok(Returned::Part(DATA)),
-            _ => Ok(Returned::Same),
-        }
+        let Some(property) = PROPERTIES.iter().find(|it| it.signature().name == name) else {
+            self.handlers.push(InlineHandler::new(name, args)?);
+            return Ok(AlertPart::Handler(self.handlers.len() - 1));
+        };
+        property.set(self, args);
+        // As in the original, setting a field stays on the handler, and a method returns to the node.
+        Ok(if let Shape::Field(_) = property.signature().shape { part } else { AlertPart::Data })
     }
 
-    fn part(&self, part: usize) -> (&'static str, &'static [&'static [Signature]]) {
-        match self.handlers.get(part) {
-            Some(handler) => handler.describe(),
-            None => ("AlertNodeData", KIND.properties),
+    /// Returns the Go type and the properties of a part.
+    pub(crate) fn describe(
+        &self,
+        part: AlertPart,
+    ) -> (&'static str, &'static [&'static [Signature]]) {
+        match part {
+            AlertPart::Node => (KIND.go_type, handlers::properties(None)),
+            AlertPart::Data => ("AlertNodeData", handlers::properties(None)),
+            AlertPart::Handler(i) => self.handlers[i].describe(),
         }
     }
+}
 
+impl NodeDefinition for Alert {
     fn validate(&self) -> Result<(), String> {
         if !self.topic.is_empty() {
-            // No handler can be defined for a topic of another name.
+            // Handlers can be defined only for topics with such a name.
             model::check_name("topic ID", &self.topic, "-.:_")?;
         }
-        self.handlers.iter().try_for_each(Inline::validate)
+        self.handlers.iter().try_for_each(InlineHandler::validate)
     }
 
-    fn handlers(&self) -> Vec<(&'static str, serde_json::Value)> {
-        self.handlers.iter().map(Inline::parts).collect()
-    }
-
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let mut alert = self.clone();
-        if let Some(watched) = &self.watched {
-            let texts = &start.settings.deadman;
-            alert.id.get_or_insert_with(|| watched.fill(&texts.id));
-            alert.message.get_or_insert_with(|| watched.fill(&texts.message));
+        if let Some((node, interval)) = &self.watched {
+            let interval = interval.to_go_string();
+            let fill = |text: &str| text.replace("NODE_NAME", node).replace("INTERVAL", &interval);
+            alert.id.get_or_insert(fill(&start.settings.deadman.id).into());
+            alert.message.get_or_insert(fill(&start.settings.deadman.message).into());
         }
-        Ok(Box::new(run::Alerter::start(&alert, start)?))
+        Ok(Box::new(run::AlertNode::start(alert, start)?))
     }
 }

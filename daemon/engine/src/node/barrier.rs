@@ -1,188 +1,145 @@
-//! `barrier`: tells, by the wall clock, that nothing older follows; windows and joins then go on
-//! without data.
+//! `barrier`: emits barriers by the wall clock, so that windows and joins advance without data.
 //!
-//! `idle`: when a group has brought nothing for that long, the barrier stands as long after its last
-//! point; and again, as long as nothing comes. `period`: a barrier at the current time, each period.
-//! What is older than the last barrier of its group is dropped. With `delete(TRUE)` the group is
-//! forgotten after each barrier.
+//! With `idle`, a group that has been silent for that long gets a barrier at the time of its last point
+//! plus `idle`, repeatedly. With `period`, each group gets a barrier at the current time in every
+//! period. Data older than the last barrier of its group is dropped. With `delete(TRUE)`, the group is
+//! deleted after each barrier.
 
 use std::collections::BTreeMap;
 
 use model::{Batch, Duration, Group, Time};
-use tick::{ArgType, Signature, Value};
+use tick::Signature;
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::graph::Out;
 use crate::group::Groups;
+use crate::message::GroupedPoint;
 
-/// The shortest wait between two barriers of a group.
-const SHORTEST: Duration = Duration::from_millis(1);
+/// The minimum time between two barriers of a group.
+const MIN_INTERVAL: Duration = Duration::from_millis(1);
 
-/// `|barrier()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("barrier", &[]),
-    label: "barrier",
-    go_type: "BarrierNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::field("idle", ArgType::Duration),
-            Signature::field("period", ArgType::Duration),
-            Signature::field("delete", ArgType::Bool),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(Barrier::default())),
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Barrier::default())),
+    ..NodeKind::new(Signature::method("barrier", &[]), "BarrierNode")
 };
 
-#[derive(Clone, Copy, Debug, Default)]
+const PROPERTIES: &[Property<Barrier>] = &[
+    Property::Duration("idle", |node| &mut node.idle),
+    Property::Duration("period", |node| &mut node.period),
+    Property::Bool("delete", |node| &mut node.delete),
+];
+
+#[derive(Clone, Copy, Default)]
 struct Barrier {
     idle: Duration,
     period: Duration,
     delete: bool,
 }
 
-impl Define for Barrier {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "idle" => self.idle = args.duration(0),
-            "period" => self.period = args.duration(0),
-            _ => self.delete = matches!(args.all(), [Value::Bool(true)]),
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Barrier {
     fn validate(&self) -> Result<(), String> {
-        if self.idle.0 != 0 && self.period.0 != 0 {
-            return Err("cannot specify both idle and period".to_owned());
-        }
-        if self.period.0 == 0 && self.idle.0 <= 0 {
-            return Err("idle must be greater than zero".to_owned());
-        }
-        if self.period.0 < 0 {
-            return Err("period must be greater than zero".to_owned());
-        }
-        Ok(())
+        let (idle, period) = (self.idle.0, self.period.0);
+        ensure(idle == 0 || period == 0, "cannot specify both idle and period")?;
+        ensure(period != 0 || idle > 0, "idle must be greater than zero")?;
+        ensure(period >= 0, "period must be greater than zero")
     }
 
     fn disagrees(&self) -> Option<&'static str> {
-        Some("its barriers come by the clock of each member: what they end ends at other points")
+        Some(
+            "barriers follow each member's clock, so windows and joins can end at different points",
+        )
     }
 
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(BarrierNode { rule: *self, groups: Groups::default(), queue: BTreeMap::new() }))
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let interval = self.idle.max(self.period).max(MIN_INTERVAL);
+        Ok(Box::new(BarrierNode { definition: *self, interval, ..BarrierNode::default() }))
     }
 }
 
-/// What is known of a group.
-struct Watch {
-    /// Wall clock: when its next barrier is due.
-    due: Time,
-    /// Event time of the last message, or of the last barrier after it.
-    last: Time,
-    /// Nothing older passes.
-    barrier: Option<Time>,
-}
-
+#[derive(Default)]
 struct BarrierNode {
-    rule: Barrier,
-    groups: Groups<Watch>,
-    /// Wall-clock times at which to look at groups: each watched group stands here once, at or before
-    /// its `due`.
+    definition: Barrier,
+    interval: Duration,
+    groups: Groups<GroupState>,
+    /// Wall-clock times at which to check groups. Each group is listed at or before its `due`.
     queue: BTreeMap<Time, Vec<Group>>,
 }
 
-impl Barrier {
-    /// The wait until the next barrier.
-    fn wait(&self) -> Duration {
-        let wait = if self.period.0 > 0 { self.period } else { self.idle };
-        wait.max(SHORTEST)
-    }
+struct GroupState {
+    /// Wall-clock time of the next barrier.
+    due: Time,
+    /// Event time of the last message or barrier.
+    last: Time,
+    /// Time of the last barrier.
+    barrier: Option<Time>,
 }
 
 impl BarrierNode {
-    /// Takes note of a message at event time `time`; false when it comes too late to pass.
-    fn passes(&mut self, group: &Group, time: Time, out: &Out<'_, '_>) -> bool {
-        let Self { rule, groups, queue } = self;
-        let now = out.now();
-        let due = now.plus(rule.wait());
-        let watch = groups.entry(group, || {
-            queue.entry(due).or_default().push(group.clone());
-            Watch { due, last: now, barrier: None }
+    /// Records a message at event time `time`. Returns false if it is too late to pass.
+    fn admit(&mut self, group: &Group, time: Time, out: &Out<'_>) -> bool {
+        let due = out.now().plus(self.interval);
+        let state = self.groups.entry(group, || {
+            self.queue.entry(due).or_default().push(group.clone());
+            GroupState { due, last: out.now(), barrier: None }
         });
-        if watch.barrier.is_some_and(|barrier| time < barrier) {
+        if Some(time) < state.barrier {
             return false;
         }
         if !out.is_ahead(time) {
-            watch.last = time;
+            state.last = time;
         }
-        if rule.period.0 <= 0 {
-            watch.due = due;
+        if self.definition.period.0 == 0 {
+            state.due = due;
         }
         true
     }
 }
 
-impl Run for BarrierNode {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        if self.passes(&point.group, point.point.time, out) {
+impl RunningNode for BarrierNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        if self.admit(&point.group, point.point.time, out) {
             out.point(point);
         }
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let barrier = self.groups.get_mut(&batch.group).and_then(|watch| watch.barrier);
-        if !self.passes(&batch.group, batch.tmax, out) {
-            return;
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let barrier = self.groups.get_mut(&batch.group).and_then(|state| state.barrier);
+        if self.admit(&batch.group, batch.tmax, out) {
+            let points = batch.points.iter().filter(|p| Some(p.time) >= barrier).cloned().collect();
+            out.batch(&Batch { points, ..batch.clone() });
         }
-        let is_young = |time: Time| barrier.is_none_or(|barrier| time >= barrier);
-        if batch.points.iter().all(|p| is_young(p.time)) {
-            return out.batch(batch);
-        }
-        let points = batch.points.iter().filter(|p| is_young(p.time)).cloned().collect();
-        out.batch(&Batch { points, ..batch.clone() });
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
-        if self.passes(group, time, out) {
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        if self.admit(group, time, out) {
             out.barrier(group, time);
         }
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
     }
 
     fn wakes_at(&self) -> Option<Time> {
         self.queue.first_key_value().map(|(time, _)| *time)
     }
 
-    fn wake(&mut self, out: &mut Out<'_, '_>) {
-        let now = out.now();
-        let later = self.queue.split_off(&Time(now.0.saturating_add(1)));
+    fn wake(&mut self, out: &mut Out<'_>) {
+        let (Barrier { idle, period, delete }, now) = (self.definition, out.now());
+        let later = self.queue.split_off(&now.plus(Duration(1)));
         for group in std::mem::replace(&mut self.queue, later).into_values().flatten() {
-            let Some(watch) = self.groups.get_mut(&group) else { continue };
-            if watch.due <= now {
-                let is_periodic = self.rule.period.0 > 0;
-                let time = if is_periodic { now } else { watch.last.plus(self.rule.idle) };
-                watch.last = time;
-                watch.barrier = Some(time);
-                watch.due = now.plus(self.rule.wait());
-                let due = watch.due;
-                out.barrier(&group, time);
-                if self.rule.delete {
-                    self.groups.remove(&group);
-                    out.delete_group(&group);
-                } else {
-                    self.queue.entry(due).or_default().push(group);
+            let Some(state) = self.groups.get_mut(&group) else { continue };
+            if state.due <= now {
+                let last = if period.0 > 0 { now } else { state.last.plus(idle) };
+                *state = GroupState { due: now.plus(self.interval), last, barrier: Some(last) };
+                out.barrier(&group, last);
+                if delete {
+                    self.groups.delete(&group, out);
+                    continue;
                 }
-            } else {
-                self.queue.entry(watch.due).or_default().push(group);
             }
+            self.queue.entry(state.due).or_default().push(group);
         }
     }
 

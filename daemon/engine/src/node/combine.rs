@@ -1,108 +1,166 @@
-//! `combine`: makes points of the combinations of points of a group that share a time.
+//! `combine`: emits combinations of the points of a group that share a time.
 //!
-//! Of each combination, every lambda in order takes the first remaining point it is true for; when
-//! all got one, a point of all their fields leaves. A point at another (rounded) time, or the end of
-//! a batch, lets the combinations go. An error of a lambda is counted and no match.
+//! In each combination, every lambda in turn picks the first remaining point that it matches. If all
+//! lambdas find one, a point with all their fields is emitted. This happens when a point with another
+//! (rounded) time arrives, or at the end of a batch. A lambda that fails counts an error and does not
+//! match.
 
 use model::{Batch, BatchPoint, Duration, Fields, Group, Point, Str, Tags, Time};
 use tick::{ArgType, Lambda, Signature};
 
-use super::{Args, Define, Edge, Gives, Kind, Place, QUIET, Returned, Run, Start, prefixes};
-use crate::graph::{Grouped, Message, Out};
+use super::{
+    Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, prefixes,
+};
+use crate::graph::Out;
 use crate::group::Groups;
-use crate::lambda::{Condition, FunctionState};
+use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
+use crate::message::{GroupedPoint, Message, PointView, views};
 
-/// Points that all combinations of one time may consist of together, whatever `max` says.
+/// Maximum number of points in all combinations of one time together, regardless of `max`.
 const MAX_PARTS: i64 = 10_000_000;
 
-/// `|combine(lambda, …)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::variadic("combine", &[], ArgType::Lambda),
-    label: "combine",
-    go_type: "CombineNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Always(Edge::Stream),
-    properties: &[
-        &[
-            Signature::variadic("as", &[], ArgType::String),
-            Signature::field("delimiter", ArgType::String),
-            Signature::field("tolerance", ArgType::Duration),
-            Signature::field("max", ArgType::Int),
-        ],
-        QUIET,
-    ],
-    define: |args, _| {
-        Ok(Box::new(Combine {
-            lambdas: args.lambdas(),
-            names: Vec::new(),
-            delimiter: ".".into(),
-            tolerance: Duration::default(),
-            max: 1_000_000,
-        }))
+pub(super) static KIND: NodeKind = NodeKind {
+    provides: Provides::Always(Edge::Stream),
+    properties: &PROPERTIES,
+    define: |args| {
+        let (lambdas, delimiter) = (args.lambdas(), ".".into());
+        Ok(Box::new(Combine { lambdas, delimiter, max: 1_000_000, ..Combine::default() }))
     },
+    ..NodeKind::new(Signature::variadic("combine", &[], ArgType::Lambda), "CombineNode")
 };
 
-#[derive(Clone, Debug)]
+const PROPERTIES: &[Property<Combine>] = &[
+    Property::Texts("as", |node| &mut node.names),
+    Property::Text("delimiter", |node| &mut node.delimiter),
+    Property::Duration("tolerance", |node| &mut node.tolerance),
+    Property::Int("max", |node| &mut node.max),
+];
+
+#[derive(Default)]
 struct Combine {
     lambdas: Vec<Lambda>,
     names: Vec<Str>,
     delimiter: Str,
     tolerance: Duration,
-    /// Combinations one time may have.
+    /// Maximum number of combinations for one time.
     max: i64,
 }
 
-impl Define for Combine {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "as" => self.names = args.strs(0),
-            "delimiter" => self.delimiter = args.str(0),
-            "tolerance" => self.tolerance = args.duration(0),
-            _ => self.max = args.int(0),
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Combine {
     fn validate(&self) -> Result<(), String> {
         let wanted = (self.lambdas.len(), "combine expressions");
-        let called = format!("character {}", self.delimiter);
-        prefixes::check("combine", &self.names, wanted, &self.delimiter, &called)
+        let shown = format!("character {}", self.delimiter);
+        prefixes::check("combine", &self.names, wanted, (&self.delimiter, &shown))
     }
 
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let compile = |(i, lambda)| {
-            Condition::compile(lambda, start.settings)
+            Expression::compile(lambda, Expected::Bool, start.settings)
                 .map_err(|e| format!("Failed to compile {i} expression: {e}"))
         };
         let conditions = self.lambdas.iter().enumerate().map(compile).collect::<Result<_, _>>()?;
         let prefixes = self.names.iter().map(|name| format!("{name}{}", self.delimiter)).collect();
-        let max = self.max.min(MAX_PARTS / self.lambdas.len().max(1) as i64);
-        let max = u128::try_from(max).unwrap_or(0);
-        let rule = Rule { conditions, prefixes, tolerance: self.tolerance, max };
-        Ok(Box::new(Combiner { rule, nothing: "".into(), groups: Groups::default() }))
+        let max = self.max.clamp(0, MAX_PARTS / self.lambdas.len().max(1) as i64) as u128;
+        let combiner = Combiner { conditions, prefixes, tolerance: self.tolerance, max };
+        Ok(Box::new(CombineNode { combiner, groups: Groups::default() }))
     }
 }
 
-struct Rule {
-    conditions: Vec<Condition>,
+struct CombineNode {
+    combiner: Combiner,
+    /// `None` on a batch edge, where no state outlives a batch.
+    groups: Groups<Option<TimeSlot>>,
+}
+
+struct Combiner {
+    conditions: Vec<Expression>,
     prefixes: Vec<String>,
     tolerance: Duration,
     max: u128,
 }
 
-/// Points of one time.
+/// The points of one time.
 struct TimeSlot {
-    /// The first point without fields: name and origin of what is made.
-    frame: Point,
+    /// Results have the database, measurement and group of this point.
+    origin: GroupedPoint,
+    time: Time,
     points: Vec<BatchPoint>,
-    /// Points beyond what may be combined are only counted.
+    /// Includes the points beyond the limit, which are not stored.
     count: usize,
     states: Vec<FunctionState>,
     partial: bool,
 }
 
-/// How many combinations of `k` there are of `n`.
+impl Combiner {
+    fn slot(&self, origin: GroupedPoint, partial: bool) -> TimeSlot {
+        let time = origin.point.time.round(self.tolerance);
+        let states = vec![FunctionState::default(); self.conditions.len()];
+        TimeSlot { origin, time, points: Vec::new(), count: 0, states, partial }
+    }
+
+    /// Adds a point. If it has another time, the previous combinations are emitted first.
+    fn add(&self, slot: &mut TimeSlot, point: PointView<'_>, out: &mut Out<'_>) {
+        let time = point.time.round(self.tolerance);
+        if slot.time != time {
+            self.emit(slot, out);
+            (slot.time, slot.partial) = (time, out.is_partial());
+        }
+        slot.count += 1;
+        if combinations(slot.count, self.conditions.len()) <= self.max {
+            slot.points.push(point.to_batch_point());
+        }
+    }
+
+    /// Emits the combinations and empties the slot.
+    fn emit(&self, slot: &mut TimeSlot, out: &mut Out<'_>) {
+        let points = std::mem::take(&mut slot.points);
+        let total = combinations(std::mem::take(&mut slot.count), self.conditions.len());
+        if total > self.max {
+            return out.error(format_args!(
+                "refusing to perform combination as total combinations {total} exceeds max combinations {}",
+                self.max
+            ));
+        }
+        let origin = slot.origin.view();
+        let mut matches: Vec<Vec<bool>> = Vec::with_capacity(self.conditions.len());
+        for (condition, state) in self.conditions.iter().zip(&mut slot.states) {
+            let test = |BatchPoint { fields, tags, time }: &BatchPoint| {
+                let point = PointView { fields, tags, time: *time, ..origin };
+                condition.test(point, state, EVALUATING, out) == Some(true)
+            };
+            matches.push(points.iter().map(test).collect());
+        }
+        let mut chosen: Vec<usize> = (0..self.conditions.len()).collect();
+        for _ in 0..total {
+            if let Some(parts) = assign(&chosen, &matches) {
+                let merged = self.merge(slot, &parts, &points);
+                out.held(&Message::Point(slot.origin.with(merged)), slot.partial);
+            }
+            advance(&mut chosen, points.len());
+        }
+    }
+
+    /// Builds the point of a combination. `parts` holds the index of each lambda's point.
+    fn merge(&self, slot: &TimeSlot, parts: &[usize], points: &[BatchPoint]) -> BatchPoint {
+        let group = &slot.origin.group;
+        let mut fields = Vec::new();
+        // The result omits a dimension that none of its parts has a tag for.
+        let is_there = |name: &Str| parts.iter().any(|part| points[*part].tags.get(name).is_some());
+        let mut tags: Vec<_> =
+            group.tags().iter().filter(|tag| is_there(&tag.0)).cloned().collect();
+        for (prefix, part) in self.prefixes.iter().zip(parts) {
+            let point = &points[*part];
+            let named = |name: &Str| Str::from(format!("{prefix}{name}"));
+            fields.extend(point.fields.iter().map(|(name, value)| (named(name), value.clone())));
+            let own = point.tags.iter().filter(|(name, _)| !group.dimensions().tags.contains(name));
+            tags.extend(own.map(|(name, text)| (named(name), text.clone())));
+        }
+        let (fields, tags) = (Fields::from_unsorted(fields), Tags::from_unsorted(tags));
+        BatchPoint { fields, tags, time: slot.time }
+    }
+}
+
+/// The binomial coefficient: `n` choose `k`.
 fn combinations(n: usize, k: usize) -> u128 {
     if k > n {
         return 0;
@@ -110,78 +168,7 @@ fn combinations(n: usize, k: usize) -> u128 {
     (0..k as u128).fold(1u128, |product, i| product.saturating_mul(n as u128 - i) / (i + 1))
 }
 
-impl Rule {
-    fn moment(&self, frame: Point, partial: bool) -> TimeSlot {
-        let states = vec![FunctionState::default(); self.conditions.len()];
-        TimeSlot { frame, points: Vec::new(), count: 0, states, partial }
-    }
-
-    fn collect(&self, moment: &mut TimeSlot, point: BatchPoint) {
-        moment.count += 1;
-        if combinations(moment.count, self.conditions.len()) <= self.max {
-            moment.points.push(point);
-        }
-    }
-
-    /// Sends the combinations of a time and forgets its points.
-    fn combine(&self, moment: &mut TimeSlot, group: &Group, out: &mut Out<'_, '_>) {
-        let points = std::mem::take(&mut moment.points);
-        let count = std::mem::take(&mut moment.count);
-        let total = combinations(count, self.conditions.len());
-        if total > self.max {
-            let max = self.max;
-            return out.error(format_args!(
-                "refusing to perform combination as total combinations {total} exceeds max combinations {max}"
-            ));
-        }
-        let mut matches = Vec::with_capacity(self.conditions.len());
-        for (condition, state) in self.conditions.iter().zip(&mut moment.states) {
-            let mut matching = Vec::with_capacity(points.len());
-            for point in &points {
-                matching.push(condition.judge(point, out.now(), state).unwrap_or_else(|error| {
-                    out.error(format_args!("error while evaluating expression: {error}"));
-                    false
-                }));
-            }
-            matches.push(matching);
-        }
-        if total == 0 {
-            return;
-        }
-        let mut chosen: Vec<usize> = (0..self.conditions.len()).collect();
-        loop {
-            if let Some(parts) = assign(&chosen, &matches) {
-                let point = self.woven(&moment.frame, &parts, &points, group);
-                let point = Grouped { point: point.into(), group: group.clone() };
-                out.held(&Message::Point(point), moment.partial);
-            }
-            if !advance(&mut chosen, points.len()) {
-                return;
-            }
-        }
-    }
-
-    /// The point of a combination: `parts` are the points the lambdas took.
-    fn woven(&self, frame: &Point, parts: &[usize], points: &[BatchPoint], group: &Group) -> Point {
-        let dimensions = &group.dimensions().tags;
-        let mut fields = Vec::new();
-        // A dimension that the points have no tag for is none of the new point's either.
-        let is_there = |name: &Str| parts.iter().any(|part| points[*part].tags.get(name).is_some());
-        let shared = group.tags().iter().filter(|(name, _)| is_there(name));
-        let mut tags: Vec<(Str, Str)> = shared.cloned().collect();
-        for (prefix, part) in self.prefixes.iter().zip(parts) {
-            let point = &points[*part];
-            let named = |name: &Str| Str::from(format!("{prefix}{name}"));
-            fields.extend(point.fields.iter().map(|(name, value)| (named(name), value.clone())));
-            let own = point.tags.iter().filter(|(name, _)| !dimensions.contains(name));
-            tags.extend(own.map(|(name, text)| (named(name), text.clone())));
-        }
-        let (fields, tags) = (Fields::from_unsorted(fields), Tags::from_unsorted(tags));
-        Point { fields, tags, ..frame.clone() }
-    }
-}
-
-/// Which of the chosen points each lambda takes; `None` when one gets none.
+/// Returns the point that each lambda picks from `chosen`, or `None` if one finds no match.
 fn assign(chosen: &[usize], matches: &[Vec<bool>]) -> Option<Vec<usize>> {
     let mut left = chosen.to_vec();
     let take = |matching: &Vec<bool>| {
@@ -191,7 +178,7 @@ fn assign(chosen: &[usize], matches: &[Vec<bool>]) -> Option<Vec<usize>> {
     matches.iter().map(take).collect()
 }
 
-/// The next combination in order of indices; false after the last.
+/// Moves to the next combination in lexicographic order. Returns false after the last.
 fn advance(chosen: &mut [usize], n: usize) -> bool {
     let k = chosen.len();
     let Some(at) = (0..k).rev().find(|i| chosen[*i] < n - k + i) else { return false };
@@ -202,62 +189,29 @@ fn advance(chosen: &mut [usize], n: usize) -> bool {
     true
 }
 
-struct Combiner {
-    rule: Rule,
-    nothing: Str,
-    groups: Groups<TimeSlot>,
-}
-
-impl Run for Combiner {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { name, time, fields, tags, .. } = &*point.point;
-        let rounded = time.round(self.rule.tolerance);
-        let partial = out.is_partial();
-        let frame = |name: Str| Point {
-            name,
-            fields: Fields::empty(),
-            tags: Tags::empty(),
-            time: rounded,
-            ..(*point.point).clone()
-        };
-        let moment =
-            self.groups.entry(&point.group, || self.rule.moment(frame(name.clone()), partial));
-        if moment.frame.time != rounded {
-            self.rule.combine(moment, &point.group, out);
-            moment.frame = frame(moment.frame.name.clone());
-            moment.partial = partial;
+impl RunningNode for CombineNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let slot = self.groups.entry(&point.group, || None);
+        let slot = slot.get_or_insert_with(|| self.combiner.slot(point.clone(), out.is_partial()));
+        self.combiner.add(slot, point.view(), out);
+        if slot.count == 1 {
+            // Results keep the measurement of the group's first point.
+            let name = slot.origin.point.name.clone();
+            slot.origin.point = Point { name, ..(*point.point).clone() }.into();
         }
-        let point = BatchPoint { fields: fields.clone(), tags: tags.clone(), time: *time };
-        self.rule.collect(moment, point);
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let frame = |time: Time| Point {
-            database: self.nothing.clone(),
-            retention_policy: self.nothing.clone(),
-            name: batch.name.clone(),
-            tags: Tags::empty(),
-            fields: Fields::empty(),
-            time,
-        };
-        let fresh = || self.rule.moment(frame(batch.tmax), out.is_partial());
-        self.groups.entry(&batch.group, fresh);
-        let mut moment = fresh();
-        for point in &*batch.points {
-            let time = point.time.round(self.rule.tolerance);
-            if moment.frame.time != time {
-                self.rule.combine(&mut moment, &batch.group, out);
-                moment.frame.time = time;
-            }
-            self.rule.collect(&mut moment, point.clone());
-        }
-        self.rule.combine(&mut moment, &batch.group, out);
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        self.groups.entry(&batch.group, || None);
+        let Some(first) = batch.points.first() else { return };
+        let origin = out.new_point(&batch.name, &batch.group, first.clone());
+        let mut slot = self.combiner.slot(origin, out.is_partial());
+        views(batch).for_each(|point| self.combiner.add(&mut slot, point, out));
+        self.combiner.emit(&mut slot, out);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
     }
 
     fn cardinality(&self) -> usize {

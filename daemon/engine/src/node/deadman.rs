@@ -1,39 +1,51 @@
-//! `deadman`: an alert when a node emits too little, for each group.
+//! `deadman`: alerts for each group in which a node emits too few points.
 //!
-//! It stands for a chain: `stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert()`.
-//! Properties behind it are those of the alert.
+//! It expands to `stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert()`.
+//! Properties that follow it apply to the alert.
 
-use tick::{ArgType, Lambda, Signature};
+use model::Str;
+use tick::{ArgType, Signature};
 
-use super::{Chain, Expansion, alert, derivative, stats};
+use super::alert::{self, Alert};
+use super::derivative::{self, Derivative};
+use super::stats::{self, Stats};
+use super::{Args, NodeDefinition, NodeKind};
 use crate::lambda::conjunction;
-use crate::task::DeadmanTexts;
 
 /// `|deadman(0.0, 10m)`
-pub(crate) static DEADMAN: Expansion = Expansion {
-    signature: Signature::variadic(
-        "deadman",
-        &[ArgType::Float, ArgType::Duration],
-        ArgType::Lambda,
-    ),
-    expand: |args, watched| {
-        let (threshold, interval) = (args.float(0), args.duration(1));
-        let silent = tick::parse_lambda(&format!("\"emitted\" <= {threshold:?}"));
-        let silent = silent.map_err(|error| error.to_string())?;
-        let dead = args.lambdas().iter().fold(silent, |all: Lambda, one| conjunction(&all, one));
-        let chain: Chain = vec![
-            (&stats::KIND, Box::new(stats::Stats { interval, align: true, remember: true })),
-            (&derivative::KIND, Box::new(derivative::per("emitted", interval))),
-            (&alert::KIND, alert::watching(dead, watched, interval)),
-        ];
-        Ok(chain)
-    },
-};
+pub(crate) const SIGNATURE: Signature =
+    Signature::variadic("deadman", &[ArgType::Float, ArgType::Duration], ArgType::Lambda);
+
+/// Nodes in the order in which they are chained.
+type Chain = [(&'static NodeKind, Box<dyn NodeDefinition>); 3];
+
+/// Returns the nodes for a call on the node named `watched`.
+pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
+    let (threshold, interval) = (args.float(0), args.duration(1));
+    let silent = tick::parse_lambda(&format!("\"emitted\" <= {threshold:?}"));
+    let dead = args.lambdas().into_iter().fold(silent.map_err(|e| e.to_string())?, conjunction);
+    let (field, name) = ("emitted".into(), "emitted".into());
+    Ok([
+        (&stats::KIND, Box::new(Stats { interval, align: true, remember: true })),
+        (
+            &derivative::KIND,
+            Box::new(Derivative { field, name, unit: interval, non_negative: true }),
+        ),
+        (&alert::KIND, Box::new(Alert::deadman(dead, watched, interval))),
+    ])
+}
+
+/// The templates of `[deadman]`, in which NODE_NAME and INTERVAL are replaced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadmanTexts {
+    pub id: Str,
+    pub message: Str,
+}
 
 impl DeadmanTexts {
-    /// The id where `[deadman]` says nothing else.
+    /// The default `id`.
     pub const ID: &str = "{{ .Group }}:NODE_NAME for task '{{ .TaskName }}'";
-    /// The message where `[deadman]` says nothing else.
+    /// The default `message`.
     pub const MESSAGE: &str = "{{ .ID }} is {{ if eq .Level \"OK\" }}alive{{ else }}dead{{ end }}: \
                                {{ index .Fields \"emitted\" | printf \"%0.3f\" }} points/INTERVAL.";
 }

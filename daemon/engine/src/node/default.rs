@@ -1,140 +1,115 @@
-//! `default`: sets fields and tags that a point lacks. A field counts as present unless it is null, a
-//! tag when it has a text. Groups do not change; a batch shows the tags too.
+//! `default`: sets fields that are missing or null, and tags that are missing or empty.
+//!
+//! Groups do not change, but the tags of a batch include the defaults.
 
 use std::collections::BTreeMap;
 
-use model::{Batch, BatchPoint, Fields, Point, Str, Tags, Value};
+use model::{Batch, BatchPoint, Str, Tags, Value};
 use tick::{ArgType, Signature, Value as Argument};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, PointView, map_points};
 
-/// `|default()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("default", &[]),
-    label: "default",
-    go_type: "DefaultNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::method("field", &[ArgType::String, ArgType::Any]),
-            Signature::method("tag", &[ArgType::String, ArgType::String]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(Defaults::default())),
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Defaults::default())),
+    ..NodeKind::new(Signature::method("default", &[]), "DefaultNode")
 };
 
-#[derive(Clone, Debug, Default)]
-struct Defaults {
+const PROPERTIES: &[Property<Defaults>] =
+    &[Property::Custom(FIELD, Defaults::set_field), Property::Custom(TAG, Defaults::set_tag)];
+
+pub(super) const FIELD: Signature = Signature::method("field", &[ArgType::String, ArgType::Any]);
+pub(super) const TAG: Signature = Signature::method("tag", &[ArgType::String, ArgType::String]);
+
+/// Default values by name. `sideload` uses them too.
+#[derive(Default)]
+pub(super) struct Defaults {
     fields: BTreeMap<Str, Argument>,
-    tags: BTreeMap<Str, Str>,
+    pub(super) tags: BTreeMap<Str, Str>,
 }
 
-pub(super) fn value(argument: &Argument) -> Option<Value> {
-    match argument {
-        Argument::Float(f) => Some(Value::Float(*f)),
-        Argument::Int(i) => Some(Value::Int(*i)),
-        Argument::String(s) => Some(Value::Str(s.clone())),
-        Argument::Bool(b) => Some(Value::Bool(*b)),
-        _ => None,
+impl Defaults {
+    pub(super) fn set_field(&mut self, args: Args<'_>) {
+        self.fields.extend(args.0.get(1).map(|value| (args.str(0), value.clone())));
+    }
+
+    pub(super) fn set_tag(&mut self, args: Args<'_>) {
+        self.tags.insert(args.str(0), args.str(1));
+    }
+
+    /// Converts the field defaults. Fails for a type that no field can have.
+    pub(super) fn fields(&self) -> Result<Vec<(Str, Value)>, String> {
+        let value = |name: &Str, argument: &Argument| match argument {
+            Argument::Float(f) => Ok(Value::Float(*f)),
+            Argument::Int(i) => Ok(Value::Int(*i)),
+            Argument::String(s) => Ok(Value::Str(s.clone())),
+            Argument::Bool(b) => Ok(Value::Bool(*b)),
+            _ => Err(format!(
+                "unsupported type {} for field {name:?}, field default values must be float,int,string or bool",
+                argument.type_name()
+            )),
+        };
+        self.fields.iter().map(|(name, it)| Ok((name.clone(), value(name, it)?))).collect()
     }
 }
 
-/// Refuses defaults of fields that no field can have.
-pub(super) fn check<'a>(
-    defaults: impl IntoIterator<Item = (&'a Str, &'a Argument)>,
-) -> Result<(), String> {
-    match defaults.into_iter().find(|(_, argument)| value(argument).is_none()) {
-        Some((name, argument)) => Err(format!(
-            "unsupported type {} for field {name:?}, field default values must be float,int,string or bool",
-            argument.type_name()
-        )),
-        None => Ok(()),
-    }
-}
-
-impl Define for Defaults {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        if let ("field", Some(value)) = (name, args.all().get(1)) {
-            self.fields.insert(args.str(0), value.clone());
-        } else {
-            self.tags.insert(args.str(0), args.str(1));
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Defaults {
     fn validate(&self) -> Result<(), String> {
-        check(&self.fields)
+        self.fields().map(drop)
     }
 
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let fields = self.fields.iter();
-        Ok(Box::new(Filler {
-            fields: fields.filter_map(|(name, a)| Some((name.clone(), value(a)?))).collect(),
-            tags: self.tags.iter().map(|(name, text)| (name.clone(), text.clone())).collect(),
-            fields_defaulted: 0,
-            tags_defaulted: 0,
-        }))
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let (fields, tags) = (self.fields()?, self.tags.clone());
+        Ok(Box::new(DefaultNode { fields, tags, fields_defaulted: 0, tags_defaulted: 0 }))
     }
 }
 
-struct Filler {
+struct DefaultNode {
     fields: Vec<(Str, Value)>,
-    tags: Vec<(Str, Str)>,
+    tags: BTreeMap<Str, Str>,
     fields_defaulted: i64,
     tags_defaulted: i64,
 }
 
-impl Filler {
-    fn fields(&mut self, fields: &Fields) -> Fields {
-        let mut filled = fields.clone();
-        // A join fills with null what one side lacks.
-        let lacks = |name: &Str| fields.get(name).is_none_or(|value| *value == Value::Nil);
-        for (name, value) in self.fields.iter().filter(|(name, _)| lacks(name)) {
-            filled = filled.with(name.clone(), value.clone());
-            self.fields_defaulted += 1;
+impl DefaultNode {
+    fn fill(&mut self, point: PointView<'_>) -> BatchPoint {
+        let mut fields = point.fields.clone();
+        for (name, value) in &self.fields {
+            // A join fills in null for the fields of a missing input.
+            if fields.get(name).is_none_or(|value| *value == Value::Nil) {
+                fields = fields.with(name.clone(), value.clone());
+                self.fields_defaulted += 1;
+            }
         }
-        filled
+        BatchPoint { fields, tags: self.fill_tags(point.tags), time: point.time }
     }
 
-    fn tags(&mut self, tags: &Tags) -> Tags {
-        let mut filled = tags.clone();
-        let lacks = |name: &Str| tags.get(name).is_none_or(|text| text.is_empty());
-        for (name, text) in self.tags.iter().filter(|(name, _)| lacks(name)) {
-            filled = filled.with(name.clone(), text.clone());
-            self.tags_defaulted += 1;
+    fn fill_tags(&mut self, tags: &Tags) -> Tags {
+        let mut tags = tags.clone();
+        for (name, text) in &self.tags {
+            if tags.get(name).is_none_or(|text| text.is_empty()) {
+                tags = tags.with(name.clone(), text.clone());
+                self.tags_defaulted += 1;
+            }
         }
-        filled
+        tags
     }
 }
 
-impl Run for Filler {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let fields = self.fields(&point.point.fields);
-        let tags = self.tags(&point.point.tags);
-        if fields.is_same(&point.point.fields) && tags.is_same(&point.point.tags) {
-            return out.point(point);
-        }
-        out.point(&point.with(Point { fields, tags, ..(*point.point).clone() }));
+impl RunningNode for DefaultNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        out.point(&point.with(self.fill(point.view())));
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let tags = self.tags(batch.group.tags());
-        let group = if tags.is_same(batch.group.tags()) {
-            batch.group.clone()
-        } else {
-            batch.group.showing(tags)
-        };
-        let filled = |point: &BatchPoint| BatchPoint {
-            fields: self.fields(&point.fields),
-            tags: self.tags(&point.tags),
-            time: point.time,
-        };
-        let points = batch.points.iter().map(filled).collect();
-        out.batch(&Batch { group, points, ..batch.clone() });
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let mut filled = map_points(batch, |point| self.fill(point));
+        let tags = self.fill_tags(batch.group.tags());
+        if !tags.is_same(batch.group.tags()) {
+            filled.group = batch.group.showing(tags);
+        }
+        out.batch(&filled);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

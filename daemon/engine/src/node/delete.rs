@@ -1,125 +1,92 @@
-//! `delete`: removes fields and tags. A tag that is a dimension is one no more: points move to the
-//! group without it. A point may end up without fields.
+//! `delete`: removes fields and tags. Removing a dimension moves points to the group without it. A point
+//! may end up without fields.
 
-use model::{Batch, BatchPoint, Dimensions, Fields, Group, Point, Str, Tags, Time};
+use model::{Batch, BatchPoint, Group, Str, Time};
 use tick::{ArgType, Signature};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
+use crate::graph::Out;
 use crate::group::Groups;
+use crate::message::{GroupedPoint, PointView, map_points};
 
-/// `|delete()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("delete", &[]),
-    label: "delete",
-    go_type: "DeleteNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::method("field", &[ArgType::String]),
-            Signature::method("tag", &[ArgType::String]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(Delete::default())),
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Delete::default())),
+    ..NodeKind::new(Signature::method("delete", &[]), "DeleteNode")
 };
 
-#[derive(Clone, Debug, Default)]
+const NAME: &[ArgType] = &[ArgType::String];
+const PROPERTIES: &[Property<Delete>] = &[
+    Property::Custom(Signature::method("field", NAME), |node, args| node.fields.push(args.str(0))),
+    Property::Custom(Signature::method("tag", NAME), |node, args| node.tags.push(args.str(0))),
+];
+
+#[derive(Clone, Default)]
 struct Delete {
     fields: Vec<Str>,
     tags: Vec<Str>,
 }
 
-impl Define for Delete {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        let names = if name == "field" { &mut self.fields } else { &mut self.tags };
-        names.push(args.str(0));
-        Ok(Returned::Same)
-    }
-
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(Deleter {
-            fields: self.fields.clone(),
-            tags: self.tags.clone(),
-            groups: Groups::default(),
-            fields_deleted: 0,
-            tags_deleted: 0,
-        }))
+impl NodeDefinition for Delete {
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(DeleteNode { names: self.clone(), ..DeleteNode::default() }))
     }
 }
 
-struct Deleter {
-    fields: Vec<Str>,
-    tags: Vec<Str>,
-    /// What each group becomes, where dimensions are deleted.
+#[derive(Default)]
+struct DeleteNode {
+    names: Delete,
+    /// The new group for each group that loses a dimension.
     groups: Groups<Group>,
     fields_deleted: i64,
     tags_deleted: i64,
 }
 
-impl Deleter {
+impl DeleteNode {
     fn group(&mut self, group: &Group) -> Group {
-        let dimensions = group.dimensions();
-        if !dimensions.tags.iter().any(|tag| self.tags.contains(tag)) {
+        let is_deleted = |tag: &Str| self.names.tags.contains(tag);
+        if !group.dimensions().tags.iter().any(is_deleted) {
             return group.clone();
         }
-        let left = |tag: &&Str| !self.tags.contains(tag);
         let without = || {
-            let tags = dimensions.tags.iter().filter(left).cloned().collect();
-            let name = group.name().cloned().unwrap_or_else(|| "".into());
-            let dimensions = Dimensions { by_name: dimensions.by_name, tags };
-            Group::of(&dimensions, &name, group.tags())
+            let mut dimensions = group.dimensions().clone();
+            dimensions.tags.retain(|tag| !is_deleted(tag));
+            Group::of(&dimensions, &group.name().cloned().unwrap_or_default(), group.tags())
         };
         self.groups.entry(group, without).clone()
     }
 
-    fn fields(&mut self, fields: &Fields) -> Fields {
-        let left = self.fields.iter().fold(fields.clone(), |left, name| left.without(name));
-        self.fields_deleted += (fields.len() - left.len()) as i64;
-        left
-    }
-
-    fn tags(&mut self, tags: &Tags) -> Tags {
-        let left = self.tags.iter().fold(tags.clone(), |left, name| left.without(name));
-        self.tags_deleted += (tags.len() - left.len()) as i64;
-        left
+    fn delete(&mut self, point: PointView<'_>) -> BatchPoint {
+        let Delete { fields, tags } = &self.names;
+        let fields = fields.iter().fold(point.fields.clone(), |left, name| left.without(name));
+        let tags = tags.iter().fold(point.tags.clone(), |left, name| left.without(name));
+        self.fields_deleted += (point.fields.len() - fields.len()) as i64;
+        self.tags_deleted += (point.tags.len() - tags.len()) as i64;
+        BatchPoint { fields, tags, time: point.time }
     }
 }
 
-impl Run for Deleter {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let fields = self.fields(&point.point.fields);
-        let tags = self.tags(&point.point.tags);
-        if fields.is_same(&point.point.fields) && tags.is_same(&point.point.tags) {
+impl RunningNode for DeleteNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let left = self.delete(point.view());
+        if left.fields.is_same(&point.point.fields) && left.tags.is_same(&point.point.tags) {
             return out.point(point);
         }
-        let group = self.group(&point.group);
-        let point = Point { fields, tags, ..(*point.point).clone() };
-        out.point(&Grouped { point: point.into(), group });
+        out.point(&GroupedPoint { group: self.group(&point.group), ..point.with(left) });
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let group = self.group(&batch.group);
-        let left = |point: &BatchPoint| BatchPoint {
-            fields: self.fields(&point.fields),
-            tags: self.tags(&point.tags),
-            time: point.time,
-        };
-        let points = batch.points.iter().map(left).collect();
-        out.batch(&Batch { group, points, ..batch.clone() });
+        out.batch(&Batch { group, ..map_points(batch, |point| self.delete(point)) });
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
-        let group = self.group(group);
-        out.barrier(&group, time);
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        out.barrier(&self.group(group), time);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        let left = self.group(group);
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        out.delete_group(&self.group(group));
         self.groups.remove(group);
-        out.delete_group(&left);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

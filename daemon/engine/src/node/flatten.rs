@@ -1,50 +1,42 @@
-//! `flatten`: makes one point of the points of a group that share a time: their fields side by side,
-//! named by the values of tags.
+//! `flatten`: merges the points of a group that share a time into one point, with fields named after tag
+//! values.
 //!
-//! A point at another (rounded) time lets the collected one go; so does a later barrier. Of equal
-//! names the later value wins. In batches the collected point stays in the batch.
+//! The merged point is emitted when a point with another (rounded) time or a later barrier arrives. If
+//! two fields get the same name, the later one wins. On a batch edge, the merged points form a batch.
 
 use std::collections::BTreeMap;
 
-use model::{Batch, BatchPoint, Duration, Fields, Group, Point, Str, Tags, Time, Value};
-use tick::{ArgType, Signature, Value as Argument};
+use model::{Batch, BatchPoint, Duration, Group, Str, Time, Value};
+use tick::{ArgType, Signature};
 
 use super::prefixes::MAX_PREFIX;
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::graph::Out;
 use crate::group::Groups;
+use crate::message::{GroupedPoint, PointView, views};
 
-/// Fields one collected point may have; further ones are dropped and counted as errors.
+/// Maximum number of fields in a merged point. Further fields are dropped with an error.
 const MAX_FIELDS: usize = 100_000;
 
-/// `|flatten()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("flatten", &[]),
-    label: "flatten",
-    go_type: "FlattenNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::variadic("on", &[], ArgType::String),
-            Signature::field("delimiter", ArgType::String),
-            Signature::field("tolerance", ArgType::Duration),
-            Signature::variadic("dropOriginalFieldName", &[], ArgType::Bool),
-        ],
-        QUIET,
-    ],
-    define: |_, _| {
-        Ok(Box::new(Flatten {
-            on: Vec::new(),
-            delimiter: ".".into(),
-            tolerance: Duration::default(),
-            drop_name: false,
-        }))
-    },
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Flatten { delimiter: ".".into(), ..Flatten::default() })),
+    ..NodeKind::new(Signature::method("flatten", &[]), "FlattenNode")
 };
 
-#[derive(Clone, Debug)]
+const PROPERTIES: &[Property<Flatten>] = &[
+    Property::Texts("on", |node| &mut node.on),
+    Property::Text("delimiter", |node| &mut node.delimiter),
+    Property::Duration("tolerance", |node| &mut node.tolerance),
+    Property::Custom(
+        Signature::variadic("dropOriginalFieldName", &[], ArgType::Bool),
+        |node, args| {
+            node.drop_name = !matches!(args.0, [tick::Value::Bool(false), ..]);
+        },
+    ),
+];
+
+#[derive(Clone, Default)]
 struct Flatten {
     on: Vec<Str>,
     delimiter: Str,
@@ -52,151 +44,100 @@ struct Flatten {
     drop_name: bool,
 }
 
-impl Define for Flatten {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "on" => self.on = args.strs(0),
-            "delimiter" => self.delimiter = args.str(0),
-            "tolerance" => self.tolerance = args.duration(0),
-            _ => self.drop_name = !matches!(args.all(), [Argument::Bool(false), ..]),
-        }
-        Ok(Returned::Same)
+impl NodeDefinition for Flatten {
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(FlattenNode { definition: self.clone(), groups: Groups::default() }))
     }
-
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(Flattener { rule: self.clone(), groups: Groups::default() }))
-    }
-}
-
-/// What was collected of one time.
-#[derive(Default)]
-struct Collected {
-    time: Time,
-    fields: BTreeMap<Str, Value>,
 }
 
 impl Flatten {
-    fn collect(
-        &self,
-        (fields, tags): (&Fields, &Tags),
-        into: &mut BTreeMap<Str, Value>,
-    ) -> Result<(), String> {
+    fn merge(&self, point: PointView<'_>, into: &mut BTreeMap<Str, Value>) -> Result<(), String> {
         let mut prefix = String::new();
         for (i, tag) in self.on.iter().enumerate() {
-            let text = tags.get(tag).ok_or_else(|| format!("tag {tag} is missing from point"))?;
-            if i > 0 {
-                prefix.push_str(&self.delimiter);
-            }
-            prefix.push_str(text);
-            if prefix.len() + self.delimiter.len() > MAX_PREFIX {
-                return Err(format!("the texts of the tags are longer than {MAX_PREFIX} bytes"));
-            }
+            let text =
+                point.tags.get(tag).ok_or_else(|| format!("tag {tag} is missing from point"))?;
+            prefix.extend([if i > 0 { &*self.delimiter } else { "" }, text]);
+            let error = format_args!("the tag values are longer than {MAX_PREFIX} bytes in total");
+            ensure(prefix.len() + self.delimiter.len() <= MAX_PREFIX, error)?;
         }
-        for (name, value) in fields {
-            let mut full = prefix.clone();
-            if !self.drop_name {
-                if !prefix.is_empty() {
-                    full.push_str(&self.delimiter);
-                }
-                full.push_str(name);
-            }
-            if into.len() >= MAX_FIELDS && !into.contains_key(&*full) {
-                return Err(format!("more than {MAX_FIELDS} fields in one point"));
-            }
-            into.insert(full.into(), value.clone());
+        if !self.drop_name && !prefix.is_empty() {
+            prefix.push_str(&self.delimiter);
+        }
+        for (name, value) in point.fields {
+            let name = [prefix.as_str(), if self.drop_name { "" } else { name }].concat();
+            let has_room = into.len() < MAX_FIELDS || into.contains_key(&*name);
+            ensure(has_room, format_args!("more than {MAX_FIELDS} fields in one point"))?;
+            into.insert(name.into(), value.clone());
         }
         Ok(())
     }
 }
 
-struct Flattener {
-    rule: Flatten,
-    groups: Groups<(Collected, Point)>,
+struct FlattenNode {
+    definition: Flatten,
+    groups: Groups<GroupState>,
 }
 
-/// The point that was collected; nothing when all its parts were errors.
-fn release(collected: &mut Collected) -> Option<(Fields, Time)> {
-    let fields = std::mem::take(&mut collected.fields);
-    (!fields.is_empty()).then(|| (fields.into_iter().collect(), collected.time))
+#[derive(Default)]
+struct GroupState {
+    time: Time,
+    fields: BTreeMap<Str, Value>,
+    /// The group's first stream point. Results have its database and measurement.
+    first: Option<GroupedPoint>,
 }
 
-impl Flattener {
-    /// Lets the collected point of a group go, if there is one.
-    fn let_go(state: &mut (Collected, Point), group: &Group, out: &mut Out<'_, '_>) -> bool {
-        let (collected, first) = state;
-        let Some((fields, time)) = release(collected) else { return false };
-        let tags = group.tags().clone();
-        let point = Point { fields, time, tags, ..first.clone() };
-        out.point(&Grouped { point: point.into(), group: group.clone() });
-        true
+impl GroupState {
+    /// Takes the merged point, if it has any fields.
+    fn take(&mut self, group: &Group) -> Option<BatchPoint> {
+        let fields = Some(std::mem::take(&mut self.fields)).filter(|fields| !fields.is_empty())?;
+        let (fields, tags) = (fields.into_iter().collect(), group.tags().clone());
+        Some(BatchPoint { fields, tags, time: self.time })
+    }
+
+    /// Emits the merged point on a stream. Returns false if there is none.
+    fn emit(&mut self, group: &Group, out: &mut Out<'_>) -> bool {
+        let merged = self.take(group).zip(self.first.as_ref());
+        merged.map(|(merged, first)| out.point(&first.with(merged))).is_some()
     }
 }
 
-impl Run for Flattener {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let time = point.point.time.round(self.rule.tolerance);
-        let state = self.groups.entry(&point.group, || {
-            (Collected { time, fields: BTreeMap::new() }, (*point.point).clone())
-        });
-        if state.0.time != time {
-            let before = state.0.time;
-            let went = Self::let_go(state, &point.group, out);
-            // Behind a point that has left, a late one gets its time, as in the original.
-            state.0.time = if went && !out.is_ahead(before) { time.max(before) } else { time };
+impl RunningNode for FlattenNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let time = point.point.time.round(self.definition.tolerance);
+        let state = self.groups.entry(&point.group, GroupState::default);
+        state.first.get_or_insert_with(|| point.clone());
+        if state.time != time {
+            // As in the original, a late point gets the time of the point just emitted.
+            let keeps_order = state.emit(&point.group, out) && !out.is_ahead(state.time);
+            state.time = if keeps_order { time.max(state.time) } else { time };
         }
-        let parts = (&point.point.fields, &point.point.tags);
-        if let Err(error) = self.rule.collect(parts, &mut state.0.fields) {
-            out.error(error);
-        }
+        out.ok(self.definition.merge(point.view(), &mut state.fields));
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        self.groups.entry(&batch.group, || {
-            let nothing = Str::from("");
-            let (fields, tags) = (Fields::empty(), batch.group.tags().clone());
-            let (database, retention_policy) = (nothing.clone(), nothing);
-            let (name, time) = (batch.name.clone(), batch.tmax);
-            (Collected::default(), Point { database, retention_policy, name, tags, fields, time })
-        });
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let state = self.groups.entry(&batch.group, GroupState::default);
         let mut points = Vec::new();
-        let tags = batch.group.tags();
-        let mut let_go = |collected: &mut Collected| {
-            let flat = release(collected);
-            points.extend(flat.map(|(fields, time)| BatchPoint {
-                fields,
-                tags: tags.clone(),
-                time,
-            }));
-        };
-        let mut collected = Collected { time: batch.tmax, fields: BTreeMap::new() };
-        for point in &*batch.points {
-            let time = point.time.round(self.rule.tolerance);
-            if collected.time != time {
-                let_go(&mut collected);
-                collected.time = time;
+        for point in views(batch) {
+            let time = point.time.round(self.definition.tolerance);
+            if state.time != time {
+                points.extend(state.take(&batch.group));
+                state.time = time;
             }
-            let parts = (&point.fields, &point.tags);
-            if let Err(error) = self.rule.collect(parts, &mut collected.fields) {
-                out.error(error);
-            }
+            out.ok(self.definition.merge(point, &mut state.fields));
         }
-        let_go(&mut collected);
+        points.extend(state.take(&batch.group));
         out.batch(&Batch { points: points.into(), ..batch.clone() });
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
-        if let Some(state) = self.groups.get_mut(group)
-            && time > state.0.time
-        {
-            Self::let_go(state, group, out);
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        if let Some(state) = self.groups.get_mut(group).filter(|state| time > state.time) {
+            state.emit(group, out);
         }
         out.barrier(group, time);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
     }
 
     fn cardinality(&self) -> usize {

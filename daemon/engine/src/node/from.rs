@@ -1,143 +1,94 @@
-//! `from`: picks points of the stream by database, retention policy, measurement and condition,
-//! groups them, and moves their times onto a grid.
+//! `from`: selects points by database, retention policy, measurement and condition, groups them, and
+//! truncates or rounds their times.
 //!
-//! Several `.where` calls are joined with AND; the condition has one state for all groups, since it
-//! is judged before grouping. `truncate` comes before `round`.
+//! Several `.where` calls are combined with AND. The condition is evaluated before grouping, so all
+//! groups share its state. `truncate` is applied before `round`.
 
-use model::{Batch, Duration, Point, Str};
-use tick::{ArgType, Lambda, Signature};
+use model::{Duration, Point};
+use tick::{ArgType, Lambda, Signature, Value};
 
-use super::dimensions::GroupBy;
-use super::{Args, Define, Edge, Filter, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{
+    Edge, NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext, dimensions,
+};
+use crate::graph::Out;
 use crate::group::Grouper;
-use crate::lambda::{Condition, FunctionState, conjunction};
+use crate::lambda::{Expected, Expression, FunctionState, conjunction};
+use crate::message::GroupedPoint;
+use crate::task_index::Filter;
 
-/// `stream|from()`, `from|from()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("from", &[]),
-    label: "from",
-    go_type: "FromNode",
-    place: Place::On(&["StreamNode", "FromNode"]),
+pub(super) static KIND: NodeKind = NodeKind {
+    placement: Placement::On(&["StreamNode", "FromNode"]),
     wants: Some(Edge::Stream),
-    gives: Gives::Always(Edge::Stream),
-    properties: &[
-        &[
-            Signature::field("database", ArgType::String),
-            Signature::field("retentionPolicy", ArgType::String),
-            Signature::field("measurement", ArgType::String),
-            Signature::field("truncate", ArgType::Duration),
-            Signature::field("round", ArgType::Duration),
-            Signature::method("where", &[ArgType::Lambda]),
-            Signature::variadic("groupBy", &[], ArgType::Any),
-            Signature::method("groupByMeasurement", &[]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(From::default())),
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(FromDefinition::default())),
+    ..NodeKind::new(Signature::method("from", &[]), "FromNode")
 };
 
-#[derive(Clone, Debug, Default)]
-struct From {
-    filter: Filter,
-    condition: Option<Lambda>,
-    group_by: GroupBy,
+const PROPERTIES: &[Property<FromDefinition>] = &[
+    Property::Text("database", |node| &mut node.filter.database),
+    Property::Text("retentionPolicy", |node| &mut node.filter.retention_policy),
+    Property::Text("measurement", |node| &mut node.filter.measurement),
+    Property::Duration("truncate", |node| &mut node.truncate),
+    Property::Duration("round", |node| &mut node.round),
+    Property::Custom(Signature::method("where", &[ArgType::Lambda]), |node, args| {
+        node.condition =
+            node.condition.take().into_iter().chain(args.lambdas()).reduce(conjunction);
+    }),
+    Property::Values("groupBy", |node| &mut node.group_by),
+    Property::Flag("groupByMeasurement", |node| &mut node.by_name),
+];
+
+#[derive(Clone, Default)]
+pub(crate) struct FromDefinition {
+    pub(crate) filter: Filter,
+    pub(crate) condition: Option<Lambda>,
+    group_by: Vec<Value>,
     by_name: bool,
     truncate: Duration,
     round: Duration,
 }
 
-impl Define for From {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "database" => self.filter.database = args.str(0),
-            "retentionPolicy" => self.filter.retention_policy = args.str(0),
-            "measurement" => self.filter.measurement = args.str(0),
-            "truncate" => self.truncate = args.duration(0),
-            "round" => self.round = args.duration(0),
-            "where" => {
-                self.condition = match (self.condition.take(), args.lambda(0)) {
-                    (Some(before), Some(more)) => Some(conjunction(&before, &more)),
-                    (before, more) => more.or(before),
-                }
-            }
-            "groupBy" => self.group_by = GroupBy(args.all().to_vec()),
-            _ => self.by_name = true,
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for FromDefinition {
     fn validate(&self) -> Result<(), String> {
-        self.group_by.validate()
+        dimensions::parse(&self.group_by, &[]).map(drop)
     }
 
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let condition = self.condition.as_ref().map(|c| Condition::compile(c, start.settings));
-        let condition =
-            condition.transpose().map_err(|e| format!("Failed to compile from expression: {e}"))?;
-        Ok(Box::new(Picker {
-            filter: self.filter.clone(),
-            condition: condition.map(|c| (c, FunctionState::default())),
-            by_name: self.by_name,
-            grouper: Grouper::new(self.group_by.by(&[])),
-            truncate: self.truncate,
-            round: self.round,
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let compile = |lambda| Expression::compile(lambda, Expected::Bool, start.settings);
+        let condition = self.condition.as_ref().map(compile).transpose();
+        Ok(Box::new(FromNode {
+            definition: self.clone(),
+            condition: condition.map_err(|e| format!("Failed to compile from expression: {e}"))?,
+            state: FunctionState::default(),
+            grouper: Grouper::new(dimensions::parse(&self.group_by, &[])?),
         }))
     }
-
-    fn filter(&self) -> Option<Filter> {
-        Some(self.filter.clone())
-    }
-
-    fn condition(&self) -> Option<&Lambda> {
-        self.condition.as_ref()
-    }
 }
 
-struct Picker {
-    filter: Filter,
-    condition: Option<(Condition, FunctionState)>,
-    by_name: bool,
+struct FromNode {
+    definition: FromDefinition,
+    condition: Option<Expression>,
+    state: FunctionState,
     grouper: Grouper,
-    truncate: Duration,
-    round: Duration,
 }
 
-/// Whether `filter` (empty: any) is this text.
-fn takes(filter: &Str, text: &Str) -> bool {
-    filter.is_empty() || filter == text
-}
-
-impl Run for Picker {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { database, retention_policy, name, .. } = &*point.point;
-        if !takes(&self.filter.measurement, name)
-            || !takes(&self.filter.database, database)
-            || !takes(&self.filter.retention_policy, retention_policy)
+impl RunningNode for FromNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        const CONTEXT: &str = "error while evaluating WHERE expression";
+        let FromDefinition { filter, by_name, truncate, round, .. } = &self.definition;
+        if !filter.matches(&point.point) {
+            return;
+        }
+        if let Some(condition) = &self.condition
+            && condition.test(point.view(), &mut self.state, CONTEXT, out) != Some(true)
         {
             return;
         }
-        if let Some((condition, state)) = &mut self.condition {
-            match condition.judge(&*point.point, out.now(), state) {
-                Ok(true) => {}
-                Ok(false) => return,
-                Err(error) => {
-                    return out
-                        .error(format_args!("error while evaluating WHERE expression: {error}"));
-                }
-            }
-        }
-        let group = self.grouper.group(self.by_name, &point.point);
-        let time = point.point.time.truncate(self.truncate).round(self.round);
-        if time == point.point.time {
-            out.point(&Grouped { point: point.point.clone(), group });
-        } else {
-            let moved = Point { time, ..(*point.point).clone() };
-            out.point(&Grouped { point: moved.into(), group });
-        }
-    }
-
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        out.batch(batch);
+        let point = &point.point;
+        let group = self.grouper.group_of(*by_name, &point.name, &point.tags);
+        let time = point.time.truncate(*truncate).round(*round);
+        let moved = || Point { time, ..(**point).clone() }.into();
+        let point = if time == point.time { point.clone() } else { moved() };
+        out.point(&GroupedPoint { point, group });
     }
 }

@@ -1,99 +1,78 @@
-//! `groupBy`: groups data anew, by tags, by all tags (`*`, but those in `exclude`), or not at all.
+//! `groupBy`: regroups data by the named tags, by all tags (`*`, minus `exclude`), or into one group.
 //!
-//! Points of a stream are only relabelled. Batches are taken apart: their points wait, per new
-//! group, until a batch of another time or a barrier arrives; then each group leaves as one batch,
-//! points in order of time, groups in order of their ids. What waits at the end of the task stays.
+//! Stream points are only relabelled. Batches are split: their points are buffered by new group until a
+//! barrier or a batch with another time arrives. Each group is then emitted as one batch sorted by time,
+//! in order of group id. Points that are still buffered when the task stops are dropped.
 
 use model::{Batch, BatchPoint, Group, Str, Time};
-use tick::{ArgType, Signature};
+use tick::{ArgType, Signature, Value};
 
-use super::dimensions::GroupBy;
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, dimensions};
+use crate::graph::Out;
 use crate::group::{Grouper, Groups};
+use crate::message::GroupedPoint;
 
-/// `|groupBy(tag…)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::variadic("groupBy", &[], ArgType::Any),
+pub(super) static KIND: NodeKind = NodeKind {
     label: "groupby",
-    go_type: "GroupByNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::method("byMeasurement", &[]),
-            Signature::variadic("exclude", &[], ArgType::String),
-        ],
-        QUIET,
-    ],
-    define: |args, _| {
-        let by = GroupBy(args.all().to_vec());
-        Ok(Box::new(Regroup { by, by_name: false, except: Vec::new() }))
-    },
+    properties: &PROPERTIES,
+    define: |args| Ok(Box::new(GroupBy { by: args.0.to_vec(), ..GroupBy::default() })),
+    ..NodeKind::new(Signature::variadic("groupBy", &[], ArgType::Any), "GroupByNode")
 };
 
-#[derive(Clone, Debug)]
-struct Regroup {
-    by: GroupBy,
+const PROPERTIES: &[Property<GroupBy>] = &[
+    Property::Flag("byMeasurement", |node| &mut node.by_name),
+    Property::Custom(Signature::variadic("exclude", &[], ArgType::String), |node, args| {
+        node.except.extend(args.strs(0));
+    }),
+];
+
+#[derive(Default)]
+struct GroupBy {
+    by: Vec<Value>,
     by_name: bool,
     except: Vec<Str>,
 }
 
-impl Define for Regroup {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "byMeasurement" => self.by_name = true,
-            _ => self.except.extend(args.strs(0)),
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for GroupBy {
     fn validate(&self) -> Result<(), String> {
-        self.by.validate()?;
-        if !self.except.is_empty() && !self.by.is_star() {
-            return Err("exclude requires '*'".to_owned());
-        }
-        Ok(())
+        dimensions::parse(&self.by, &self.except).map(drop)
     }
 
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(Regrouper {
-            by_name: self.by_name,
-            grouper: Grouper::new(self.by.by(&self.except)),
-            tmax: None,
-            waiting: Groups::default(),
-        }))
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let grouper = Grouper::new(dimensions::parse(&self.by, &self.except)?);
+        let (by_name, buffered) = (self.by_name, Groups::default());
+        Ok(Box::new(GroupByNode { by_name, grouper, tmax: None, buffered }))
     }
 }
 
-struct Regrouper {
+struct GroupByNode {
     by_name: bool,
     grouper: Grouper,
     tmax: Option<Time>,
-    waiting: Groups<(Str, Vec<BatchPoint>)>,
+    /// Measurement and points of each new group.
+    buffered: Groups<(Str, Vec<BatchPoint>)>,
 }
 
-impl Regrouper {
-    fn flush(&mut self, out: &mut Out<'_, '_>) {
+impl GroupByNode {
+    fn flush(&mut self, out: &mut Out<'_>) {
         let Some(tmax) = self.tmax.take() else { return };
-        let mut waiting: Vec<_> = self.waiting.take().collect();
-        waiting.sort_by_cached_key(|(group, _)| group.id());
-        for (group, (name, mut points)) in waiting {
+        let mut buffered: Vec<_> = self.buffered.take().collect();
+        buffered.sort_by_cached_key(|(group, _)| group.id());
+        for (group, (name, mut points)) in buffered {
             points.sort_by_key(|p| p.time);
             out.batch(&Batch { name, group, tmax, points: points.into() });
         }
     }
 }
 
-impl Run for Regrouper {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let by_name = self.by_name || point.group.dimensions().by_name;
-        let group = self.grouper.group(by_name, &point.point);
-        out.point(&Grouped { point: point.point.clone(), group });
+impl RunningNode for GroupByNode {
+    fn point(&mut self, GroupedPoint { point, group }: &GroupedPoint, out: &mut Out<'_>) {
+        let by_name = self.by_name || group.dimensions().by_name;
+        let group = self.grouper.group_of(by_name, &point.name, &point.tags);
+        out.point(&GroupedPoint { point: point.clone(), group });
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if self.tmax != Some(batch.tmax) {
             self.flush(out);
         }
@@ -101,22 +80,22 @@ impl Run for Regrouper {
         let by_name = self.by_name || batch.group.dimensions().by_name;
         for point in &*batch.points {
             let group = self.grouper.group_of(by_name, &batch.name, &point.tags);
-            let (_, points) = self.waiting.entry(&group, || (batch.name.clone(), Vec::new()));
+            let (_, points) = self.buffered.entry(&group, || (batch.name.clone(), Vec::new()));
             points.push(point.clone());
         }
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         self.flush(out);
         out.barrier(group, time);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        self.waiting.remove(group);
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.buffered.remove(group);
         out.delete_group(group);
     }
 
     fn cardinality(&self) -> usize {
-        self.waiting.len()
+        self.buffered.len()
     }
 }

@@ -1,290 +1,211 @@
 //! `influxDBOut`: writes data to an InfluxDB.
 //!
-//! The node gathers lines for each place they go to and hands them to the host when there are `buffer`
-//! points, when the oldest is `flushInterval` old, and when the task stops. The host writes them, and
-//! keeps them while InfluxDB is away.
+//! The node buffers lines for each destination. It passes them to the host when there are `buffer`
+//! points, when the oldest has waited for `flushInterval`, and when the task stops. The host writes
+//! them, and keeps them while InfluxDB is unavailable.
 
+use std::mem::take;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use model::line::{Precision, Row, render_row};
-use model::{Batch, BatchPoint, Duration, Point, Str, Tags, Time};
-use tick::{ArgType, Signature};
+use model::{Batch, Duration, Str, Time};
+use tick::Signature;
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
+use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
 use crate::effect::{Destination, Effect, Write, WriteCounters};
-use crate::graph::{Grouped, Out};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, PointView, views, with_tags};
 
-/// `|influxDBOut()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("influxDBOut", &[]),
+pub(super) static KIND: NodeKind = NodeKind {
     label: "influxdb_out",
-    go_type: "InfluxDBOutNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Nothing,
-    properties: &[
-        &[
-            Signature::field("cluster", ArgType::String),
-            Signature::field("database", ArgType::String),
-            Signature::field("retentionPolicy", ArgType::String),
-            Signature::field("measurement", ArgType::String),
-            Signature::field("writeConsistency", ArgType::String),
-            Signature::field("precision", ArgType::String),
-            Signature::field("buffer", ArgType::Int),
-            Signature::field("flushInterval", ArgType::Duration),
-            Signature::method("create", &[]),
-            Signature::method("tag", &[ArgType::String, ArgType::String]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(Rule::default())),
+    provides: Provides::Nothing,
+    properties: &PROPERTIES,
+    define: |_| {
+        let flush_interval = Duration::from_secs(10);
+        Ok(Box::new(InfluxDbOut { buffer: 1_000, flush_interval, ..InfluxDbOut::default() }))
+    },
+    ..NodeKind::new(Signature::method("influxDBOut", &[]), "InfluxDBOutNode")
 };
 
-/// Bytes of lines after which they leave whatever `buffer` says: InfluxDB refuses requests that are
-/// much longer.
+const PROPERTIES: &[Property<InfluxDbOut>] = &[
+    Property::Text("cluster", |node| &mut node.cluster),
+    Property::Text("database", |node| &mut node.database),
+    Property::Text("retentionPolicy", |node| &mut node.retention_policy),
+    Property::Text("measurement", |node| &mut node.measurement),
+    Property::Text("writeConsistency", |node| &mut node.consistency),
+    Property::Text("precision", |node| &mut node.precision),
+    Property::Int("buffer", |node| &mut node.buffer),
+    Property::Duration("flushInterval", |node| &mut node.flush_interval),
+    Property::Flag("create", |node| &mut node.create),
+    Property::Pair("tag", |node| &mut node.tags),
+];
+
+/// A buffer is flushed at this size regardless of `buffer`: InfluxDB rejects much larger requests.
 const MAX_REQUEST_BYTES: usize = 4 << 20;
 
-const PRECISIONS: [&str; 8] = ["", "n", "ns", "u", "ms", "s", "m", "h"];
-const CONSISTENCIES: [&str; 5] = ["", "any", "one", "quorum", "all"];
-
-#[derive(Clone, Debug)]
-struct Rule {
-    /// Empty: the default InfluxDB.
+/// An empty `database`, `retention_policy` or `measurement` stands for that of the point.
+#[derive(Clone, Default)]
+pub(crate) struct InfluxDbOut {
+    /// Empty for the default InfluxDB.
     cluster: Str,
-    /// Empty: where the point was written to.
-    database: Str,
+    pub(crate) database: Str,
     retention_policy: Str,
-    /// Empty: the name of the data.
     measurement: Str,
     consistency: Str,
     precision: Str,
     buffer: i64,
     flush_interval: Duration,
     create: bool,
-    /// Set on every point.
     tags: Vec<(Str, Str)>,
 }
 
-impl Default for Rule {
-    fn default() -> Self {
-        let nothing = Str::from("");
-        Self {
-            cluster: nothing.clone(),
-            database: nothing.clone(),
-            retention_policy: nothing.clone(),
-            measurement: nothing.clone(),
-            consistency: nothing.clone(),
-            precision: nothing,
-            buffer: 1_000,
-            flush_interval: Duration(10_000_000_000),
-            create: false,
-            tags: Vec::new(),
-        }
-    }
-}
-
-impl Define for Rule {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "cluster" => self.cluster = args.str(0),
-            "database" => self.database = args.str(0),
-            "retentionPolicy" => self.retention_policy = args.str(0),
-            "measurement" => self.measurement = args.str(0),
-            "writeConsistency" => self.consistency = args.str(0),
-            "precision" => self.precision = args.str(0),
-            "buffer" => self.buffer = args.int(0),
-            "flushInterval" => self.flush_interval = args.duration(0),
-            "create" => self.create = true,
-            _ => self.tags.push((args.str(0), args.str(1))),
-        }
-        Ok(Returned::Same)
-    }
-
-    fn database(&self) -> Option<&str> {
-        Some(&self.database)
-    }
-
+impl NodeDefinition for InfluxDbOut {
     fn validate(&self) -> Result<(), String> {
-        let (precision, consistency) = (&self.precision, &self.consistency);
-        if !PRECISIONS.contains(&&**precision) {
-            return Err(format!(
-                "unknown precision {precision:?}: use 'n', 'u', 'ms', 's', 'm' or 'h'"
-            ));
-        }
-        if !CONSISTENCIES.contains(&&**consistency) {
-            return Err(format!(
+        let (precision, consistency) = (&*self.precision, &*self.consistency);
+        ensure(
+            ["", "n", "ns", "u", "ms", "s", "m", "h"].contains(&precision),
+            format!("unknown precision {precision:?}: use 'n', 'u', 'ms', 's', 'm' or 'h'"),
+        )?;
+        ensure(
+            ["", "any", "one", "quorum", "all"].contains(&consistency),
+            format!(
                 "unknown writeConsistency {consistency:?}: use 'any', 'one', 'quorum' or 'all'"
-            ));
-        }
-        Ok(())
+            ),
+        )
     }
 
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        if start.settings.influxdbs.is_empty() {
-            return Err("no InfluxDB cluster configured cannot use the InfluxDBOutNode".to_owned());
-        }
-        if !start.settings.influxdbs.contains(&self.cluster) {
-            let cluster = &self.cluster;
-            return Err(format!(
-                "failed to get InfluxDB client: no such InfluxDB config {cluster}"
-            ));
-        }
-        Ok(Box::new(InfluxDbOutNode {
-            rule: self.clone(),
-            node: start.name.clone(),
-            creates: self.create && !self.database.is_empty(),
-            places: Vec::new(),
-            flush_at: None,
-            counters: Arc::default(),
-        }))
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let if_none = "no InfluxDB cluster configured cannot use the InfluxDBOutNode";
+        start.settings.check_influxdb(&self.cluster, if_none)?;
+        let must_create = self.create && !self.database.is_empty();
+        Ok(Box::new(InfluxDbOutNode { definition: self.clone(), must_create, ..<_>::default() }))
     }
 }
 
+impl InfluxDbOut {
+    fn destination(&self, database: &Str, retention_policy: &Str) -> Arc<Destination> {
+        Arc::new(Destination {
+            influxdb: self.cluster.clone(),
+            database: database.clone(),
+            retention_policy: retention_policy.clone(),
+            consistency: self.consistency.clone(),
+            precision: or(&self.precision, &"ns".into()).clone(),
+        })
+    }
+}
+
+fn or<'a>(preferred: &'a Str, fallback: &'a Str) -> &'a Str {
+    if preferred.is_empty() { fallback } else { preferred }
+}
+
+#[derive(Default)]
 struct InfluxDbOutNode {
-    rule: Rule,
-    node: Str,
-    /// The database is still to be created.
-    creates: bool,
-    /// Few: one for each database and retention policy that the task is given points of.
-    places: Vec<Waiting>,
-    /// When the oldest line is to leave.
+    definition: InfluxDbOut,
+    /// The database has yet to be created.
+    must_create: bool,
+    /// One for each database and retention policy, so there are few.
+    buffers: Vec<Buffer>,
     flush_at: Option<Time>,
     counters: Arc<WriteCounters>,
 }
 
-/// Points that go to one place.
-struct Waiting {
+struct Buffer {
     to: Arc<Destination>,
     lines: String,
     points: u64,
 }
 
-/// What the script says, else what the point brings.
-fn or<'a>(own: &'a Str, other: &'a Str) -> &'a Str {
-    if own.is_empty() { other } else { own }
+impl Buffer {
+    fn flush(&mut self, counters: &Arc<WriteCounters>, out: &mut Out<'_>) {
+        if self.points > 0 {
+            let (to, lines, points) =
+                (self.to.clone(), take(&mut self.lines), take(&mut self.points));
+            let (node, counters) = (out.name(), counters.clone());
+            out.effect(Effect::Write(Write { node, to, lines, points, counters }));
+        }
+    }
 }
 
 impl InfluxDbOutNode {
-    fn destination(&self, database: &Str, retention_policy: &Str) -> Destination {
-        Destination {
-            influxdb: self.rule.cluster.clone(),
-            database: or(&self.rule.database, database).clone(),
-            retention_policy: or(&self.rule.retention_policy, retention_policy).clone(),
-            consistency: self.rule.consistency.clone(),
-            precision: or(&self.rule.precision, &"ns".into()).clone(),
-        }
-    }
-
-    /// The number of the place for points of this database.
-    fn place(&mut self, database: &Str, policy: &Str, out: &mut Out<'_, '_>) -> Option<usize> {
-        let own = &self.rule;
-        let (to, policy_to) = (or(&own.database, database), or(&own.retention_policy, policy));
-        if to.is_empty() {
-            // What a window or a query made came from no database, and goes nowhere by itself.
-            out.error(
-                "these points came from no database: say where they go with .database('NAME')",
-            );
+    /// Returns the index of the buffer for points from this database and retention policy.
+    fn buffer(&mut self, database: &Str, policy: &Str, out: &mut Out<'_>) -> Option<usize> {
+        self.create_database(out);
+        let database = or(&self.definition.database, database);
+        let policy = or(&self.definition.retention_policy, policy);
+        if database.is_empty() {
+            // The results of windows and queries have no database.
+            out.error("these points have no database: set one with .database('NAME')");
             return None;
         }
-        let is_it = |it: &Waiting| it.to.database == *to && it.to.retention_policy == *policy_to;
-        let known = self.places.iter().position(is_it);
-        known.or_else(|| {
-            let to = Arc::new(self.destination(database, policy));
-            self.places.push(Waiting { to, lines: String::new(), points: 0 });
-            Some(self.places.len() - 1)
+        let is_it = |it: &Buffer| it.to.database == *database && it.to.retention_policy == *policy;
+        self.buffers.iter().position(is_it).or_else(|| {
+            let to = self.definition.destination(database, policy);
+            self.buffers.push(Buffer { to, lines: String::new(), points: 0 });
+            Some(self.buffers.len() - 1)
         })
     }
 
-    fn add(&mut self, place: usize, row: &Row<'_>, out: &mut Out<'_, '_>) {
-        let Self { rule, places, .. } = self;
-        let Waiting { lines, points, .. } = &mut places[place];
-        let all;
-        let mut tags = row.tags;
-        if !rule.tags.is_empty() {
-            let set = |tags: Tags, (key, text): &(Str, Str)| tags.with(key.clone(), text.clone());
-            all = rule.tags.iter().fold(tags.clone(), set);
-            tags = &all;
+    fn add(&mut self, buffer: usize, point: PointView<'_>, out: &mut Out<'_>) {
+        let (definition, buffer) = (&self.definition, &mut self.buffers[buffer]);
+        let name = or(&definition.measurement, point.name);
+        let tags = &with_tags(point.tags, &definition.tags);
+        let row = Row { name, tags, fields: point.fields, time: point.time };
+        if !render_row(&row, Precision::from_param(&definition.precision), &mut buffer.lines) {
+            return out.error("dropped a point: it has no field that InfluxDB can store");
         }
-        let row = Row { name: or(&rule.measurement, row.name), tags, ..*row };
-        if !render_row(&row, Precision::from_param(&rule.precision), lines) {
-            return out.error("a point without any field that InfluxDB can hold is not written");
+        buffer.points += 1;
+        if buffer.points as i64 >= definition.buffer || buffer.lines.len() >= MAX_REQUEST_BYTES {
+            buffer.flush(&self.counters, out);
         }
-        *points += 1;
-        let is_full = i64::try_from(*points).is_ok_and(|n| n >= rule.buffer)
-            || lines.len() >= MAX_REQUEST_BYTES;
-        if is_full {
-            self.write(place, out);
-        }
-        if self.places.iter().all(|place| place.points == 0) {
-            self.flush_at = None;
-        } else if self.flush_at.is_none() {
-            self.flush_at = Some(Time(out.now().0.saturating_add(self.rule.flush_interval.0)));
-        }
+        let flush_at = self.flush_at.unwrap_or(out.now().plus(definition.flush_interval));
+        self.flush_at = self.buffers.iter().any(|buffer| buffer.points > 0).then_some(flush_at);
     }
 
-    fn write(&mut self, place: usize, out: &mut Out<'_, '_>) {
-        let Waiting { to, lines, points } = &mut self.places[place];
-        out.effect(Effect::Write(Write {
-            node: self.node.clone(),
-            to: Arc::clone(to),
-            lines: std::mem::take(lines),
-            points: std::mem::take(points),
-            counters: Arc::clone(&self.counters),
-        }));
-    }
-
-    fn flush(&mut self, out: &mut Out<'_, '_>) {
-        self.flush_at = None;
-        for place in 0..self.places.len() {
-            if self.places[place].points > 0 {
-                self.write(place, out);
-            }
-        }
-    }
-
-    fn create(&mut self, out: &mut Out<'_, '_>) {
-        if std::mem::take(&mut self.creates) {
-            let nothing = "".into();
-            out.effect(Effect::CreateDatabase(Arc::new(self.destination(&nothing, &nothing))));
+    fn create_database(&mut self, out: &mut Out<'_>) {
+        if take(&mut self.must_create) {
+            let InfluxDbOut { database, retention_policy, .. } = &self.definition;
+            out.effect(Effect::CreateDatabase(
+                self.definition.destination(database, retention_policy),
+            ));
         }
     }
 }
 
-impl Run for InfluxDbOutNode {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        self.create(out);
-        let Point { database, retention_policy, name, tags, fields, time } = &*point.point;
-        if let Some(place) = self.place(database, retention_policy, out) {
-            self.add(place, &Row { name, tags, fields, time: *time }, out);
+impl RunningNode for InfluxDbOutNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        if let Some(buffer) = self.buffer(&point.point.database, &point.point.retention_policy, out)
+        {
+            self.add(buffer, point.view(), out);
         }
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        self.create(out);
-        let nothing = "".into();
-        let Some(place) = self.place(&nothing, &nothing, out) else { return };
-        for BatchPoint { tags, fields, time } in &*batch.points {
-            self.add(place, &Row { name: &batch.name, tags, fields, time: *time }, out);
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        if let Some(buffer) = self.buffer(&Str::default(), &Str::default(), out) {
+            views(batch).for_each(|point| self.add(buffer, point, out));
         }
     }
 
     fn wakes_at(&self) -> Option<Time> {
-        // The database is there before the first point is, for whoever looks at it.
-        if self.creates { Some(Time(i64::MIN)) } else { self.flush_at }
+        // Create the database at once, so that it can be queried before the first point arrives.
+        if self.must_create { Some(Time(i64::MIN)) } else { self.flush_at }
     }
 
-    fn wake(&mut self, out: &mut Out<'_, '_>) {
-        self.create(out);
+    fn wake(&mut self, out: &mut Out<'_>) {
+        self.create_database(out);
         if self.flush_at.is_some_and(|at| at <= out.now()) {
-            self.flush(out);
+            self.finish(out);
         }
     }
 
-    fn finish(&mut self, out: &mut Out<'_, '_>) {
-        self.flush(out);
+    fn finish(&mut self, out: &mut Out<'_>) {
+        self.flush_at = None;
+        self.buffers.iter_mut().for_each(|buffer| buffer.flush(&self.counters, out));
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {
-        self.counters.named()
+        let WriteCounters { written, errors } = &*self.counters;
+        let value = |counter: &AtomicU64| counter.load(Ordering::Relaxed) as i64;
+        vec![("points_written", value(written)), ("write_errors", value(errors))]
     }
 }

@@ -1,392 +1,229 @@
-//! Functions of InfluxQL as nodes: aggregates and selectors over a batch, or over the points of a
-//! stream that share a time.
+//! The InfluxQL functions. As in the original, they are all one type of node.
 //!
-//! The kind of the first point's field decides the reducer; points with another kind or without the
-//! field are errors and skipped. Each function is one file below and implements [`Reduce`]; when and
-//! how results leave is decided here. Functions that give a value per point are in `running.rs`.
+//! An [`Aggregate`] reduces a batch, or the stream points that share a time, to one result. A
+//! [`Running`] function produces a result for each point. The first point determines the type of the
+//! field. Points with another type or without the field are skipped with an error.
 
-pub(crate) mod bottom;
-pub(crate) mod count;
-pub(crate) mod cumulative_sum;
-pub(crate) mod difference;
-pub(crate) mod distinct;
-pub(crate) mod elapsed;
-pub(crate) mod first;
-pub(crate) mod holt_winters;
-pub(crate) mod last;
-pub(crate) mod max;
-pub(crate) mod mean;
-pub(crate) mod median;
-pub(crate) mod min;
-pub(crate) mod mode;
-pub(crate) mod moving_average;
-pub(crate) mod percentile;
+mod aggregate;
+mod holt_winters;
+mod reduce;
 mod running;
 mod simplex;
-pub(crate) mod spread;
-pub(crate) mod stddev;
-pub(crate) mod sum;
-pub(crate) mod top;
 
-use std::fmt;
+use std::cmp::Ordering;
 
-use model::{
-    Batch, BatchPoint, Duration, Fields, Group, Kind as ValueKind, Point, Str, Tags, Time, Value,
-};
+use model::{Duration, Fields, Kind as ValueKind, Str, Value};
 use tick::{ArgType, Signature};
 
-use super::{Args, Define, Definer, Edge, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
-use crate::group::Groups;
+use self::aggregate::AggregateNode;
+use self::holt_winters::HoltWinters;
+use self::reduce::Aggregate;
+use self::running::{Running, RunningFunctionNode};
+use super::{
+    Args, Constructor, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode,
+    StartContext, Transform, ensure,
+};
 
-/// One value with what it came from.
-#[derive(Clone, Copy)]
-pub(crate) struct Sample<'a> {
-    /// The field's value, of the reducer's kind.
-    pub(crate) value: &'a Value,
-    /// Time of its point.
-    pub(crate) time: Time,
-    /// All fields of its point.
-    pub(crate) fields: &'a Fields,
-    /// All tags of its point.
-    pub(crate) tags: &'a Tags,
-}
+/// The maximum window of `movingAverage`.
+const MAX_AVERAGE_POINTS: i64 = 1_000_000;
 
-/// What a reducer found.
-pub(crate) enum Outcome {
-    /// A value of the whole.
-    Whole {
-        /// The value.
-        value: Value,
-        /// What `usePointTimes` shows instead of the batch's time: 1970, or the time of the only point, as recorded.
-        own: Option<Time>,
-    },
-    /// One of the points.
-    Selected(Selected),
-    /// Several points, which leave as a batch.
-    Many {
-        /// The result field, named as the node says, and the tags of each.
-        points: Vec<Picked>,
-        /// They have times of their own, whatever `usePointTimes` says.
-        own_times: bool,
-    },
-}
+const STREAM: Provides = Provides::Always(Edge::Stream);
+const BATCH: Provides = Provides::Always(Edge::Batch);
+const SAME: Provides = Provides::Same;
 
-/// One of several results.
-pub(crate) struct Picked {
-    /// The value.
-    pub(crate) value: Value,
-    /// Time of the point it is from, or is for.
-    pub(crate) time: Time,
-    /// All tags of the point it is from; `None`: the group's.
-    pub(crate) tags: Option<Tags>,
-}
+pub(super) static KINDS: &[NodeKind] = &[
+    simple("count", STREAM, |args| define(Aggregate::Count, args)),
+    simple("sum", STREAM, |args| define(Aggregate::Sum, args)),
+    simple("mean", STREAM, |args| define(Aggregate::Mean, args)),
+    simple("min", STREAM, |args| define(Aggregate::Min, args)),
+    simple("max", STREAM, |args| define(Aggregate::Max, args)),
+    simple("first", STREAM, |args| define(Aggregate::First, args)),
+    simple("last", STREAM, |args| define(Aggregate::Last, args)),
+    simple("spread", STREAM, |args| define(Aggregate::Spread, args)),
+    simple("stddev", STREAM, |args| define(Aggregate::Stddev, args)),
+    simple("median", STREAM, |args| define(Aggregate::Median, args)),
+    simple("mode", STREAM, |args| define(Aggregate::Mode, args)),
+    kind(Signature::method("percentile", &[ArgType::String, ArgType::Float]), STREAM, |args| {
+        define(Aggregate::Percentile(args.float(1)), args)
+    }),
+    simple("distinct", BATCH, |args| define(Aggregate::Distinct, args)),
+    ranking("top", |args| define(Aggregate::Top(args.int(0).max(0) as usize), Args(&args.0[1..]))),
+    ranking("bottom", |args| {
+        define(Aggregate::Bottom(args.int(0).max(0) as usize), Args(&args.0[1..]))
+    }),
+    kind(Signature::method("elapsed", &[ArgType::String, ArgType::Duration]), SAME, |args| {
+        define(Running::Elapsed(args.duration(1).max(Duration(1))), args)
+    }),
+    simple("difference", SAME, |args| define(Running::Difference, args)),
+    kind(Signature::method("movingAverage", &[ArgType::String, ArgType::Int]), SAME, |args| {
+        let error = format!("the window must be between 1 and {MAX_AVERAGE_POINTS} points");
+        ensure((1..=MAX_AVERAGE_POINTS).contains(&args.int(1)), error)?;
+        define(Running::MovingAverage(args.int(1) as usize), args)
+    }),
+    simple("cumulativeSum", SAME, |args| define(Running::CumulativeSum, args)),
+    forecast("holtWinters", |args| define(HoltWinters::parse(args, false)?, args)),
+    forecast("holtWintersWithFit", |args| define(HoltWinters::parse(args, true)?, args)),
+];
 
-/// A point that a selector chose.
-#[derive(Clone)]
-pub(crate) struct Selected {
-    /// The field's value.
-    pub(crate) value: Value,
-    /// Time of the point.
-    pub(crate) time: Time,
-    /// All its fields.
-    pub(crate) fields: Fields,
-    /// All its tags.
-    pub(crate) tags: Tags,
-}
-
-impl Sample<'_> {
-    /// Keeps the sample.
-    pub(crate) fn select(&self) -> Selected {
-        Selected {
-            value: self.value.clone(),
-            time: self.time,
-            fields: self.fields.clone(),
-            tags: self.tags.clone(),
-        }
-    }
-}
-
-/// A function at work on one batch, or on the points of one time.
-pub(crate) trait Reduce: Send {
-    /// Takes a value; all values of one run are of one kind that the function supports.
-    fn take(&mut self, sample: Sample<'_>);
-
-    /// The result; `None` when there is none.
-    fn result(&self) -> Option<Outcome>;
-}
-
-/// A function: for which kinds of values it exists.
-pub(crate) struct Function {
-    /// As written, `mean`; also the default name of the result.
-    pub(crate) name: &'static str,
-    /// A reducer for values of this kind, if it supports them.
-    pub(crate) reducer: fn(ValueKind, &Numbers) -> Option<Box<dyn Reduce>>,
-    /// What an empty batch gives.
-    pub(crate) empty: Option<Value>,
-}
-
-impl fmt::Debug for Function {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name)
-    }
-}
-
-/// The numbers a call names beside the field: `3` of `top(3, 'v')`, `99.0` of `percentile`.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Numbers {
-    /// `top`, `bottom`, the horizon of `holtWinters`, the length of `movingAverage`.
-    pub(crate) count: usize,
-    /// Points of a season of `holtWinters`.
-    pub(crate) season: usize,
-    /// The share of `percentile`, 0 to 100.
-    pub(crate) percent: f64,
-    /// The unit of `elapsed`, the interval of `holtWinters`.
-    pub(crate) unit: Duration,
-}
-
-/// The properties of all these functions.
-pub(crate) const PROPERTIES: &[&[Signature]] =
-    &[&[Signature::field("as", ArgType::String), Signature::method("usePointTimes", &[])], QUIET];
-
-/// The kind of an aggregate or selector with one argument, the field.
-pub(crate) const fn kind(name: &'static str, define: Definer) -> Kind {
-    kind_of(Signature::method(name, &[ArgType::String]), Gives::Always(Edge::Stream), define)
-}
-
-/// The kind of a function.
-pub(crate) const fn kind_of(signature: Signature, gives: Gives, define: Definer) -> Kind {
-    Kind {
-        signature,
-        label: signature.name,
-        go_type: "InfluxQLNode",
-        place: Place::Anywhere,
-        wants: None,
-        gives,
-        properties: PROPERTIES,
+const fn kind(signature: Signature, provides: Provides, define: Constructor) -> NodeKind {
+    NodeKind {
+        provides,
+        properties: &PROPERTIES,
         define,
+        ..NodeKind::new(signature, "InfluxQLNode")
     }
 }
 
-/// The definition of a function on the field that the call names.
-pub(crate) fn define(function: &'static Function, args: &Args<'_>) -> Box<dyn Define> {
-    define_with(function, args.str(0), Numbers::default())
+/// A function whose only argument is the field.
+const fn simple(name: &'static str, provides: Provides, define: Constructor) -> NodeKind {
+    kind(Signature::method(name, &[ArgType::String]), provides, define)
 }
 
-/// The definition of a function on `field` with numbers.
-pub(crate) fn define_with(
-    function: &'static Function,
-    field: Str,
-    numbers: Numbers,
-) -> Box<dyn Define> {
-    Box::new(Aggregate { function, field, numbers, name: function.name.into(), point_times: false })
+/// `top(3, 'field', 'tag', …)`. The tag names are ignored, because all tags are kept.
+const fn ranking(name: &'static str, define: Constructor) -> NodeKind {
+    kind(
+        Signature::variadic(name, &[ArgType::Int, ArgType::String], ArgType::String),
+        BATCH,
+        define,
+    )
 }
 
-#[derive(Clone, Debug)]
-struct Aggregate {
-    function: &'static Function,
+/// `holtWinters('field', 10, 4, 1m)`
+const fn forecast(name: &'static str, define: Constructor) -> NodeKind {
+    const ARGS: &[ArgType] = &[ArgType::String, ArgType::Int, ArgType::Int, ArgType::Duration];
+    NodeKind { label: "holtWinters", ..kind(Signature::method(name, ARGS), BATCH, define) }
+}
+
+const PROPERTIES: &[Property<InfluxQl>] = &[
+    Property::Text("as", |node| node.name.get_or_insert_default()),
+    Property::Flag("usePointTimes", |node| &mut node.point_times),
+];
+
+/// The first argument is the field.
+#[expect(clippy::unnecessary_wraps, reason = "the result of a `Constructor`")]
+fn define(
+    function: impl Into<Function>,
+    args: Args<'_>,
+) -> Result<Box<dyn NodeDefinition>, String> {
+    let (function, field) = (function.into(), args.str(0));
+    Ok(Box::new(InfluxQl { function, field, name: None, point_times: false }))
+}
+
+#[derive(Clone, Copy)]
+enum Function {
+    Aggregate(Aggregate),
+    Running(Running),
+}
+
+impl From<Aggregate> for Function {
+    fn from(function: Aggregate) -> Self {
+        Self::Aggregate(function)
+    }
+}
+
+impl From<Running> for Function {
+    fn from(function: Running) -> Self {
+        Self::Running(function)
+    }
+}
+
+struct InfluxQl {
+    function: Function,
     field: Str,
-    numbers: Numbers,
-    name: Str,
+    /// Name of the result; by default the function's name.
+    name: Option<Str>,
     point_times: bool,
 }
 
-impl Define for Aggregate {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "as" => self.name = args.str(0),
-            _ => self.point_times = true,
+impl NodeDefinition for InfluxQl {
+    fn lead(&self) -> Duration {
+        match self.function {
+            Function::Aggregate(Aggregate::HoltWinters(forecast)) => forecast.reach(),
+            _ => Duration(0),
         }
-        Ok(Returned::Same)
     }
 
-    fn leads(&self) -> Duration {
-        // Only forecasts have both.
-        let Numbers { count, unit, .. } = self.numbers;
-        Duration(unit.0.saturating_mul(i64::try_from(count).unwrap_or(i64::MAX)))
-    }
-
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(Aggregator {
-            rule: self.clone(),
-            nothing: "".into(),
-            groups: Groups::default(),
-        }))
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let name = self.name.clone().unwrap_or(start.label.into());
+        let call =
+            Call { function: self.function, label: start.label, field: self.field.clone(), name };
+        Ok(match self.function {
+            Function::Aggregate(function) => {
+                Box::new(AggregateNode::new(function, call, self.point_times))
+            }
+            Function::Running(function) => RunningFunctionNode { function, call }.into_node(),
+        })
     }
 }
 
-/// A reducer with the kind of value that chose it.
-struct Reducing {
-    kind: ValueKind,
-    reducer: Box<dyn Reduce>,
-}
-
-/// Points of one time on a stream.
-struct OpenAggregate {
+/// Reads the input field and names the result.
+struct Call {
+    function: Function,
+    label: &'static str,
+    field: Str,
     name: Str,
-    time: Time,
-    reducing: Option<Reducing>,
 }
 
-struct Aggregator {
-    rule: Aggregate,
-    nothing: Str,
-    groups: Groups<OpenAggregate>,
-}
-
-impl Aggregate {
-    /// Feeds a point to the reducer, which its first value creates.
-    fn take(
+impl Call {
+    /// Returns the field's value. `expected` is the type of the earlier values; the first one sets it.
+    fn input<'a>(
         &self,
-        reducing: &mut Option<Reducing>,
-        (fields, tags, time): (&Fields, &Tags, Time),
-    ) -> Result<(), String> {
-        let field = &self.field;
-        let Some(value) = fields.get(field) else {
-            return Err(format!("field {field} missing from point cannot aggregate"));
-        };
+        fields: &'a Fields,
+        expected: &mut Option<ValueKind>,
+    ) -> Result<&'a Value, String> {
+        let Self { field, label, .. } = self;
+        let missing = || format!("field {field} missing from point cannot aggregate");
+        let value = fields.get(field).ok_or_else(missing)?;
         let kind = value.kind();
-        let reducing = match reducing {
-            Some(reducing) if reducing.kind == kind => reducing,
-            Some(reducing) => {
-                let expected = reducing.kind;
+        match *expected {
+            Some(expected) if expected == kind => {}
+            Some(expected) => {
                 return Err(format!("field {field} has wrong type: got {kind} exp {expected}"));
             }
-            None => {
-                let Some(reducer) = (self.function.reducer)(kind, &self.numbers) else {
-                    let name = self.function.name;
-                    return Err(format!("cannot apply {name} to {kind} field"));
-                };
-                reducing.insert(Reducing { kind, reducer })
-            }
-        };
-        reducing.reducer.take(Sample { value, time, fields, tags });
-        Ok(())
+            None if self.supports(kind) => *expected = Some(kind),
+            None => return Err(format!("cannot apply {label} to {kind} field")),
+        }
+        Ok(value)
     }
 
-    /// Sends what a result becomes: a point, or a batch of points.
-    fn emit(
-        &self,
-        outcome: Outcome,
-        (name, group, time): (&Str, &Group, Time),
-        nothing: &Str,
-        out: &mut Out<'_, '_>,
-    ) {
-        let (fields, tags, time) = match outcome {
-            Outcome::Whole { value, own } => {
-                let time = own.filter(|_| self.point_times).unwrap_or(time);
-                let fields = Fields::from_unsorted(vec![(self.name.clone(), value)]);
-                (fields, group.tags().clone(), time)
+    fn supports(&self, kind: ValueKind) -> bool {
+        match self.function {
+            Function::Aggregate(Aggregate::Count) => true,
+            Function::Aggregate(Aggregate::First | Aggregate::Last | Aggregate::Distinct)
+            | Function::Running(Running::Elapsed(_)) => {
+                !matches!(kind, ValueKind::Nil | ValueKind::Duration)
             }
-            Outcome::Selected(selected) => {
-                let fields =
-                    selected.fields.without(&self.field).with(self.name.clone(), selected.value);
-                let time = if self.point_times { selected.time } else { time };
-                (fields, selected.tags, time)
-            }
-            Outcome::Many { points, own_times } => {
-                let own_times = own_times || self.point_times;
-                return out.batch(&self.batch(points, own_times, (name, group, time)));
-            }
-        };
-        let point = Point {
-            database: nothing.clone(),
-            retention_policy: nothing.clone(),
-            name: name.clone(),
-            tags,
-            fields,
-            time,
-        };
-        out.point(&Grouped { point: point.into(), group: group.clone() });
+            _ => matches!(kind, ValueKind::Float | ValueKind::Int),
+        }
     }
 
-    fn batch(
-        &self,
-        points: Vec<Picked>,
-        own_times: bool,
-        (name, group, time): (&Str, &Group, Time),
-    ) -> Batch {
-        let points: Vec<BatchPoint> = points
-            .into_iter()
-            .map(|picked| BatchPoint {
-                fields: Fields::from_unsorted(vec![(self.name.clone(), picked.value)]),
-                tags: picked.tags.unwrap_or_else(|| group.tags().clone()),
-                time: if own_times { picked.time } else { time },
-            })
-            .collect();
-        let tmax = points.iter().map(|p| p.time).fold(time, Time::max);
-        Batch { name: name.clone(), group: group.clone(), tmax, points: points.into() }
+    fn output(&self, value: Value) -> Fields {
+        Fields::from_unsorted(vec![(self.name.clone(), value)])
     }
 }
 
-impl Run for Aggregator {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { name, fields, tags, time, .. } = &*point.point;
-        let run = self.groups.entry(&point.group, || OpenAggregate {
-            name: name.clone(),
-            time: *time,
-            reducing: None,
-        });
-        if run.time != *time {
-            let outcome = run.reducing.take().and_then(|r| r.reducer.result());
-            let before = std::mem::replace(&mut run.time, *time);
-            let before_name = std::mem::replace(&mut run.name, name.clone());
-            if let Some(outcome) = outcome {
-                let place = (&before_name, &point.group, before);
-                self.rule.emit(outcome, place, &self.nothing, out);
-            }
-        }
-        if let Err(error) = self.rule.take(&mut run.reducing, (fields, tags, *time)) {
-            out.error(error);
-        }
-    }
-
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let (name, time) = (batch.name.clone(), batch.tmax);
-        let group =
-            self.groups.entry(&batch.group, || OpenAggregate { name, time, reducing: None });
-        // Results have the name of the group's first batch.
-        let name = group.name.clone();
-        let mut reducing = None;
-        for BatchPoint { fields, tags, time } in &*batch.points {
-            if let Err(error) = self.rule.take(&mut reducing, (fields, tags, *time)) {
-                out.error(error);
-            }
-        }
-        let outcome = match reducing {
-            Some(reducing) => reducing.reducer.result(),
-            None => {
-                let empty = self.rule.function.empty.clone();
-                empty.map(|value| Outcome::Whole { value, own: Some(Time(0)) })
-            }
-        };
-        if let Some(outcome) = outcome {
-            let place = (&name, &batch.group, batch.tmax);
-            self.rule.emit(outcome, place, &self.nothing, out);
-        }
-    }
-
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        self.groups.remove(group);
-        out.delete_group(group);
-    }
-
-    fn cardinality(&self) -> usize {
-        self.groups.len()
+/// Adds a number to a sum of the same type. Integers wrap around.
+fn add(sum: &mut Option<Value>, value: &Value) {
+    match (sum, value) {
+        (Some(Value::Float(sum)), Value::Float(value)) => *sum += value,
+        (Some(Value::Int(sum)), Value::Int(value)) => *sum = sum.wrapping_add(*value),
+        // A sum starts at 0, which turns -0 into 0.
+        (sum, Value::Float(value)) => *sum = Some(Value::Float(0.0 + value)),
+        (sum, value) => *sum = Some(value.clone()),
     }
 }
 
-/// A total order of numbers of one kind, NaN last.
-pub(crate) fn total_order(a: &Value, b: &Value) -> std::cmp::Ordering {
+/// `a - b` for numbers of the same type. Integers wrap around.
+fn subtract(a: &Value, b: &Value) -> Option<Value> {
     match (a, b) {
-        (Value::Float(a), Value::Float(b)) if a == b => std::cmp::Ordering::Equal,
-        (Value::Float(a), Value::Float(b)) => a.total_cmp(b),
-        _ => order(a, b).unwrap_or(std::cmp::Ordering::Equal),
+        (Value::Float(a), Value::Float(b)) => Some(Value::Float(a - b)),
+        (Value::Int(a), Value::Int(b)) => Some(Value::Int(a.wrapping_sub(*b))),
+        _ => None,
     }
 }
 
-/// The order of two values of one kind; `None` for NaN and for different kinds.
-pub(crate) fn order(a: &Value, b: &Value) -> Option<std::cmp::Ordering> {
+/// Compares values of the same type. Returns `None` for NaN and for different types.
+fn order(a: &Value, b: &Value) -> Option<Ordering> {
     match (a, b) {
         (Value::Float(a), Value::Float(b)) => a.partial_cmp(b),
         (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
@@ -394,4 +231,12 @@ pub(crate) fn order(a: &Value, b: &Value) -> Option<std::cmp::Ordering> {
         (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
         _ => None,
     }
+}
+
+/// Like [`order`], but total, for sorting.
+fn total_order(a: &Value, b: &Value) -> Ordering {
+    order(a, b).unwrap_or_else(|| match (a, b) {
+        (Value::Float(a), Value::Float(b)) => a.total_cmp(b),
+        _ => Ordering::Equal,
+    })
 }

@@ -1,115 +1,78 @@
-//! `join`: puts data of several inputs at the same time side by side, one point of all their fields.
+//! `join`: merges data from several inputs with the same time into one point with all their fields.
 //!
-//! Per group, messages of equal (rounded) time form *sets* with one place for each input. A set
-//! leaves when it is complete, or as it is when every input has moved past its time: what is missing
-//! is then filled, or the set dropped. So a silent input holds the others back, up to a limit. With
-//! `on`, inputs grouped by more tags meet those grouped by exactly those tags.
+//! Within a group, messages with the same (rounded) time form *sets* with one slot per input. A set is
+//! emitted when it is complete, or when every input has moved past its time. In that case the missing
+//! fields are filled, or the set is dropped. A silent input therefore holds the others back, up to a
+//! limit. With `on`, inputs grouped by more tags are matched with inputs grouped by exactly those tags.
 
 mod matching;
+mod merge;
 mod waiting;
-mod weave;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use model::{Batch, Duration, Group, Point, Str, Time, Value};
-use smallvec::SmallVec;
-use tick::{ArgType, Signature, Value as Argument};
+use model::{Batch, Duration, Group, Str, Time};
+use smallvec::{SmallVec, smallvec};
+use tick::{ArgType, Signature};
 
-use self::matching::{Collected, Matching};
-use self::weave::JoinNode;
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start, prefixes};
-use crate::graph::{Grouped, Message, Out};
+use self::matching::Matching;
+use self::merge::Merger;
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
+use crate::graph::Out;
 use crate::group::Groups;
+use crate::message::{GroupedPoint, Message};
 
-/// Messages a join holds back for a silent input; beyond it the oldest sets of the group that grows
-/// leave as they are, counted as an error.
+/// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete sets,
+/// and an error is counted.
 const MAX_HELD: usize = 1_000_000;
 
-/// `|join(node, …)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::variadic("join", &[], ArgType::Node),
-    label: "join",
-    go_type: "JoinNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[
-        &[
-            Signature::variadic("as", &[], ArgType::String),
-            Signature::variadic("on", &[], ArgType::String),
-            Signature::field("delimiter", ArgType::String),
-            Signature::field("streamName", ArgType::String),
-            Signature::field("tolerance", ArgType::Duration),
-            Signature::field("fill", ArgType::Any),
-            Signature::field("deleteAll", ArgType::Bool),
-        ],
-        QUIET,
-    ],
-    define: |args, _| {
-        Ok(Box::new(Join {
-            inputs: args.len() + 1,
-            names: Vec::new(),
-            on: Vec::new(),
-            delimiter: ".".into(),
-            stream_name: "".into(),
-            tolerance: Duration::default(),
-            fill: None,
-            delete_all: false,
-        }))
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |args| {
+        Ok(Box::new(Join { inputs: args.0.len() + 1, delimiter: ".".into(), ..Join::default() }))
     },
+    ..NodeKind::new(Signature::variadic("join", &[], ArgType::Node), "JoinNode")
 };
 
-#[derive(Clone, Debug)]
+const PROPERTIES: &[Property<Join>] = &[
+    Property::Texts("as", |node| &mut node.names),
+    Property::Texts("on", |node| &mut node.on),
+    Property::Text("delimiter", |node| &mut node.delimiter),
+    Property::Text("streamName", |node| &mut node.stream_name),
+    Property::Duration("tolerance", |node| &mut node.tolerance),
+    Property::Any("fill", |node| &mut node.fill),
+    Property::Bool("deleteAll", |node| &mut node.delete_all),
+];
+
+#[derive(Clone, Default)]
 struct Join {
     inputs: usize,
     names: Vec<Str>,
     on: Vec<Str>,
     delimiter: Str,
-    /// Name of the result; empty: that of the first input present.
+    /// Measurement of the result. If empty, that of the first input present.
     stream_name: Str,
     tolerance: Duration,
-    fill: Option<Argument>,
+    fill: Option<tick::Value>,
     delete_all: bool,
 }
 
-impl Define for Join {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "as" => self.names = args.strs(0),
-            "on" => self.on = args.strs(0),
-            "delimiter" => self.delimiter = args.str(0),
-            "streamName" => self.stream_name = args.str(0),
-            "tolerance" => self.tolerance = args.duration(0),
-            "fill" => self.fill = args.all().first().cloned(),
-            _ => self.delete_all = matches!(args.all(), [Argument::Bool(true)]),
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Join {
     fn validate(&self) -> Result<(), String> {
-        let wanted = (self.inputs, "joined streams");
-        // The original ends its text so.
-        let called = format!("{:?}\t", &*self.delimiter);
-        prefixes::check("join", &self.names, wanted, &self.delimiter, &called)
+        // The original's message ends with a tab.
+        let shown = format!("{:?}\t", &*self.delimiter);
+        prefixes::check(
+            "join",
+            &self.names,
+            (self.inputs, "joined streams"),
+            (&self.delimiter, &shown),
+        )
     }
 
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let fill = match &self.fill {
-            Some(Argument::String(word)) => match &**word {
-                "none" => None,
-                "null" => Some(Value::Nil),
-                other => return Err(format!("unexpected fill option {other}")),
-            },
-            Some(Argument::Int(number)) => Some(Value::Int(*number)),
-            Some(Argument::Float(number)) => Some(Value::Float(*number)),
-            _ => None,
-        };
-        let prefixes = self.names.iter().map(|name| format!("{name}{}", self.delimiter)).collect();
-        Ok(Box::new(Joiner {
-            inputs: self.inputs,
-            tolerance: self.tolerance,
-            delete_all: self.delete_all,
-            node: JoinNode::new(prefixes, fill, self.stream_name.clone(), self.tolerance),
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(JoinNode {
+            join: self.clone(),
+            merger: Merger::new(self)?,
             matching: (!self.on.is_empty()).then(|| Matching::new(&self.on, self.inputs)),
             groups: Groups::default(),
             held: 0,
@@ -117,11 +80,28 @@ impl Define for Join {
     }
 }
 
-/// Messages that belong together, by input.
-pub(crate) struct Set {
-    slots: SmallVec<[Option<Message>; 2]>,
-    /// One of them is partial.
+/// A point or batch that arrived on one input.
+#[derive(Clone)]
+struct Arrival {
+    /// Rounded to the tolerance.
+    time: Time,
+    input: usize,
+    group: Group,
+    message: Message,
     partial: bool,
+}
+
+/// Messages that belong together, by input.
+struct Set {
+    slots: SmallVec<[Option<Message>; 2]>,
+    /// At least one of them is partial.
+    partial: bool,
+}
+
+impl Set {
+    fn len(&self) -> usize {
+        self.slots.iter().flatten().count()
+    }
 }
 
 /// The sets of one time.
@@ -133,178 +113,141 @@ struct TimeSlot {
 
 /// The sets of one group.
 struct Pending {
-    moments: BTreeMap<Time, TimeSlot>,
-    /// By input: the time of its last message, which may be an older one than before.
+    times: BTreeMap<Time, TimeSlot>,
+    /// By input: the time of its last message. It can move backwards.
     heads: SmallVec<[Option<Time>; 2]>,
 }
 
 impl Pending {
     fn new(inputs: usize) -> Self {
-        Self { moments: BTreeMap::new(), heads: SmallVec::from_elem(None, inputs) }
+        Self { times: BTreeMap::new(), heads: smallvec![None; inputs] }
     }
 
     fn insert(&mut self, time: Time, input: usize, message: Message, partial: bool) {
         let inputs = self.heads.len();
-        let moment = self.moments.entry(time).or_insert_with(|| TimeSlot {
-            sets: VecDeque::new(),
-            filled: SmallVec::from_elem(0, inputs),
-        });
-        let at = moment.filled[input];
-        moment.filled[input] += 1;
-        if at == moment.sets.len() {
-            let slots = (0..inputs).map(|_| None).collect();
-            moment.sets.push_back(Set { slots, partial: false });
+        let empty = || TimeSlot { sets: VecDeque::new(), filled: smallvec![0; inputs] };
+        let TimeSlot { sets, filled } = self.times.entry(time).or_insert_with(empty);
+        if filled[input] == sets.len() {
+            sets.push_back(Set { slots: smallvec![None; inputs], partial: false });
         }
-        let set = &mut moment.sets[at];
+        let set = &mut sets[filled[input]];
         set.slots[input] = Some(message);
         set.partial |= partial;
-        self.advance(input, time);
-    }
-
-    fn advance(&mut self, input: usize, time: Time) {
+        filled[input] += 1;
         self.heads[input] = Some(time);
     }
 
-    /// The next set that may leave: of the oldest time a complete one, or any when every input has
-    /// moved past that time. The second says whether a later time may follow.
-    fn next(&mut self, anyway: bool) -> Option<(Time, Set, bool)> {
-        let mut oldest = self.moments.first_entry()?;
+    /// Takes the oldest set if it is complete, if every input has moved past its time, or if `force`.
+    /// The flag is true if the caller should go on to the next set.
+    fn pop(&mut self, force: bool) -> Option<(Time, Set, bool)> {
+        let mut oldest = self.times.first_entry()?;
         let time = *oldest.key();
-        let passed = anyway || self.heads.iter().all(|head| *head > Some(time));
-        let moment = oldest.get_mut();
-        let is_complete = |set: &Set| set.slots.iter().all(Option::is_some);
-        if !passed && !moment.sets.front().is_some_and(is_complete) {
-            return None;
-        }
-        let set = moment.sets.pop_front()?;
-        for filled in &mut moment.filled {
-            *filled = filled.saturating_sub(1);
-        }
-        let goes_on = passed || !moment.sets.is_empty();
-        if moment.sets.is_empty() {
+        let passed = force || self.heads.iter().all(|head| *head > Some(time));
+        let TimeSlot { sets, filled } = oldest.get_mut();
+        let set = sets.pop_front_if(|set| passed || set.len() == set.slots.len())?;
+        filled.iter_mut().for_each(|filled| *filled = filled.saturating_sub(1));
+        let has_more = !sets.is_empty();
+        if !has_more {
             oldest.remove();
         }
-        Some((time, set, goes_on))
+        Some((time, set, passed || has_more))
     }
 }
 
-struct Joiner {
-    inputs: usize,
-    tolerance: Duration,
-    delete_all: bool,
-    node: JoinNode,
+struct JoinNode {
+    join: Join,
+    merger: Merger,
     matching: Option<Matching>,
     groups: Groups<Pending>,
     held: usize,
 }
 
-/// Messages in a set.
-fn weight(set: &Set) -> usize {
-    set.slots.iter().flatten().count()
-}
-
-impl Joiner {
-    fn take(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_, '_>) {
-        let (input, partial) = (out.input(), out.is_partial());
-        let time = time.round(self.tolerance);
-        let collected = Collected { time, input, group: group.clone(), message, partial };
-        match &mut self.matching {
-            None => self.collect(collected, out),
+impl JoinNode {
+    fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
+        let (time, group) = (time.round(self.join.tolerance), group.clone());
+        let arrival =
+            Arrival { time, input: out.input(), group, message, partial: out.is_partial() };
+        match self.matching.as_mut() {
+            None => self.insert(arrival, out),
             Some(matching) => {
-                for collected in matching.take(collected) {
-                    self.collect(collected, out);
-                }
+                matching.receive(arrival).into_iter().for_each(|it| self.insert(it, out));
             }
         }
     }
 
-    fn collect(&mut self, collected: Collected, out: &mut Out<'_, '_>) {
-        let Collected { time, input, group, message, partial } = collected;
-        let inputs = self.inputs;
-        if input >= inputs {
-            return;
-        }
-        self.groups.entry(&group, || Pending::new(inputs)).insert(time, input, message, partial);
+    fn insert(&mut self, arrival: Arrival, out: &mut Out<'_>) {
+        let Arrival { time, input, group, message, partial } = arrival;
+        let pending = self.groups.entry(&group, || Pending::new(self.join.inputs));
+        pending.insert(time, input, message, partial);
         self.held += 1;
-        self.release(&group, out);
+        self.emit_ready(&group, out);
     }
 
-    /// Lets go what may leave of a group.
-    fn release(&mut self, group: &Group, out: &mut Out<'_, '_>) {
+    fn emit_ready(&mut self, group: &Group, out: &mut Out<'_>) {
         let Some(pending) = self.groups.get_mut(group) else { return };
-        let anyway = self.held > MAX_HELD;
-        if anyway {
-            out.error(format_args!("an input is silent: held back {MAX_HELD} messages of others"));
+        let force = self.held > MAX_HELD;
+        if force {
+            out.error(format_args!("an input is silent: {MAX_HELD} messages are waiting for it"));
         }
-        while let Some((time, set, goes_on)) = pending.next(anyway) {
-            self.held -= weight(&set);
-            if let Some(message) = self.node.weave(&set, time, group) {
-                out.held(&message, set.partial);
-            }
-            if !goes_on {
+        while let Some((time, set, go_on)) = pending.pop(force) {
+            self.held -= set.len();
+            self.merger.emit(&set, time, group, out);
+            if !go_on {
                 break;
             }
         }
     }
 }
 
-impl Run for Joiner {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { name, tags, time, .. } = &*point.point;
-        if out.is_ahead(*time) {
-            return out.left_out(name, tags, *time);
+impl RunningNode for JoinNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let time = point.point.time;
+        if out.is_ahead(time) {
+            return out.report_ahead(&point.point.name, &point.point.tags, time);
         }
-        self.take(&point.group, *time, Message::Point(point.clone()), out);
+        self.receive(&point.group, time, Message::Point(point.clone()), out);
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         if out.is_ahead(batch.tmax) {
-            return out.left_out(&batch.name, batch.group.tags(), batch.tmax);
+            return out.report_ahead(&batch.name, batch.group.tags(), batch.tmax);
         }
-        self.take(&batch.group, batch.tmax, Message::Batch(batch.clone()), out);
+        self.receive(&batch.group, batch.tmax, Message::Batch(batch.clone()), out);
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
-        let input = out.input();
-        let key = time.round(self.tolerance);
-        if let Some(matching) = &mut self.matching {
-            for collected in matching.advance(group, input, key) {
-                self.collect(collected, out);
-            }
-        }
-        let inputs = self.inputs;
-        if input < inputs {
-            self.groups.entry(group, || Pending::new(inputs)).advance(input, key);
-            self.release(group, out);
-        }
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        let (input, rounded) = (out.input(), time.round(self.join.tolerance));
+        let released = self.matching.as_mut().map(|it| it.advance(group, input, rounded));
+        released.into_iter().flatten().for_each(|arrival| self.insert(arrival, out));
+        self.groups.entry(group, || Pending::new(self.join.inputs)).heads[input] = Some(rounded);
+        self.emit_ready(group, out);
         out.barrier(group, time);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         if let Some(pending) = self.groups.remove(group) {
-            let sets = pending.moments.values().flat_map(|moment| &moment.sets);
-            self.held -= sets.map(weight).sum::<usize>();
+            self.held -=
+                pending.times.values().flat_map(|it| &it.sets).map(Set::len).sum::<usize>();
         }
         if let Some(matching) = &mut self.matching {
-            matching.delete(group, self.delete_all);
+            matching.delete(group, self.join.delete_all);
         }
         out.delete_group(group);
     }
 
-    fn finish(&mut self, out: &mut Out<'_, '_>) {
-        for collected in self.matching.as_mut().map(Matching::finish).unwrap_or_default() {
-            self.collect(collected, out);
-        }
+    fn finish(&mut self, out: &mut Out<'_>) {
+        let unmatched = self.matching.as_mut().map(Matching::finish);
+        unmatched.into_iter().flatten().for_each(|arrival| self.insert(arrival, out));
         let mut rest = Vec::new();
-        for (group, mut pending) in self.groups.take() {
-            while let Some((time, set, _)) = pending.next(true) {
-                rest.push((time, group.clone(), set));
-            }
+        for (group, pending) in self.groups.take() {
+            rest.extend(
+                pending.times.into_iter().map(|(time, slot)| (time, group.clone(), slot.sets)),
+            );
         }
         rest.sort_by_key(|(time, ..)| *time);
-        for (time, group, set) in rest {
-            if let Some(message) = self.node.weave(&set, time, &group) {
-                out.held(&message, set.partial);
+        for (time, group, sets) in rest {
+            for set in &sets {
+                self.merger.emit(set, time, &group, out);
             }
         }
         self.held = 0;

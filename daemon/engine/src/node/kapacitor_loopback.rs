@@ -1,129 +1,87 @@
-//! `kapacitorLoopback`: writes data back into this member, as if it had been written to a database.
+//! `kapacitorLoopback`: writes data back to this member, as if it had been written to a database.
 //!
-//! A task that would feed itself is refused at its start; loops over several tasks are not seen.
+//! A task that would feed itself fails to start. Loops through several tasks are not detected.
 
 use std::sync::Arc;
 
-use model::{Batch, BatchPoint, Fields, Point, Str, Tags, Time};
-use tick::{ArgType, Signature};
+use model::{Batch, Point, Str};
+use tick::Signature;
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
+use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
 use crate::effect::Effect;
-use crate::graph::{Grouped, Out};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, PointView, views, with_tags};
 
-/// `|kapacitorLoopback()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("kapacitorLoopback", &[]),
+pub(super) static KIND: NodeKind = NodeKind {
     label: "kapacitor_loopback",
-    go_type: "KapacitorLoopbackNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Nothing,
-    properties: &[
-        &[
-            Signature::field("database", ArgType::String),
-            Signature::field("retentionPolicy", ArgType::String),
-            Signature::field("measurement", ArgType::String),
-            Signature::method("tag", &[ArgType::String, ArgType::String]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| {
-        let nothing = Str::from("");
-        Ok(Box::new(Loopback {
-            database: nothing.clone(),
-            retention_policy: nothing.clone(),
-            measurement: nothing,
-            tags: Vec::new(),
-        }))
-    },
+    provides: Provides::Nothing,
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Loopback::default())),
+    ..NodeKind::new(Signature::method("kapacitorLoopback", &[]), "KapacitorLoopbackNode")
 };
 
-#[derive(Clone, Debug)]
+const PROPERTIES: &[Property<Loopback>] = &[
+    Property::Text("database", |node| &mut node.database),
+    Property::Text("retentionPolicy", |node| &mut node.retention_policy),
+    Property::Text("measurement", |node| &mut node.measurement),
+    Property::Pair("tag", |node| &mut node.tags),
+];
+
+#[derive(Clone, Default)]
 struct Loopback {
     database: Str,
     retention_policy: Str,
-    /// Empty: the name of the data.
+    /// If empty, points keep their measurement.
     measurement: Str,
-    /// Set on every point.
     tags: Vec<(Str, Str)>,
 }
 
-impl Define for Loopback {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "database" => self.database = args.str(0),
-            "retentionPolicy" => self.retention_policy = args.str(0),
-            "measurement" => self.measurement = args.str(0),
-            _ => self.tags.push((args.str(0), args.str(1))),
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Loopback {
     fn validate(&self) -> Result<(), String> {
-        if self.database.is_empty() {
-            return Err("must specify a database".to_owned());
-        }
-        if self.retention_policy.is_empty() {
-            return Err("must specify a retention policy".to_owned());
-        }
-        Ok(())
+        ensure(!self.database.is_empty(), "must specify a database")?;
+        ensure(!self.retention_policy.is_empty(), "must specify a retention policy")
     }
 
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let (database, policy) = (&self.database, &self.retention_policy);
-        if start.settings.dbrps.iter().any(|(db, rp)| db == database && rp == policy) {
-            return Err(format!("loop detected on dbrp: {database:?}.{policy:?}"));
-        }
-        Ok(Box::new(LoopbackNode { rule: self.clone(), written: 0 }))
+        let is_loop = start.settings.dbrps.iter().any(|(db, rp)| db == database && rp == policy);
+        ensure(!is_loop, format!("loop detected on dbrp: {database:?}.{policy:?}"))?;
+        Ok(Box::new(LoopbackNode { definition: self.clone(), written: 0 }))
     }
 }
 
 struct LoopbackNode {
-    rule: Loopback,
+    definition: Loopback,
     written: i64,
 }
 
-impl Loopback {
-    fn point(&self, name: &Str, tags: &Tags, fields: &Fields, time: Time) -> Arc<Point> {
-        let name = if self.measurement.is_empty() { name } else { &self.measurement };
-        let set = |tags: Tags, (key, text): &(Str, Str)| tags.with(key.clone(), text.clone());
-        Arc::new(Point {
-            database: self.database.clone(),
-            retention_policy: self.retention_policy.clone(),
-            name: name.clone(),
-            tags: self.tags.iter().fold(tags.clone(), set),
-            fields: fields.clone(),
-            time,
-        })
-    }
-}
-
 impl LoopbackNode {
-    fn write(&mut self, points: Vec<Arc<Point>>, out: &mut Out<'_, '_>) {
-        if points.is_empty() {
-            return;
+    fn write<'a>(&mut self, points: impl Iterator<Item = PointView<'a>>, out: &mut Out<'_>) {
+        let Loopback { database, retention_policy, measurement, tags } = &self.definition;
+        let convert = |point: PointView<'_>| Point {
+            database: database.clone(),
+            retention_policy: retention_policy.clone(),
+            name: if measurement.is_empty() { point.name } else { measurement }.clone(),
+            tags: with_tags(point.tags, tags),
+            fields: point.fields.clone(),
+            time: point.time,
+        };
+        let points: Vec<_> = points.map(convert).map(Arc::new).collect();
+        if !points.is_empty() {
+            self.written += points.len() as i64;
+            let (database, retention_policy) = (database.clone(), retention_policy.clone());
+            out.effect(Effect::Loopback { database, retention_policy, points });
         }
-        self.written += points.len() as i64;
-        out.effect(Effect::Loopback {
-            database: self.rule.database.clone(),
-            retention_policy: self.rule.retention_policy.clone(),
-            points,
-        });
     }
 }
 
-impl Run for LoopbackNode {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { name, tags, fields, time, .. } = &*point.point;
-        let point = self.rule.point(name, tags, fields, *time);
-        self.write(vec![point], out);
+impl RunningNode for LoopbackNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        self.write(std::iter::once(point.view()), out);
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let point = |p: &BatchPoint| self.rule.point(&batch.name, &p.tags, &p.fields, p.time);
-        let points = batch.points.iter().map(point).collect();
-        self.write(points, out);
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        self.write(views(batch), out);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

@@ -1,47 +1,36 @@
-//! The prefixes that `join` and `combine` put before names: `.as('l', 'r')`.
+//! The prefixes that `join` and `combine` add to names: `.as('l', 'r')`.
 
 use model::Str;
 
-/// Longest prefix, with the delimiter: each field of each result has a copy.
-pub(crate) const MAX_PREFIX: usize = 1_000;
+use super::ensure;
 
-/// Checks what a node's `.as()` says: one prefix for each of what is `wanted`, by number and name, and none
-/// with the `delimiter` in it, which errors call `called`.
-pub(crate) fn check(
+/// Maximum length of a prefix with its delimiter, in bytes. Every field of every result has a copy.
+pub(super) const MAX_PREFIX: usize = 1_000;
+
+/// Checks the arguments of `.as()`, with the original's messages. There must be `count` of them, one for
+/// each of `what`, and none may contain the `delimiter`, which errors show as `shown`.
+pub(super) fn check(
     node: &str,
     names: &[Str],
-    wanted: (usize, &str),
-    delimiter: &str,
-    called: &str,
+    (count, what): (usize, &str),
+    (delimiter, shown): (&str, &str),
 ) -> Result<(), String> {
-    if names.is_empty() {
-        return Err(format!(
-            "a call to {node}.as() is required to specify the output stream prefixes."
-        ));
-    }
-    let (wanted, what) = wanted;
-    if names.len() != wanted {
-        return Err(format!(
-            "number of prefixes specified by {node}.as() must match the number of {what}"
-        ));
-    }
+    let error = format!("a call to {node}.as() is required to specify the output stream prefixes.");
+    ensure(!names.is_empty(), error)?;
+    let error =
+        format!("number of prefixes specified by {node}.as() must match the number of {what}");
+    ensure(names.len() == count, error)?;
     for (i, name) in names.iter().enumerate() {
-        if name.is_empty() {
-            return Err(format!(
-                "must provide a prefix name for the {node} node, see .as() property method"
-            ));
-        }
-        if !delimiter.is_empty() && name.contains(delimiter) {
-            return Err(format!(
-                "cannot use name {name} as field prefix, it contains the delimiter {called}"
-            ));
-        }
-        if name.len() + delimiter.len() > MAX_PREFIX {
-            return Err(format!("a prefix of the {node} node is longer than {MAX_PREFIX} bytes"));
-        }
-        if names[..i].contains(name) {
-            return Err("cannot use the same prefix name see .as() property method".to_owned());
-        }
+        let error =
+            format!("must provide a prefix name for the {node} node, see .as() property method");
+        ensure(!name.is_empty(), error)?;
+        let error =
+            format!("cannot use name {name} as field prefix, it contains the delimiter {shown}");
+        ensure(delimiter.is_empty() || !name.contains(delimiter), error)?;
+        let error = format!("a prefix of the {node} node is longer than {MAX_PREFIX} bytes");
+        ensure(name.len() + delimiter.len() <= MAX_PREFIX, error)?;
+        let error = "cannot use the same prefix name see .as() property method";
+        ensure(!names[..i].contains(name), error)?;
     }
     Ok(())
 }

@@ -1,54 +1,46 @@
-//! `shift`: moves the times of points, and of batches, by a duration. Barriers are not moved.
+//! `shift`: moves the times of points and batches by a duration. Barriers are not moved.
 
-use model::{Batch, BatchPoint, Duration, Point};
+use model::{Batch, BatchPoint, Duration};
 use tick::{ArgType, Signature};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{NodeDefinition, NodeKind, RunningNode, StartContext, ensure};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, PointView, map_points};
 
-/// `|shift(5m)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("shift", &[ArgType::Duration]),
-    label: "shift",
-    go_type: "ShiftNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[QUIET],
-    define: |args, _| Ok(Box::new(Shift { by: args.duration(0) })),
+pub(super) static KIND: NodeKind = NodeKind {
+    define: |args| Ok(Box::new(Shift { by: args.duration(0) })),
+    ..NodeKind::new(Signature::method("shift", &[ArgType::Duration]), "ShiftNode")
 };
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 struct Shift {
     by: Duration,
 }
 
-impl Define for Shift {
-    fn set(&mut self, _: Option<usize>, _: &str, _: &Args<'_>) -> Result<Returned, String> {
-        Ok(Returned::Same)
-    }
-
-    fn leads(&self) -> Duration {
+impl NodeDefinition for Shift {
+    fn lead(&self) -> Duration {
         Duration(self.by.0.max(0))
     }
 
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        if self.by.0 == 0 {
-            return Err("invalid shift value: must be non zero duration".to_owned());
-        }
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        ensure(self.by.0 != 0, "invalid shift value: must be non zero duration")?;
         Ok(Box::new(*self))
     }
 }
 
-impl Run for Shift {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let time = point.point.time.plus(self.by);
-        out.point(&point.with(Point { time, ..(*point.point).clone() }));
+impl Shift {
+    fn shift(self, point: PointView<'_>) -> BatchPoint {
+        BatchPoint { time: point.time.plus(self.by), ..point.to_batch_point() }
+    }
+}
+
+impl RunningNode for Shift {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        out.point(&point.with(self.shift(point.view())));
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let moved = |p: &BatchPoint| BatchPoint { time: p.time.plus(self.by), ..p.clone() };
-        let points = batch.points.iter().map(moved).collect();
-        out.batch(&Batch { tmax: batch.tmax.plus(self.by), points, ..batch.clone() });
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let tmax = batch.tmax.plus(self.by);
+        out.batch(&Batch { tmax, ..map_points(batch, |point| self.shift(point)) });
     }
 }

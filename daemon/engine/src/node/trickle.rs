@@ -1,56 +1,30 @@
-//! `trickle`: turns batches into their points, in order.
+//! `trickle`: emits the points of each batch as a stream, in order.
 
-use model::{Batch, Point, Str};
+use model::Batch;
 use tick::Signature;
 
-use super::{Args, Define, Edge, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{Edge, NodeDefinition, NodeKind, Provides, RunningNode, StartContext};
+use crate::graph::Out;
 
-/// `|trickle()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("trickle", &[]),
-    label: "trickle",
-    go_type: "TrickleNode",
-    place: Place::Anywhere,
+pub(super) static KIND: NodeKind = NodeKind {
     wants: Some(Edge::Batch),
-    gives: Gives::Always(Edge::Stream),
-    properties: &[QUIET],
-    define: |_, _| Ok(Box::new(Trickle)),
+    provides: Provides::Always(Edge::Stream),
+    define: |_| Ok(Box::new(Trickle)),
+    ..NodeKind::new(Signature::method("trickle", &[]), "TrickleNode")
 };
 
-#[derive(Clone, Copy, Debug)]
 struct Trickle;
 
-impl Define for Trickle {
-    fn set(&mut self, _: Option<usize>, _: &str, _: &Args<'_>) -> Result<Returned, String> {
-        Ok(Returned::Same)
-    }
-
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        Ok(Box::new(Trickler { nothing: "".into() }))
+impl NodeDefinition for Trickle {
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(Self))
     }
 }
 
-struct Trickler {
-    nothing: Str,
-}
-
-impl Run for Trickler {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        out.point(point);
-    }
-
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
+impl RunningNode for Trickle {
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         for point in &*batch.points {
-            let point = Point {
-                database: self.nothing.clone(),
-                retention_policy: self.nothing.clone(),
-                name: batch.name.clone(),
-                tags: point.tags.clone(),
-                fields: point.fields.clone(),
-                time: point.time,
-            };
-            out.point(&Grouped { point: point.into(), group: batch.group.clone() });
+            out.point(&out.new_point(&batch.name, &batch.group, point.clone()));
         }
     }
 }

@@ -1,123 +1,93 @@
-//! `@name()`: a user-defined function. The node hands what it gets to its agent, and to its children
-//! what the agent gives back, whenever that comes.
+//! `@name()`: a user-defined function. The node sends its input to an agent, and emits the agent's
+//! output whenever it arrives.
 //!
-//! Barriers and deleted groups end here: they say nothing about data that the agent still holds.
+//! Barriers and group deletions are not forwarded: they do not cover data that the agent still holds.
 
-use std::sync::Arc;
-
-use model::{Batch, Group, Str, Time};
+use model::{Batch, Duration, Group, Str, Time};
 use tick::Signature;
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
+use super::{NodeDefinition, NodeKind, Placement, RunningNode, StartContext, ensure};
 use crate::effect::Effect;
-use crate::graph::{Grouped, Message, Out};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, Message};
 use crate::udf::{Data, FromAgent, Function, OptionType, OptionValue, SetOption, ToAgent};
 
-/// `@name()`; name, edges and options are those of the function.
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("@name", &[]),
+/// The name, edges and options of such a node come from its function.
+pub(crate) static KIND: NodeKind = NodeKind {
     label: "udf",
-    go_type: "UDFNode",
-    place: Place::Dynamic,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[QUIET],
-    define: |_, _| Err("is called by the name of a function".to_owned()),
+    placement: Placement::On(&[]),
+    ..NodeKind::new(Signature::method("@name", &[]), "UDFNode")
 };
 
-/// A call of a function.
-#[derive(Clone, Debug)]
-pub(crate) struct Call {
-    name: Str,
-    function: Function,
-    options: Vec<SetOption>,
+pub(crate) struct UdfCall {
+    pub(crate) name: Str,
+    pub(crate) function: Function,
+    pub(crate) options: Vec<SetOption>,
 }
 
-impl Call {
-    /// Without options yet.
-    pub(crate) fn new(name: Str, function: Function) -> Self {
-        Self { name, function, options: Vec::new() }
-    }
-}
-
-impl Define for Call {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        let Some((name, types)) = self.function.options.get_key_value(name) else {
-            return Err(format!("no option {name:?}"));
-        };
+impl UdfCall {
+    /// Checks the arguments against the types that the agent declared, and adds the option.
+    pub(crate) fn set_option(&mut self, name: &str, args: &[tick::Value]) -> Result<(), String> {
+        let types = self.function.options.get(name).ok_or(format!("no option {name:?}"))?;
         let (got, expected) = (args.len(), types.len());
-        if got != expected {
-            return Err(format!(
-                "unexpected number of args to {name}, got {got} expected {expected}"
-            ));
-        }
-        let take = |(value, expected): (&tick::Value, &OptionType)| {
-            let taken = OptionValue::of(value);
-            let got = match &taken {
-                Some(value) if value.kind() == *expected => return Ok(value.clone()),
+        let error = format!("unexpected number of args to {name}, got {got} expected {expected}");
+        ensure(got == expected, error)?;
+        let convert = |(value, expected): (&tick::Value, &OptionType)| {
+            let got = match OptionValue::of(value) {
+                Some(value) if value.kind() == *expected => return Ok(value),
                 Some(value) => value.kind().to_string(),
                 None => value.type_name().to_owned(),
             };
             Err(format!("unexpected arg to {name}, got {got} expected {expected}"))
         };
-        let values = args.all().iter().zip(types).map(take).collect::<Result<_, _>>()?;
-        self.options.push((name.clone(), values));
-        Ok(Returned::Same)
+        let values = args.iter().zip(types).map(convert).collect::<Result<_, _>>()?;
+        self.options.push((name.into(), values));
+        Ok(())
+    }
+}
+
+impl NodeDefinition for UdfCall {
+    fn lead(&self) -> Duration {
+        // The function may forecast.
+        Duration(i64::MAX)
     }
 
-    fn has_option(&self, name: &str) -> bool {
-        self.function.options.contains_key(name)
-    }
-
-    fn agent(&self) -> Option<(&Str, &[SetOption])> {
-        Some((&self.name, &self.options))
-    }
-
-    fn leads(&self) -> model::Duration {
-        // It may forecast.
-        model::Duration(i64::MAX)
-    }
-
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let node = start.name.clone();
-        Ok(Box::new(UdfNode { node, is_partial: false, is_open: true, restarts: 0 }))
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        Ok(Box::new(UdfNode { is_partial: false, is_open: true, restarts: 0 }))
     }
 }
 
 struct UdfNode {
-    node: Str,
-    /// What was given last followed from a window that was not full: what comes back counts alike.
+    /// The last input was partial, so the agent's output is treated as partial too.
     is_partial: bool,
-    /// The agent may still give something back.
     is_open: bool,
     restarts: i64,
 }
 
 impl UdfNode {
-    fn give(&mut self, message: ToAgent, out: &mut Out<'_, '_>) {
+    fn send(&mut self, message: ToAgent, out: &mut Out<'_>) {
         self.is_partial = out.is_partial();
-        out.effect(Effect::Agent { node: self.node.clone(), message });
+        out.effect(Effect::Agent { node: out.name(), message });
     }
 }
 
-impl Run for UdfNode {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let data = Data::Point(Arc::clone(&point.point), point.group.clone());
-        self.give(ToAgent::Data(data), out);
+impl RunningNode for UdfNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        self.send(ToAgent::Data(Data::Point(point.point.clone(), point.group.clone())), out);
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        self.give(ToAgent::Data(Data::Batch(batch.clone())), out);
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        self.send(ToAgent::Data(Data::Batch(batch.clone())), out);
     }
 
-    fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_, '_>) {}
+    fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_>) {}
 
-    fn delete_group(&mut self, _: &Group, _: &mut Out<'_, '_>) {}
+    fn delete_group(&mut self, _: &Group, _: &mut Out<'_>) {}
 
-    fn hear(&mut self, message: FromAgent, out: &mut Out<'_, '_>) {
+    fn agent_message(&mut self, message: FromAgent, out: &mut Out<'_>) {
         match message {
             FromAgent::Data(Data::Point(point, group)) => {
-                out.held(&Message::Point(Grouped { point, group }), self.is_partial);
+                out.held(&Message::Point(GroupedPoint { point, group }), self.is_partial);
             }
             FromAgent::Data(Data::Batch(batch)) => {
                 out.held(&Message::Batch(batch), self.is_partial);
@@ -134,8 +104,8 @@ impl Run for UdfNode {
         self.is_open
     }
 
-    fn finish(&mut self, out: &mut Out<'_, '_>) {
-        self.give(ToAgent::End, out);
+    fn finish(&mut self, out: &mut Out<'_>) {
+        self.send(ToAgent::End, out);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

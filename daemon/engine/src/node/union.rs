@@ -1,165 +1,130 @@
-//! `union`: one stream of several, merged by time.
+//! `union`: merges several inputs in order of time.
 //!
-//! A message leaves when every input has brought something and none can bring anything older: its
-//! time is at most the time of the next message of each input, or of the last one seen where none
-//! waits. So a silent input holds the others back, up to a limit. Of equal times the arguments of the
-//! call come first, then the node before the `|`. Late points leave at once, and so do those that are too far
-//! ahead of the clock to wait for.
+//! A message is emitted once every input has sent something and none can send anything older. That is,
+//! its time is no later than each input's next queued message, or its last one if none is queued. A
+//! silent input therefore holds the others back, up to a limit. At equal times, the arguments of the call
+//! come first, then the node before the `|`. Late points are emitted at once, and so are points too far
+//! ahead of the clock.
 
 use std::collections::VecDeque;
 
-use model::{Batch, Dimensions, Group, Point, Str, Time};
+use model::{Batch, Group, Point, Str, Time};
 use tick::{ArgType, Signature};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Message, Out};
+use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
+use crate::graph::Out;
+use crate::message::{GroupedPoint, Message};
 
-/// Messages a union holds back for a silent input; beyond it the oldest leaves, counted as an error.
+/// Messages held back for a silent input. Beyond this, the oldest is emitted and an error is counted.
 const MAX_HELD: usize = 1_000_000;
 
-/// `|union(node, …)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::variadic("union", &[], ArgType::Node),
-    label: "union",
-    go_type: "UnionNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[&[Signature::field("rename", ArgType::String)], QUIET],
-    define: |args, _| Ok(Box::new(Union { inputs: args.len() + 1, rename: "".into() })),
+pub(super) static KIND: NodeKind = NodeKind {
+    properties: &PROPERTIES,
+    define: |args| Ok(Box::new(Union { inputs: args.0.len() + 1, rename: Str::default() })),
+    ..NodeKind::new(Signature::variadic("union", &[], ArgType::Node), "UnionNode")
 };
 
-#[derive(Clone, Debug)]
+const PROPERTIES: &[Property<Union>] = &[Property::Text("rename", |node| &mut node.rename)];
+
 struct Union {
     inputs: usize,
-    /// New name of all data; empty keeps the names.
+    /// The new measurement of all data; empty keeps the names.
     rename: Str,
 }
 
-impl Define for Union {
-    fn set(&mut self, _: Option<usize>, _: &str, args: &Args<'_>) -> Result<Returned, String> {
-        self.rename = args.str(0);
-        Ok(Returned::Same)
-    }
-
-    fn start(&self, _: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let inputs = (0..self.inputs).map(|_| Input::default()).collect();
-        Ok(Box::new(Merger { rename: self.rename.clone(), inputs, held: 0 }))
+impl NodeDefinition for Union {
+    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let inputs = vec![Input::default(); self.inputs];
+        Ok(Box::new(UnionNode { rename: self.rename.clone(), inputs, held: 0 }))
     }
 }
 
-/// What an input has brought.
-#[derive(Default)]
-struct Input {
-    /// Messages that wait, with their times and whether they are partial.
-    waiting: VecDeque<(Time, Message, bool)>,
-    /// Time of the next message, or of the last one that was the next.
-    mark: Option<Time>,
-}
-
-struct Merger {
+struct UnionNode {
     rename: Str,
     inputs: Vec<Input>,
     held: usize,
 }
 
-impl Merger {
-    fn take(&mut self, time: Time, message: Message, out: &mut Out<'_, '_>) {
-        let partial = out.is_partial();
+#[derive(Clone, Default)]
+struct Input {
+    /// Messages with their times and `partial` flags.
+    queue: VecDeque<(Time, Message, bool)>,
+    /// Time of the message that is, or last was, at the front of the queue.
+    mark: Option<Time>,
+}
+
+impl UnionNode {
+    fn receive(&mut self, time: Time, message: Message, out: &mut Out<'_>) {
         if out.is_ahead(time) {
-            return out.held(&message, partial);
+            return out.held(&message, out.is_partial());
         }
-        let Some(input) = self.inputs.get_mut(out.input()) else { return };
-        input.waiting.push_back((time, message, partial));
+        self.inputs[out.input()].queue.push_back((time, message, out.is_partial()));
         self.held += 1;
-        while let Some(mark) = self.mark(false) {
-            if self.emit(mark, out) == 0 || self.held == 0 {
-                break;
-            }
-        }
-        if self.held > MAX_HELD
-            && let Some(mark) = self.mark(true)
-        {
-            out.error(format_args!("an input is silent: held back {MAX_HELD} messages of others"));
-            self.emit(mark, out);
+        while self.emit(false, out) {}
+        if self.held > MAX_HELD {
+            out.error(format_args!("an input is silent: {MAX_HELD} messages are waiting for it"));
+            self.emit(true, out);
         }
     }
 
-    /// Up to which time messages may leave. `anyway`: inputs where none waits do not count.
-    fn mark(&mut self, anyway: bool) -> Option<Time> {
-        let mut least: Option<Time> = None;
-        for input in &mut self.inputs {
-            match input.waiting.front() {
-                Some((time, ..)) => input.mark = Some(*time),
-                None if anyway => continue,
-                None => {}
-            }
-            let mark = input.mark?;
-            least = Some(least.map_or(mark, |least| least.min(mark)));
+    /// The time up to which messages can be emitted. `force` ignores inputs with an empty queue.
+    fn watermark(&mut self, force: bool) -> Option<Time> {
+        let mut least = Time(i64::MAX);
+        for input in self.inputs.iter_mut().filter(|input| !force || !input.queue.is_empty()) {
+            input.mark = input.queue.front().map(|(time, ..)| *time).or(input.mark);
+            least = least.min(input.mark?);
         }
-        least
+        Some(least)
     }
 
-    /// Lets go what is not after `mark`; gives how many messages that was.
-    fn emit(&mut self, mark: Time, out: &mut Out<'_, '_>) -> usize {
+    /// Emits the messages up to the watermark. Returns false if there were none.
+    fn emit(&mut self, force: bool, out: &mut Out<'_>) -> bool {
+        let Some(mark) = self.watermark(force) else { return false };
         let before = self.held;
-        let order = (1..self.inputs.len()).chain([0]);
-        for at in order {
-            while let Some((time, ..)) = self.inputs[at].waiting.front()
-                && *time <= mark
-                && let Some((_, message, partial)) = self.inputs[at].waiting.pop_front()
-            {
+        for input in (1..self.inputs.len()).chain([0]) {
+            let queue = &mut self.inputs[input].queue;
+            while let Some((_, message, partial)) = queue.pop_front_if(|(time, ..)| *time <= mark) {
                 self.held -= 1;
                 out.held(&message, partial);
             }
         }
-        before - self.held
+        self.held < before
     }
 
-    /// The group of renamed data.
+    /// The group after renaming.
     fn group(&self, group: &Group) -> Group {
         if group.name().is_none() || self.rename.is_empty() {
             return group.clone();
         }
-        let Dimensions { by_name, tags } = group.dimensions().clone();
-        Group::of(&Dimensions { by_name, tags }, &self.rename, group.tags())
+        Group::of(group.dimensions(), &self.rename, group.tags())
     }
 }
 
-impl Run for Merger {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let time = point.point.time;
-        let point = if self.rename.is_empty() {
-            point.clone()
-        } else {
-            let renamed = Point { name: self.rename.clone(), ..(*point.point).clone() };
-            Grouped { point: renamed.into(), group: self.group(&point.group) }
-        };
-        self.take(time, Message::Point(point), out);
-    }
-
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let mut batch = batch.clone();
+impl RunningNode for UnionNode {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let mut point =
+            GroupedPoint { point: point.point.clone(), group: self.group(&point.group) };
         if !self.rename.is_empty() {
-            batch.group = self.group(&batch.group);
-            batch.name = self.rename.clone();
+            point.point = Point { name: self.rename.clone(), ..(*point.point).clone() }.into();
         }
-        self.take(batch.tmax, Message::Batch(batch), out);
+        self.receive(point.point.time, Message::Point(point), out);
     }
 
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
-        let group = self.group(group);
-        self.take(time, Message::Barrier(group, time), out);
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let name = if self.rename.is_empty() { &batch.name } else { &self.rename }.clone();
+        let batch = Batch { name, group: self.group(&batch.group), ..batch.clone() };
+        self.receive(batch.tmax, Message::Batch(batch), out);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        let group = self.group(group);
-        out.delete_group(&group);
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
+        self.receive(time, Message::Barrier(self.group(group), time), out);
     }
 
-    fn finish(&mut self, out: &mut Out<'_, '_>) {
-        while let Some(mark) = self.mark(true) {
-            self.emit(mark, out);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        out.delete_group(&self.group(group));
+    }
+
+    fn finish(&mut self, out: &mut Out<'_>) {
+        while self.emit(true, out) {}
     }
 }

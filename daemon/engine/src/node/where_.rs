@@ -1,95 +1,39 @@
-//! `where`: keeps the points whose condition is true.
+//! `where`: keeps the points for which a condition is true.
 //!
-//! An error in the condition drops the point and is counted. State of the condition is per group. A
-//! batch keeps its begin and end even when all its points are gone.
+//! If the condition fails, the point is dropped and an error is counted. Stateful functions keep one
+//! state per group, across batches.
 
-use model::{Batch, Group};
+use model::Batch;
 use tick::{ArgType, Lambda, Signature};
 
-use super::{Args, Define, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
-use crate::group::Groups;
-use crate::lambda::{Condition, FunctionState};
+use super::{NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform};
+use crate::graph::Out;
+use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
+use crate::message::PointView;
 
-/// `|where(lambda)`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("where", &[ArgType::Lambda]),
-    label: "where",
-    go_type: "WhereNode",
-    place: Place::Anywhere,
-    wants: None,
-    gives: Gives::Same,
-    properties: &[QUIET],
-    define: |args, _| {
-        let lambda = args.lambda(0).ok_or("must provide an expression")?;
-        Ok(Box::new(Where { lambda }))
-    },
+pub(super) static KIND: NodeKind = NodeKind {
+    define: |args| Ok(Box::new(Where(args.lambda()?))),
+    ..NodeKind::new(Signature::method("where", &[ArgType::Lambda]), "WhereNode")
 };
 
-#[derive(Clone, Debug)]
-struct Where {
-    lambda: Lambda,
-}
+pub(crate) struct Where(pub(crate) Lambda);
 
-impl Define for Where {
-    fn set(&mut self, _: Option<usize>, _: &str, _: &Args<'_>) -> Result<Returned, String> {
-        Ok(Returned::Same)
-    }
-
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
-        let condition = Condition::compile(&self.lambda, start.settings)
+impl NodeDefinition for Where {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let condition = Expression::compile(&self.0, Expected::Bool, start.settings)
             .map_err(|e| format!("Failed to compile expression in where clause: {e}"))?;
-        Ok(Box::new(WhereNode { condition, groups: Groups::default() }))
-    }
-
-    fn condition(&self) -> Option<&Lambda> {
-        Some(&self.lambda)
+        Ok(WhereNode(condition).into_node())
     }
 }
 
-struct WhereNode {
-    condition: Condition,
-    groups: Groups<FunctionState>,
-}
+struct WhereNode(Expression);
 
-impl Run for WhereNode {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let state = self.groups.entry(&point.group, FunctionState::default);
-        match self.condition.judge(&*point.point, out.now(), state) {
-            Ok(true) => out.point(point),
-            Ok(false) => {}
-            Err(error) => {
-                out.error(format_args!("error while evaluating expression: {error}"));
-            }
-        }
+impl Transform for WhereNode {
+    type State = FunctionState;
+
+    fn apply(&mut self, state: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step {
+        Step::keep_if(self.0.test(point, state, EVALUATING, out) == Some(true))
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let state = self.groups.entry(&batch.group, FunctionState::default);
-        let mut kept = Vec::with_capacity(batch.points.len());
-        for point in &*batch.points {
-            match self.condition.judge(point, out.now(), state) {
-                Ok(true) => kept.push(point.clone()),
-                Ok(false) => {}
-                Err(error) => {
-                    out.error(format_args!("error while evaluating expression: {error}"));
-                }
-            }
-        }
-        if kept.len() == batch.points.len() {
-            out.batch(batch);
-        } else {
-            out.batch(&Batch { points: kept.into(), ..batch.clone() });
-        }
-    }
-
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
-    }
-
-    fn cardinality(&self) -> usize {
-        self.groups.len()
-    }
+    fn end_batch(_: &mut Self::State, _: &mut Batch) {}
 }

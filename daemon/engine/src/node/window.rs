@@ -1,49 +1,47 @@
 //! `window`: turns a stream into batches, by time or by count.
 //!
-//! By time, event time drives it: a point at or after the time of the next emission makes the window
-//! emit, and belongs to the next one. At most one emission per point, so gaps make no empty windows.
-//! With `every` 0 each point emits. In a cluster, windows without `align` are aligned all the same,
-//! so that every member emits at the same times.
+//! A window by time is driven by event time. A point at or after the next emission time triggers the
+//! emission and belongs to the next window. One point triggers at most one emission, so gaps produce no
+//! empty windows. If `every` is 0, every point triggers one. In a cluster, windows are aligned even
+//! without `align`, so that all members emit at the same times.
 //!
-//! A window is *partial* until it has emitted a batch whose whole period it has seen; what follows from
-//! a partial batch is marked so (see [`Out::window`]).
+//! A window is *partial* until it has emitted a batch whose whole period it has seen. Everything derived
+//! from a partial batch is marked partial too (see [`Out::window`]).
 
 use std::collections::VecDeque;
 
-use model::{Batch, BatchPoint, Duration, Group, Point, Str, Time};
+use model::{Batch, BatchPoint, Duration, Group, Str, Time};
 use smallvec::SmallVec;
-use tick::{ArgType, Signature};
+use tick::Signature;
 
-use super::{Args, COUNTS, Define, Edge, Filling, Gives, Kind, Place, QUIET, Returned, Run, Start};
-use crate::graph::{Grouped, Out};
+use super::{
+    COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
+};
+use crate::graph::Out;
 use crate::group::Groups;
+use crate::message::{GroupedPoint, PointView};
 
-/// Points one group's count window may hold.
+/// The maximum `periodCount`.
 const MAX_PERIOD_COUNT: i64 = 10_000_000;
 
-/// `|window()`
-pub(crate) static KIND: Kind = Kind {
-    signature: Signature::method("window", &[]),
-    label: "window",
-    go_type: "WindowNode",
-    place: Place::Anywhere,
+pub(super) static KIND: NodeKind = NodeKind {
     wants: Some(Edge::Stream),
-    gives: Gives::Always(Edge::Batch),
-    properties: &[
-        &[
-            Signature::field("period", ArgType::Duration),
-            Signature::field("every", ArgType::Duration),
-            Signature::field("periodCount", ArgType::Int),
-            Signature::field("everyCount", ArgType::Int),
-            Signature::method("align", &[]),
-            Signature::method("fillPeriod", &[]),
-        ],
-        QUIET,
-    ],
-    define: |_, _| Ok(Box::new(Window::default())),
+    provides: Provides::Always(Edge::Batch),
+    properties: &PROPERTIES,
+    define: |_| Ok(Box::new(Window::default())),
+    ..NodeKind::new(Signature::method("window", &[]), "WindowNode")
 };
 
-#[derive(Clone, Debug, Default)]
+const PROPERTIES: &[Property<Window>] = &[
+    Property::Duration("period", |node| &mut node.period),
+    Property::Duration("every", |node| &mut node.every),
+    Property::Int("periodCount", |node| &mut node.period_count),
+    Property::Int("everyCount", |node| &mut node.every_count),
+    Property::Flag("align", |node| &mut node.align),
+    Property::Flag("fillPeriod", |node| &mut node.fill),
+];
+
+#[derive(Clone, Copy, Default)]
 struct Window {
     period: Duration,
     every: Duration,
@@ -53,64 +51,32 @@ struct Window {
     fill: bool,
 }
 
-impl Define for Window {
-    fn set(&mut self, _: Option<usize>, name: &str, args: &Args<'_>) -> Result<Returned, String> {
-        match name {
-            "period" => self.period = args.duration(0),
-            "every" => self.every = args.duration(0),
-            "periodCount" => self.period_count = args.int(0),
-            "everyCount" => self.every_count = args.int(0),
-            "align" => self.align = true,
-            _ => self.fill = true,
-        }
-        Ok(Returned::Same)
-    }
-
+impl NodeDefinition for Window {
     fn validate(&self) -> Result<(), String> {
-        if self.period_count != 0 && self.period.0 != 0 {
-            return Err("cannot specify both period and periodCount".to_owned());
+        if self.period_count == 0 {
+            return Ok(());
         }
-        if self.align && self.period_count != 0 {
-            return Err("can only align windows based off time, not count".to_owned());
-        }
-        if self.period_count != 0 && self.every_count <= 0 {
-            return Err("everyCount must be greater than zero".to_owned());
-        }
-        Ok(())
+        ensure(self.period.0 == 0, "cannot specify both period and periodCount")?;
+        ensure(!self.align, "can only align windows based off time, not count")?;
+        ensure(self.every_count > 0, "everyCount must be greater than zero")
     }
 
-    fn start(&self, start: &Start<'_>) -> Result<Box<dyn Run>, String> {
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         if self.period.0 != 0 {
-            let align = self.align || (start.settings.align_windows && self.every.0 > 0);
-            return Ok(Box::new(ByTime {
-                period: self.period,
-                every: self.every,
-                align,
-                fill: self.fill,
-                groups: Groups::default(),
-                origin: None,
-                warm: None,
-            }));
+            let window = Self { align: self.align || start.settings.align_windows, ..*self };
+            return Ok(Box::new(TimeWindow { window, ..TimeWindow::default() }));
         }
-        if self.period_count > MAX_PERIOD_COUNT {
-            return Err(format!("periodCount must be at most {MAX_PERIOD_COUNT}"));
-        }
-        let (Ok(period), Ok(every)) =
-            (usize::try_from(self.period_count), u64::try_from(self.every_count))
-        else {
-            return Err("periodCount must not be negative".to_owned());
-        };
-        if period == 0 {
-            return Err("window node must have either a non zero period or non zero period count"
-                .to_owned());
-        }
-        Ok(Box::new(ByCount {
-            period,
-            every,
-            fill: self.fill,
-            groups: Groups::default(),
-            warm: None,
-        }))
+        let count = self.period_count;
+        ensure(
+            count <= MAX_PERIOD_COUNT,
+            format!("periodCount must be at most {MAX_PERIOD_COUNT}"),
+        )?;
+        ensure(count >= 0, "periodCount must not be negative")?;
+        ensure(
+            count > 0,
+            "window node must have either a non zero period or non zero period count",
+        )?;
+        Ok(Box::new(CountWindow { window: *self, groups: Groups::default(), is_full: false }))
     }
 
     fn unaligned(&self) -> Option<Duration> {
@@ -118,54 +84,64 @@ impl Define for Window {
     }
 
     fn disagrees(&self) -> Option<&'static str> {
-        // One point a window is the same everywhere.
+        // A window that emits for every point does so on all members.
         (self.period_count != 0 && self.every_count > 1).then_some(COUNTS)
     }
 }
 
-/// What a window holds of a point.
-fn held(point: &Point) -> BatchPoint {
-    BatchPoint { fields: point.fields.clone(), tags: point.tags.clone(), time: point.time }
+impl Window {
+    /// The next emission time after a message at `time`.
+    fn next_emission(&self, time: Time) -> Time {
+        let next = time.plus(self.every);
+        if self.align { next.truncate(self.every) } else { next }
+    }
+
+    /// The first emission time of a group whose first message came at `time`.
+    fn first_emission(&self, time: Time) -> Time {
+        let full = time.plus(self.period);
+        match (self.every.0 > 0, self.fill) {
+            (false, false) => time,
+            (true, false) => self.next_emission(time),
+            (true, true) if self.align => full.truncate(self.every).plus(self.every),
+            (_, true) => full,
+        }
+    }
 }
 
-struct ByTime {
-    period: Duration,
-    every: Duration,
-    align: bool,
-    fill: bool,
+#[derive(Default)]
+struct TimeWindow {
+    window: Window,
     groups: Groups<Buffer>,
-    /// Event time of the first point that counts for filling.
+    /// Event time of the first point that was not partial itself.
     origin: Option<Time>,
-    /// Time of the first batch that was full.
-    warm: Option<Time>,
+    /// A full batch has been emitted.
+    is_full: bool,
 }
 
 struct Buffer {
     name: Str,
+    /// The next emission time.
     next: Time,
-    /// Most groups of a task with very many have few points each.
+    /// Inline, because tasks with very many groups mostly have few points in each.
     points: SmallVec<[BatchPoint; 1]>,
 }
 
 impl Buffer {
-    fn take(&mut self, point: Option<&Point>) {
+    fn push(&mut self, point: Option<PointView<'_>>) {
         if let Some(point) = point {
-            self.points.push(held(point));
+            self.points.push(point.to_batch_point());
         }
     }
 
-    /// Drops old points from the front, up to the first that is young enough.
-    fn purge(&mut self, is_old: impl Fn(Time) -> bool) {
-        self.points.drain(..self.old(is_old));
-    }
-
-    fn old(&self, is_old: impl Fn(Time) -> bool) -> usize {
+    /// Number of old points at the front.
+    fn count_old(&self, is_old: impl Fn(Time) -> bool) -> usize {
         self.points.iter().take_while(|point| is_old(point.time)).count()
     }
 
-    /// The batch of its points. Those that are too old for the next one, from `oldest` on, go with it.
-    fn emit(&mut self, group: &Group, tmax: Time, oldest: Time) -> Batch {
-        let points = if self.old(|time| time < oldest) == self.points.len() {
+    /// Returns the points as a batch. They are moved rather than copied if all are older than
+    /// `next_start`, where the next window begins.
+    fn batch(&mut self, group: &Group, tmax: Time, next_start: Time) -> Batch {
+        let points = if self.count_old(|time| time < next_start) == self.points.len() {
             self.points.drain(..).collect()
         } else {
             self.points.iter().cloned().collect()
@@ -174,162 +150,118 @@ impl Buffer {
     }
 }
 
-impl ByTime {
-    /// When a window that saw something at `time` emits next.
-    fn after(&self, time: Time) -> Time {
-        let next = time.plus(self.every);
-        if self.align { next.truncate(self.every) } else { next }
-    }
-
-    /// When a group whose first message came at `time` emits first.
-    fn first(&self, time: Time) -> Time {
-        if self.every.0 <= 0 {
-            return if self.fill { time.plus(self.period) } else { time };
-        }
-        if !self.fill {
-            return self.after(time);
-        }
-        let full = time.plus(self.period);
-        if self.align { full.truncate(self.every).plus(self.every) } else { full }
-    }
-
-    /// Handles what happens at `time` in a group, `point` if it is more than a barrier.
-    fn advance(&mut self, group: &Group, time: Time, point: Option<&Point>, out: &mut Out<'_, '_>) {
+impl TimeWindow {
+    /// Handles a point, or a barrier if `point` is `None`.
+    fn advance(
+        &mut self,
+        group: &Group,
+        time: Time,
+        point: Option<PointView<'_>>,
+        out: &mut Out<'_>,
+    ) {
         if self.origin.is_none() && !out.is_partial() && point.is_some() {
             self.origin = Some(time);
         }
-        let first = self.first(time);
-        let name = || point.map_or_else(|| Str::from(""), |p| p.name.clone());
+        let window = &self.window;
         let buffer = self.groups.entry(group, || Buffer {
-            name: name(),
-            next: first,
+            name: point.map(|point| point.name.clone()).unwrap_or_default(),
+            next: window.first_emission(time),
             points: SmallVec::new(),
         });
-        if self.every.0 <= 0 {
-            buffer.take(point);
-            if time < buffer.next {
-                return;
-            }
-            let oldest = time.minus(self.period);
-            buffer.purge(|t| t <= oldest);
-            buffer.next = time;
-            let batch = buffer.emit(group, time, oldest);
-            return self.emit(&batch, out);
-        }
         if time < buffer.next {
-            buffer.take(point);
-            return;
+            return buffer.push(point);
         }
-        let tmax = buffer.next;
-        let oldest = tmax.minus(self.period);
-        buffer.purge(|t| t < oldest);
-        let next = time.plus(self.every);
-        buffer.next = if self.align { next.truncate(self.every) } else { next };
-        let batch = buffer.emit(group, tmax, buffer.next.minus(self.period));
-        buffer.take(point);
-        self.emit(&batch, out);
-    }
-
-    fn emit(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let start = batch.tmax.minus(self.period);
-        let partial = self.warm.is_none() && self.origin.is_none_or(|origin| start < origin);
-        if !partial && self.warm.is_none() {
-            self.warm = Some(batch.tmax);
-        }
-        out.window(batch, partial);
+        let tmax = if window.every.0 > 0 { buffer.next } else { time };
+        let start = tmax.minus(window.period);
+        let batch = if window.every.0 > 0 {
+            buffer.points.drain(..buffer.count_old(|time| time < start));
+            buffer.next = window.next_emission(time);
+            let batch = buffer.batch(group, tmax, buffer.next.minus(window.period));
+            buffer.push(point);
+            batch
+        } else {
+            buffer.push(point);
+            buffer.points.drain(..buffer.count_old(|time| time <= start));
+            buffer.next = time;
+            buffer.batch(group, tmax, start)
+        };
+        self.is_full |= self.origin.is_some_and(|origin| origin <= start);
+        out.window(&batch, !self.is_full);
     }
 }
 
-impl Run for ByTime {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Point { name, tags, time, .. } = &*point.point;
-        if out.is_ahead(*time) {
-            return out.left_out(name, tags, *time);
+impl RunningNode for TimeWindow {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let point = point.view();
+        if out.is_ahead(point.time) {
+            return out.report_ahead(point.name, point.tags, point.time);
         }
-        self.advance(&point.group, *time, Some(&point.point), out);
+        self.advance(point.group, point.time, Some(point), out);
     }
 
-    fn batch(&mut self, _: &Batch, out: &mut Out<'_, '_>) {
-        out.error("cannot window a batch");
-    }
-
-    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_, '_>) {
+    fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
         self.advance(group, time, None, out);
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
     }
 
     fn cardinality(&self) -> usize {
         self.groups.len()
     }
 
-    fn filling(&self) -> Filling {
-        self.warm.map_or(Filling::Partial, Filling::Since)
+    fn is_partial(&self) -> bool {
+        !self.is_full
     }
 }
 
-struct ByCount {
-    period: usize,
-    every: u64,
-    fill: bool,
+struct CountWindow {
+    window: Window,
     groups: Groups<Ring>,
-    warm: Option<Time>,
+    /// A full batch has been emitted.
+    is_full: bool,
 }
 
 struct Ring {
     name: Str,
-    seen: u64,
-    next: u64,
+    /// Points until the next emission.
+    remaining: i64,
     points: VecDeque<BatchPoint>,
 }
 
-impl Run for ByCount {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let next = if self.fill { self.period as u64 } else { self.every };
-        let ring = self.groups.entry(&point.group, || Ring {
-            name: point.point.name.clone(),
-            seen: 0,
-            next,
+impl RunningNode for CountWindow {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let (Window { period_count, every_count, fill, .. }, point) = (self.window, point.view());
+        let ring = self.groups.entry(point.group, || Ring {
+            name: point.name.clone(),
+            remaining: if fill { period_count } else { every_count },
             points: VecDeque::new(),
         });
-        if ring.points.len() == self.period {
+        if ring.points.len() == period_count as usize {
             ring.points.pop_front();
         }
-        ring.points.push_back(held(&point.point));
-        ring.seen += 1;
-        if ring.seen < ring.next {
-            return;
+        ring.points.push_back(point.to_batch_point());
+        ring.remaining -= 1;
+        if ring.remaining == 0 {
+            ring.remaining = every_count;
+            let partial = ring.points.len() < period_count as usize;
+            self.is_full |= !partial && !out.is_partial();
+            let (name, group) = (ring.name.clone(), point.group.clone());
+            let points = ring.points.iter().cloned().collect();
+            out.window(&Batch { name, group, tmax: point.time, points }, partial);
         }
-        ring.next += self.every;
-        let partial = ring.points.len() < self.period;
-        let tmax = point.point.time;
-        let points = ring.points.iter().cloned().collect();
-        let batch = Batch { name: ring.name.clone(), group: point.group.clone(), tmax, points };
-        if !partial && self.warm.is_none() && !out.is_partial() {
-            self.warm = Some(tmax);
-        }
-        out.window(&batch, partial);
     }
 
-    fn batch(&mut self, _: &Batch, out: &mut Out<'_, '_>) {
-        out.error("cannot window a batch");
-    }
-
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.groups.remove(group).is_some() {
-            out.delete_group(group);
-        }
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
     }
 
     fn cardinality(&self) -> usize {
         self.groups.len()
     }
 
-    fn filling(&self) -> Filling {
-        self.warm.map_or(Filling::Partial, Filling::Since)
+    fn is_partial(&self) -> bool {
+        !self.is_full
     }
 }

@@ -1,7 +1,7 @@
-//! Makes nodes from the chain and property calls of a script.
+//! Creates nodes from the chain and property calls of a script.
 //!
-//! The evaluator of scripts calls it through [`tick::Builder`]; names, arity and types of arguments
-//! are checked there, against the signatures of [`crate::node`].
+//! The script evaluator calls it through [`tick::Builder`], after checking the names, number and types of
+//! arguments against the signatures in [`crate::node`].
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -9,238 +9,208 @@ use std::sync::LazyLock;
 use model::Duration;
 use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
-use super::{MAX_ARGUMENTS, MAX_NODES, MAX_WAYS, Planned};
+use super::{Link, PlannedNode};
+use crate::node::alert::{Alert, AlertPart};
+use crate::node::noop::{self, NoOp};
+use crate::node::udf::{self, UdfCall};
 use crate::node::{
-    Args, DEADMAN, Define, EXPANSIONS, Edge, Expansion, Gives, Kind, NOOP, Place, Returned, kinds,
-    udf,
+    Args, Edge, NodeDefinition, NodeKind, Placement, Provides, QUIET, batch, deadman, ensure,
+    kinds, stream,
 };
 use crate::udf::Functions;
 
-/// Something a script can call on: a node, or a part of it (an alert's handler).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Object {
-    node: usize,
-    part: Option<usize>,
-}
+/// Maximum number of nodes in a script.
+const MAX_NODES: usize = 1_000;
 
-/// Nodes under construction.
-#[derive(Debug)]
-pub(crate) struct Builder<'a> {
-    functions: &'a Functions,
-    nodes: Vec<Planned>,
-    /// The number in the name of the next node, unless that has several inputs.
-    next: usize,
-    objects: Vec<Object>,
-}
+/// Maximum number of arguments of a chain call, and of a node's properties together. Each point may be
+/// compared with all of them.
+const MAX_ARGUMENTS: usize = 1_000;
 
-/// Stands for all Go types.
-const EVERYWHERE: &str = "*";
+/// Maximum number of paths on which a point can reach one node.
+const MAX_PATHS: usize = 10_000;
 
-/// Chain methods by the Go type they are called on; `None` for ordinary nodes.
-static CHAINS: LazyLock<BTreeMap<Option<&'static str>, [Vec<Signature>; 1]>> =
-    LazyLock::new(|| {
-        let mut chains: BTreeMap<Option<&'static str>, [Vec<Signature>; 1]> = BTreeMap::new();
-        for kind in kinds() {
-            match kind.place {
-                Place::Root(_) | Place::Dynamic => {}
-                Place::Anywhere => chains.entry(None).or_default()[0].push(kind.signature),
-                Place::Everywhere => {
-                    chains.entry(Some(EVERYWHERE)).or_default()[0].push(kind.signature);
-                }
-                Place::On(types) => {
-                    for on in types {
-                        chains.entry(Some(on)).or_default()[0].push(kind.signature);
-                    }
-                }
-            }
-        }
-        let expansions = EXPANSIONS.iter().map(|expansion| expansion.signature);
-        chains.entry(Some(EVERYWHERE)).or_default()[0].extend(expansions);
-        chains
-    });
-
-/// Chain methods of a kind, as the evaluator wants them.
-static TABLES: LazyLock<BTreeMap<&'static str, Vec<&'static [Signature]>>> = LazyLock::new(|| {
-    let table = |on: Option<&'static str>| CHAINS.get(&on).map_or(&[][..], |[list]| &list[..]);
-    let tables = |kind: &'static Kind| {
-        let general = match kind.place {
-            Place::Root(_) => &[][..],
-            _ if kind.gives == Gives::Nothing => &[][..],
-            _ => table(None),
-        };
-        (kind.go_type, vec![table(Some(kind.go_type)), general, table(Some(EVERYWHERE))])
+/// The calls that each Go type accepts. Built once, because the evaluator needs `'static` tables.
+static DESCRIPTIONS: LazyLock<BTreeMap<&str, Description>> = LazyLock::new(|| {
+    let table = |signatures: Vec<Signature>| &*vec![&*signatures.leak()].leak();
+    let describe = |parent: &'static NodeKind| {
+        let children = kinds().filter(|kind| can_follow(kind, parent)).map(|kind| kind.signature);
+        let chains = table(children.chain([deadman::SIGNATURE]).collect());
+        let (go_type, properties) = (parent.go_type, table(parent.properties.signatures()));
+        (go_type, Description { go_type, chains, properties })
     };
-    kinds().map(tables).collect()
+    kinds().map(describe).collect()
 });
 
-impl<'a> Builder<'a> {
-    /// With nothing built yet.
-    pub(crate) fn new(functions: &'a Functions) -> Self {
-        Self { functions, nodes: Vec::new(), next: 0, objects: Vec::new() }
+fn can_follow(kind: &NodeKind, parent: &NodeKind) -> bool {
+    match kind.placement {
+        Placement::Root => false,
+        Placement::On(types) => types.contains(&parent.go_type),
+        Placement::Anywhere => parent.accepts_children(),
+        Placement::Watching => true,
+    }
+}
+
+pub(super) struct PlanBuilder<'a> {
+    functions: &'a Functions,
+    nodes: Vec<PlannedNode>,
+    /// Numbers used in node names so far.
+    numbers: usize,
+    /// The node that each [`NodeRef`] stands for and, if it is an alert, the part.
+    objects: Vec<(usize, AlertPart)>,
+}
+
+impl<'a> PlanBuilder<'a> {
+    pub(super) fn new(functions: &'a Functions) -> Self {
+        Self { functions, nodes: Vec::new(), numbers: 0, objects: Vec::new() }
     }
 
-    /// The number in the name of a node. Each input takes one, as in the original: `join` of two nodes that are
-    /// called `from1` and `from2` is `join4`.
-    fn number(&mut self, inputs: usize) -> usize {
-        self.next += inputs.max(1);
-        self.next - 1
-    }
-
-    fn push(&mut self, planned: Planned) -> usize {
-        let node = self.nodes.len();
-        for parent in &planned.parents {
-            self.nodes[*parent].children.push(node);
-        }
-        self.nodes.push(planned);
-        node
-    }
-
-    /// Adds a node behind its parents, or one that watches the first of them.
+    /// Adds a node as the child of its parents, or as a watcher of the first. Returns its id.
     fn add(
         &mut self,
-        kind: &'static Kind,
-        define: Box<dyn Define>,
-        edge: Edge,
-        parents: Vec<usize>,
+        kind: &'static NodeKind,
+        definition: Box<dyn NodeDefinition>,
+        mut parents: Vec<usize>,
     ) -> usize {
-        let watched = parents.first().copied().filter(|_| define.watches());
-        let parents = if watched.is_some() { Vec::new() } else { parents };
-        let planned = planned(kind, self.number(parents.len()), define, edge, parents);
-        let node = self.push(Planned { watched, ..planned });
-        if let Some(at) = watched
-            && self.nodes[at].children.is_empty()
-        {
-            // The original counts on an edge, and so gives it one.
-            let define = (NOOP.define)(&Args(&[]), edge).expect("it takes no arguments");
-            self.add(NOOP, define, edge, vec![at]);
-        }
-        node
-    }
-
-    /// Adds the nodes that a call on node number `at` stands for; gives the last.
-    fn expand(
-        &mut self,
-        expansion: &Expansion,
-        mut at: usize,
-        args: &[Value],
-    ) -> Result<usize, String> {
-        for (kind, define) in (expansion.expand)(&Args(args), &self.nodes[at].name)? {
-            at = self.add(kind, define, self.nodes[at].gives, vec![at]);
-        }
-        self.nodes[at].is_unsteady = is_unsteady(args);
-        Ok(at)
-    }
-
-    /// Gives the root of a stream, or each query of a batch task, a dead-man switch.
-    pub(crate) fn watch_sources(
-        &mut self,
-        threshold: f64,
-        interval: Duration,
-    ) -> Result<(), String> {
-        let sources = match self.nodes.first() {
-            Some(root) if root.gives == Edge::Stream => vec![0],
-            Some(root) => root.children.clone(),
-            None => Vec::new(),
+        let id = self.nodes.len();
+        let provides = match kind.provides {
+            Provides::Always(edge) => edge,
+            Provides::Same | Provides::Nothing => self.nodes[parents[0]].provides,
         };
-        let args = [Value::Float(threshold), Value::Duration(interval)];
-        sources.into_iter().try_for_each(|at| self.expand(&DEADMAN, at, &args).map(|_| ()))
-    }
-
-    fn check_size(&self) -> Result<(), CallError> {
-        if self.nodes.len() < MAX_NODES {
-            return Ok(());
+        let watched = parents.pop_if(|_| kind.placement == Placement::Watching);
+        // As in the original, each input uses up a number: the join of `from1` and `from2` is `join4`.
+        self.numbers += parents.len().max(1);
+        let inherited = parents.iter().map(|parent| self.nodes[*parent].lead.0).max().unwrap_or(0);
+        for (input, parent) in parents.iter().enumerate() {
+            self.nodes[*parent].children.push(Link { node: id, input });
         }
-        Err(CallError::Calling(format!("a task may have at most {MAX_NODES} nodes")))
+        self.nodes.push(PlannedNode {
+            id,
+            name: format!("{}{}", kind.label, self.numbers - 1).into(),
+            kind,
+            lead: Duration(inherited.saturating_add(definition.lead().0)),
+            definition,
+            provides,
+            parents,
+            children: Vec::new(),
+            watchers: Vec::new(),
+            arguments: 0,
+            quiet: false,
+            is_nondeterministic: false,
+        });
+        if let Some(watched) = watched {
+            self.nodes[watched].watchers.push(id);
+            if self.nodes[watched].children.is_empty() {
+                self.add(&noop::KIND, Box::new(NoOp), vec![watched]);
+            }
+        }
+        id
     }
 
-    fn refer(&mut self, object: Object) -> NodeRef {
-        self.objects.push(object);
+    /// Adds the nodes of a `deadman`. Returns the id of its alert.
+    fn add_deadman(&mut self, watched: usize, args: &[Value]) -> Result<usize, String> {
+        let nodes = deadman::expand(Args(args), &self.nodes[watched].name)?.into_iter();
+        Ok(nodes
+            .fold(watched, |parent, (kind, definition)| self.add(kind, definition, vec![parent])))
+    }
+
+    /// Adds the nodes of a chain call. Returns the id of the last.
+    fn add_call(&mut self, parent: usize, name: &str, args: &[Value]) -> Result<usize, String> {
+        self.check_size()?;
+        check_arguments(args.len())?;
+        if name == deadman::SIGNATURE.name {
+            return self.add_deadman(parent, args);
+        }
+        let kind = kinds().find(|kind| kind.signature.name == name).ok_or("unknown node")?;
+        let edge = self.nodes[parent].provides;
+        let error =
+            format!("cannot {}{} {} edge", name[..1].to_uppercase(), &name[1..], edge.name());
+        ensure(kind.wants.is_none_or(|wants| wants == edge), error)?;
+        let others = args.iter().filter_map(|arg| match arg {
+            Value::Node(node) => Some(self.id(*node)),
+            _ => None,
+        });
+        let parents = [parent].into_iter().chain(others).collect();
+        Ok(self.add(kind, (kind.define)(Args(args))?, parents))
+    }
+
+    fn add_udf(&mut self, parent: usize, name: &str, args: &[Value]) -> Result<usize, String> {
+        self.check_size()?;
+        ensure(args.is_empty(), "expected no arguments: set options with .option(value)")?;
+        let function = self.functions.get(name).ok_or(format!("no such UDF {name}"))?.clone();
+        let function =
+            function.map_err(|e| format!("failed to load process info for {name:?}: {e}"))?;
+        let provides = function.provides;
+        let call = UdfCall { name: name.into(), function, options: Vec::new() };
+        let id = self.add(&udf::KIND, Box::new(call), vec![parent]);
+        self.nodes[id].name = format!("{name}{}", self.numbers - 1).into();
+        self.nodes[id].provides = provides;
+        Ok(id)
+    }
+
+    fn check_size(&self) -> Result<(), String> {
+        ensure(self.nodes.len() < MAX_NODES, format!("a task may have at most {MAX_NODES} nodes"))
+    }
+
+    fn refer(&mut self, id: usize, part: AlertPart) -> NodeRef {
+        self.objects.push((id, part));
         NodeRef(self.objects.len() as u32 - 1)
     }
 
-    fn object(&self, node: NodeRef) -> Object {
-        self.objects[node.0 as usize]
+    fn id(&self, node: NodeRef) -> usize {
+        self.objects[node.0 as usize].0
     }
 
-    /// Ends construction: validates every node in order, then refuses what is not built.
-    /// Gives the nodes by id, and the order in which they are listed.
-    pub(crate) fn finish(self) -> Result<(Vec<Planned>, Vec<usize>), String> {
-        let order = order(&self.nodes);
-        // On how many ways a point comes to each node: `union` doubles them with ease.
-        let mut ways = vec![1; self.nodes.len()];
-        for at in &order {
-            let node = &self.nodes[*at];
-            node.define.validate()?;
-            ways[*at] = node.parents.iter().map(|parent| ways[*parent]).sum::<usize>().max(1);
-            if ways[*at] > MAX_WAYS {
-                return Err(format!("{} gets each point more than {MAX_WAYS} times", node.name));
+    /// Adds the global `deadman` to the stream root or to each query, and validates every node.
+    /// Returns the nodes by id, and their listing order.
+    pub(super) fn finish(
+        mut self,
+        deadman: Option<(f64, Duration)>,
+    ) -> Result<(Vec<PlannedNode>, Vec<usize>), String> {
+        if let Some(((threshold, interval), root)) = deadman.zip(self.nodes.first()) {
+            let queries = root.children.iter().map(|child| child.node).collect();
+            for source in if root.provides == Edge::Stream { vec![0] } else { queries } {
+                self.add_deadman(source, &[Value::Float(threshold), Value::Duration(interval)])?;
             }
         }
-        if let Some(text) = order.iter().find_map(|at| self.nodes[*at].define.not_built()) {
-            return Err(text);
+        let order = order(&self.nodes);
+        // A few `union` nodes are enough to multiply the paths exponentially.
+        let mut paths = vec![1; self.nodes.len()];
+        for PlannedNode { id, name, definition, parents, .. } in
+            order.iter().map(|id| &self.nodes[*id])
+        {
+            definition.validate()?;
+            paths[*id] = parents.iter().map(|parent| paths[*parent]).sum::<usize>().max(1);
+            let error = format_args!("{name} gets each point more than {MAX_PATHS} times");
+            ensure(paths[*id] <= MAX_PATHS, error)?;
         }
         Ok((self.nodes, order))
     }
 }
 
-fn too_many_arguments() -> CallError {
-    let text = format!("a node and its properties have at most {MAX_ARGUMENTS} arguments");
-    CallError::Calling(text)
+fn check_arguments(count: usize) -> Result<(), String> {
+    let error =
+        format_args!("a node and its properties may have at most {MAX_ARGUMENTS} arguments");
+    ensure(count <= MAX_ARGUMENTS, error)
 }
 
-fn planned(
-    kind: &'static Kind,
-    id: usize,
-    define: Box<dyn Define>,
-    edge: Edge,
-    parents: Vec<usize>,
-) -> Planned {
-    let gives = match kind.gives {
-        Gives::Same | Gives::Nothing => edge,
-        Gives::Always(edge) => edge,
-    };
-    let name = format!("{}{id}", kind.label).into();
-    Planned {
-        name,
-        kind,
-        define,
-        wants: None,
-        gives,
-        parents,
-        children: Vec::new(),
-        watched: None,
-        arguments: 0,
-        quiet: false,
-        is_unsteady: false,
-    }
-}
-
-fn is_unsteady(args: &[Value]) -> bool {
+fn is_nondeterministic(args: &[Value]) -> bool {
     args.iter().any(|arg| matches!(arg, Value::Lambda(lambda) if lambda.calls(&["now", "rand"])))
 }
 
-impl tick::Builder for Builder<'_> {
-    fn root(&mut self, kind: TaskType) -> NodeRef {
-        let edge = match kind {
-            TaskType::Stream => Edge::Stream,
-            TaskType::Batch => Edge::Batch,
-        };
-        let root = kinds().find(|k| k.place == Place::Root(edge));
-        let root = root.expect("both roots are in the list");
-        let define = (root.define)(&Args(&[]), edge).expect("a root takes no arguments");
-        let node = self.add(root, define, edge, Vec::new());
-        self.refer(Object { node, part: None })
+impl tick::Builder for PlanBuilder<'_> {
+    fn root(&mut self, task_type: TaskType) -> NodeRef {
+        let kind = if task_type == TaskType::Stream { &stream::KIND } else { &batch::KIND };
+        let id = self.add(kind, Box::new(NoOp), Vec::new());
+        self.refer(id, AlertPart::Node)
     }
 
     fn describe(&self, node: NodeRef) -> Description {
-        let Object { node, part } = self.object(node);
-        let Planned { kind, define, .. } = &self.nodes[node];
-        let chains = TABLES.get(kind.go_type).map_or(&[][..], |tables| &tables[..]);
-        let (go_type, properties) = match part {
-            Some(part) => define.part(part),
-            None => (kind.go_type, kind.properties),
-        };
-        Description { go_type, chains, properties }
+        let (id, part) = self.objects[node.0 as usize];
+        let mut description = DESCRIPTIONS[self.nodes[id].kind.go_type];
+        if let Some(alert) = self.nodes[id].get::<Alert>() {
+            (description.go_type, description.properties) = alert.describe(part);
+        }
+        description
     }
 
     fn has_dynamic(&self, name: &str) -> bool {
@@ -253,42 +223,9 @@ impl tick::Builder for Builder<'_> {
         name: &'static str,
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError> {
-        let at = self.object(parent).node;
-        let on = self.nodes[at].kind.go_type;
-        let edge = self.nodes[at].gives;
-        self.check_size()?;
-        if args.len() > MAX_ARGUMENTS {
-            return Err(too_many_arguments());
-        }
-        if let Some(expansion) = EXPANSIONS.iter().find(|e| e.signature.name == name) {
-            let node = self.expand(expansion, at, &args).map_err(CallError::Calling)?;
-            return Ok(self.refer(Object { node, part: None }));
-        }
-        let fits = |kind: &&'static Kind| {
-            kind.signature.name == name
-                && match kind.place {
-                    Place::Root(_) | Place::Dynamic => false,
-                    Place::On(types) => types.contains(&on),
-                    Place::Anywhere | Place::Everywhere => true,
-                }
-        };
-        let Some(kind) = kinds().find(fits) else {
-            return Err(CallError::Plain(format!("no method or property {name:?} on {on}")));
-        };
-        if kind.wants.is_some_and(|wants| wants != edge) {
-            let mut name = name.to_owned();
-            name[..1].make_ascii_uppercase();
-            return Err(CallError::Calling(format!("cannot {name} {edge} edge")));
-        }
-        let define = (kind.define)(&Args(&args), edge).map_err(CallError::Calling)?;
-        let mut parents = vec![at];
-        parents.extend(args.iter().filter_map(|a| match a {
-            Value::Node(node) => Some(self.object(*node).node),
-            _ => None,
-        }));
-        let node = self.add(kind, define, edge, parents);
-        self.nodes[node].is_unsteady = is_unsteady(&args);
-        Ok(self.refer(Object { node, part: None }))
+        let id = self.add_call(self.id(parent), name, &args).map_err(CallError::Calling)?;
+        self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
+        Ok(self.refer(id, AlertPart::Node))
     }
 
     fn property(
@@ -297,21 +234,19 @@ impl tick::Builder for Builder<'_> {
         name: &'static str,
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError> {
-        let object = self.object(node);
-        let planned = &mut self.nodes[object.node];
-        planned.arguments += args.len();
-        if planned.arguments > MAX_ARGUMENTS {
-            return Err(too_many_arguments());
+        let (id, mut part) = self.objects[node.0 as usize];
+        let node = &mut self.nodes[id];
+        node.arguments += args.len();
+        check_arguments(node.arguments).map_err(CallError::Calling)?;
+        node.is_nondeterministic |= is_nondeterministic(&args);
+        if name == QUIET.name {
+            node.quiet = true;
+        } else if let Some(alert) = node.get_mut::<Alert>() {
+            part = alert.call(part, name, Args(&args)).map_err(CallError::Calling)?;
+        } else {
+            node.kind.properties.set(&mut *node.definition, name, Args(&args));
         }
-        if name == "quiet" {
-            planned.quiet = true;
-            return Ok(node);
-        }
-        planned.is_unsteady |= is_unsteady(&args);
-        match planned.define.set(object.part, name, &Args(&args)).map_err(CallError::Calling)? {
-            Returned::Same => Ok(node),
-            Returned::Part(part) => Ok(self.refer(Object { part: Some(part), ..object })),
-        }
+        Ok(self.refer(id, part))
     }
 
     fn dynamic(
@@ -320,66 +255,38 @@ impl tick::Builder for Builder<'_> {
         name: &str,
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError> {
-        let at = self.object(parent).node;
-        let Planned { kind, gives, .. } = &self.nodes[at];
-        let (edge, on) = (*gives, kind.go_type);
-        if matches!(kind.place, Place::Root(_)) || kind.gives == Gives::Nothing {
-            let text = format!("no method or property {name:?} on {on}");
-            return Err(CallError::Plain(text));
-        }
-        self.check_size()?;
-        if !args.is_empty() {
-            let text = "takes no arguments: its options are set behind it, .option(value)";
-            return Err(CallError::Calling(text.to_owned()));
-        }
-        let known = self.functions.get_key_value(name);
-        let (name, known) =
-            known.ok_or_else(|| CallError::Calling(format!("no such UDF {name}")))?;
-        let function = known.as_ref().map_err(|why| {
-            CallError::Calling(format!("failed to load process info for {name:?}: {why}"))
-        })?;
-        let id = self.number(1);
-        let define = Box::new(udf::Call::new(name.clone(), function.clone()));
-        let planned = planned(&udf::KIND, id, define, edge, vec![at]);
-        let (name, wants) = (format!("{name}{id}").into(), Some(function.wants));
-        let node = self.push(Planned { name, wants, gives: function.provides, ..planned });
-        Ok(self.refer(Object { node, part: None }))
+        let PlannedNode { id, kind, .. } = self.nodes[self.id(parent)];
+        let error = format!("no method or property {name:?} on {}", kind.go_type);
+        ensure(kind.accepts_children(), error).map_err(CallError::Plain)?;
+        let id = self.add_udf(id, name, &args).map_err(CallError::Calling)?;
+        Ok(self.refer(id, AlertPart::Node))
     }
 
     fn has_option(&self, node: NodeRef, name: &str) -> bool {
-        self.nodes[self.object(node).node].define.has_option(name)
+        let call = self.nodes[self.id(node)].get::<UdfCall>();
+        call.is_some_and(|call| call.function.options.contains_key(name))
     }
 
     fn option(&mut self, node: NodeRef, name: &str, args: Vec<Value>) -> Result<(), CallError> {
-        let at = self.object(node).node;
-        let set = self.nodes[at].define.set(None, name, &Args(&args));
-        set.map(|_| ()).map_err(CallError::Plain)
+        let id = self.id(node);
+        let call = self.nodes[id].get_mut::<UdfCall>();
+        call.map_or(Ok(()), |call| call.set_option(name, &args)).map_err(CallError::Plain)
     }
 }
 
-/// Ids in topological order: reversed order of finishing of a depth-first walk over the roots, last
-/// root first, as the original lists them.
-fn order(nodes: &[Planned]) -> Vec<usize> {
-    let mut done = Vec::with_capacity(nodes.len());
-    let mut seen = vec![false; nodes.len()];
-    let roots = (0..nodes.len()).rev().filter(|at| nodes[*at].parents.is_empty());
-    for root in roots {
-        let mut path = vec![(root, 0)];
-        seen[root] = true;
-        while let Some((at, next)) = path.last_mut() {
-            match nodes[*at].children.get(*next) {
-                Some(child) => {
-                    *next += 1;
-                    if !std::mem::replace(&mut seen[*child], true) {
-                        path.push((*child, 0));
-                    }
-                }
-                None => {
-                    done.push(*at);
-                    path.pop();
-                }
-            }
+/// Node ids in the original's topological order: the reverse postorder of a depth-first walk that starts
+/// with the last root.
+fn order(nodes: &[PlannedNode]) -> Vec<usize> {
+    /// Recurses at most [`MAX_NODES`] deep.
+    fn visit(id: usize, nodes: &[PlannedNode], seen: &mut [bool], done: &mut Vec<usize>) {
+        if !std::mem::replace(&mut seen[id], true) {
+            nodes[id].children.iter().for_each(|child| visit(child.node, nodes, seen, done));
+            done.push(id);
         }
+    }
+    let (mut seen, mut done) = (vec![false; nodes.len()], Vec::new());
+    for root in nodes.iter().rev().filter(|node| node.parents.is_empty()) {
+        visit(root.id, nodes, &mut seen, &mut done);
     }
     done.reverse();
     done

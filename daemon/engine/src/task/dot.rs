@@ -3,45 +3,32 @@
 use std::fmt::Write as _;
 
 use model::{Duration, Time};
+use tick::TaskType;
 
-use super::Task;
-use super::stats::NodeStats;
+use super::{NodeStats, Task};
 
 impl Task {
-    /// The graph `id` with statistics as attributes, or with `labels` as text on nodes and edges
+    /// Renders the graph with statistics as attributes or, with `labels`, as text on nodes and edges
     /// (`dot-view=labels`).
     pub fn dot_running(&self, id: &str, labels: bool, now: Time) -> String {
         let stats = self.stats(now);
-        let messages = match stats.nodes.first().map(|n| n.edge) {
-            Some("batch") => "batches",
-            _ => "points",
-        };
-        let rate = stats.throughput;
-        let mut dot = format!("digraph {id} {{\n");
-        let _ = if labels {
-            writeln!(
-                dot,
-                "graph [label=\"Throughput: {rate:.2} {messages}/s\" forcelabels=true pad=\"0.8,0.5\"];"
-            )
+        let unit = if self.plan.task_type() == TaskType::Batch { "batches" } else { "points" };
+        let rate = format!("{:.2} {unit}/s", stats.throughput);
+        let graph = if labels {
+            format!("label=\"Throughput: {rate}\" forcelabels=true pad=\"0.8,0.5\"")
         } else {
-            writeln!(dot, "graph [throughput=\"{rate:.2} {messages}/s\"];")
+            format!("throughput=\"{rate}\"")
         };
-        for at in &*self.order {
-            // The root of a batch task is left out, as the original does.
-            let node = stats.nodes.get(*at).filter(|node| node.kind != "batch");
-            let Some(node) = node else { continue };
+        let processed = if labels { "label=\"processed=" } else { "processed=\"" };
+        let mut dot = format!("digraph {id} {{\ngraph [{graph}];\n");
+        for node in self.plan.drawn().map(|node| &stats.nodes[node.id]) {
             let _ = write!(dot, "\n{} [{}];\n", node.name, attributes(node, labels));
-            for edge in stats.edges.iter().filter(|e| e.parent == node.name) {
+            for edge in stats.edges.iter().filter(|edge| edge.parent == node.name) {
                 let (child, count) = (&edge.child, edge.collected);
-                let _ = if labels {
-                    writeln!(dot, "{} -> {child} [label=\"processed={count}\"];", node.name)
-                } else {
-                    writeln!(dot, "{} -> {child} [processed=\"{count}\"];", node.name)
-                };
+                let _ = writeln!(dot, "{} -> {child} [{processed}{count}\"];", node.name);
             }
         }
-        dot.push('}');
-        dot
+        dot + "}"
     }
 }
 
@@ -57,8 +44,5 @@ fn attributes(node: &NodeStats, labels: bool) -> String {
         let parts: Vec<String> = all.iter().map(|(k, v)| format!("{k}={v}")).collect();
         return format!("xlabel=\"{}\"", parts.join("\\r"));
     }
-    all.iter().fold(String::new(), |mut text, (k, v)| {
-        let _ = write!(text, "{k}=\"{v}\" ");
-        text
-    })
+    all.iter().map(|(k, v)| format!("{k}=\"{v}\" ")).collect()
 }

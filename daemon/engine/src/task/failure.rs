@@ -1,4 +1,4 @@
-//! Nodes that fail on every message, such as one with a misspelt field.
+//! Detects nodes that fail on every message, such as one with a misspelt field name.
 
 use std::time::Duration;
 
@@ -6,24 +6,23 @@ use model::{Str, Time};
 
 use super::Task;
 
-/// A node that has worked before fails on every message only when it has done so for this long: not all points need have
-/// the same fields.
+/// A node that has worked before is reported only after failing for this long, because points need
+/// not all have the same fields.
 const LASTING: Duration = Duration::from_mins(10);
 
 /// A node that fails on every message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// Its name in the task.
     pub node: Str,
-    /// Messages in a row that failed.
+    /// The number of consecutive messages that failed.
     pub messages: u64,
     /// The last error.
     pub error: String,
-    /// When that was, by the wall clock.
+    /// The wall-clock time of the last error.
     pub at: Time,
 }
 
-/// The last messages in a row that failed in a node, by number from 1 on.
+/// The latest run of consecutive failed messages in a node. Messages are numbered from 1.
 #[derive(Debug, Default)]
 pub(crate) struct FailedMessages {
     first: u64,
@@ -35,7 +34,6 @@ pub(crate) struct FailedMessages {
 }
 
 impl FailedMessages {
-    /// A message has failed.
     pub(crate) fn add(&mut self, number: u64, now: Time) {
         if self.last == 0 || number > self.last + 1 {
             (self.first, self.since) = (number, now);
@@ -43,7 +41,8 @@ impl FailedMessages {
         (self.last, self.until) = (number, now);
     }
 
-    /// How many they are, if the node fails on every message. `done`: the number of its last message.
+    /// Returns the length of the run if the node fails on every message. `done` is the number of
+    /// its last message.
     fn count(&self, done: u64) -> Option<u64> {
         let is_lasting = self.first == 1 || self.until.since(self.since).to_std() >= LASTING;
         (done > 0 && self.last == done && is_lasting).then(|| self.last - self.first + 1)
@@ -51,7 +50,7 @@ impl FailedMessages {
 }
 
 impl Task {
-    /// The first node that fails on every message; those with `.quiet()` are left out.
+    /// Returns the first node that fails on every message, ignoring those with `.quiet()`.
     pub fn failure(&self) -> Option<Failure> {
         self.graph.slots.iter().find_map(|slot| {
             let info = &slot.info;
@@ -69,7 +68,7 @@ mod tests {
     #[test]
     fn a_node_fails_on_every_message_since_its_start_or_for_long() {
         let minute = |minute: i64| Time(minute * 60_000_000_000);
-        // The messages that failed, each a minute after the one before, of so many.
+        // The failed messages, one minute apart, and the total number of messages.
         for (failed, done, expect) in [
             (vec![], 0, None),
             (vec![], 5, None),

@@ -1,132 +1,108 @@
-//! What a running task tells about itself.
+//! Statistics of a running task.
 
 use model::{Str, Time};
 
 use super::Task;
 use crate::graph::Slot;
-use crate::node::Edge;
 
-/// Statistics of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeStats {
     /// `eval2`
     pub name: Str,
     /// `eval`
     pub kind: &'static str,
-    /// `stream` or `batch`: what it hands on.
+    /// The edge that it provides: `stream` or `batch`.
     pub edge: &'static str,
-    /// Messages taken; a batch is one.
+    /// Messages received. A batch counts as one.
     pub collected: u64,
-    /// Messages put on its edges, summed over its children.
+    /// Messages sent, summed over its children.
     pub emitted: u64,
-    /// Errors, each about one message.
     pub errors: u64,
-    /// Groups it keeps state of.
+    /// Groups for which it keeps state.
     pub working_cardinality: u64,
-    /// Moving average of its own time per message, nanoseconds.
+    /// Moving average of the time per message, excluding its children.
     pub avg_exec_time_ns: i64,
-    /// What only its kind counts, by name: `crits_triggered`, …
+    /// Counters specific to its kind, such as `crits_triggered`.
     pub extra: Vec<(&'static str, i64)>,
 }
 
-/// Statistics of an edge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EdgeStats {
-    /// Node that puts messages on it.
     pub parent: Str,
-    /// Node that takes them.
     pub child: Str,
     /// `stream` or `batch`.
     pub edge: &'static str,
-    /// Messages put on it.
+    /// Messages that the parent has sent.
     pub collected: u64,
-    /// Messages taken from it.
+    /// Messages that the child has received.
     pub emitted: u64,
 }
 
-/// Statistics of a task.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TaskStats {
-    /// Messages per second at the source, over the last full second.
+    /// Messages at the source during the last full second.
     pub throughput: f64,
-    /// Nodes in order of id.
+    /// In order of id.
     pub nodes: Vec<NodeStats>,
-    /// Edges in order of parent and child.
+    /// In order of parent and child.
     pub edges: Vec<EdgeStats>,
 }
 
-/// Messages per second, by whole seconds of the wall clock.
-#[derive(Debug, Default)]
-pub(crate) struct Throughput {
+/// Counts messages per whole second of the wall clock.
+#[derive(Default)]
+pub(super) struct Throughput {
     second: i64,
     count: u64,
-    before: u64,
+    /// The count of the second before.
+    previous: u64,
 }
 
 impl Throughput {
-    /// Counts messages at `now`.
-    pub(crate) fn count(&mut self, now: Time, messages: u64) {
-        self.turn(now);
+    pub(super) fn count(&mut self, now: Time, messages: u64) {
+        let second = now.0.div_euclid(1_000_000_000);
+        if second != self.second {
+            let previous = if second == self.second + 1 { self.count } else { 0 };
+            *self = Self { second, count: 0, previous };
+        }
         self.count += messages;
     }
 
-    fn turn(&mut self, now: Time) {
-        let second = now.0.div_euclid(1_000_000_000);
-        if second != self.second {
-            self.before = if second == self.second + 1 { self.count } else { 0 };
-            self.second = second;
-            self.count = 0;
-        }
-    }
-
-    /// Messages in the second before the current one.
+    /// Messages in the last full second.
     fn rate(&self, now: Time) -> f64 {
         match now.0.div_euclid(1_000_000_000) - self.second {
-            0 => self.before as f64,
+            0 => self.previous as f64,
             1 => self.count as f64,
             _ => 0.0,
         }
     }
 }
 
-/// `stream` or `batch`
-fn edge_name(edge: Edge) -> &'static str {
-    match edge {
-        Edge::Stream => "stream",
-        Edge::Batch => "batch",
-    }
-}
-
 impl Task {
-    /// Statistics at `now` (wall clock).
+    /// `now` is the wall clock.
     pub fn stats(&self, now: Time) -> TaskStats {
-        let slots = &self.graph.slots;
-        let mut edges = Vec::new();
-        let mut nodes = Vec::with_capacity(slots.len());
-        // What queries are answered comes by the root and by the query, as the original counts.
-        let answered = |slot: &Slot| if slot.run.is_source() { slot.info.emitted } else { 0 };
-        for slot in slots {
-            let info = &slot.info;
-            let by_root = info.children.iter().map(|child| answered(&slots[child.node]));
-            for child in &info.children {
-                edges.push(EdgeStats {
-                    parent: info.name.clone(),
-                    child: slots[child.node].info.name.clone(),
-                    edge: edge_name(info.gives),
-                    collected: info.emitted,
-                    emitted: info.emitted.saturating_sub(slots[child.node].queued() as u64),
-                });
-            }
+        let (mut nodes, mut edges) = (Vec::new(), Vec::new());
+        // As in the original, query results count as collected by both the query and the root.
+        let results = |slot: &Slot| if slot.node.is_source() { slot.info.emitted } else { 0 };
+        for (planned, slot) in self.plan.nodes.iter().zip(&self.graph.slots) {
+            let (info, edge) = (&slot.info, planned.provides.name());
+            let children = planned.children.iter().map(|child| &self.graph.slots[child.node]);
+            edges.extend(children.clone().map(|child| EdgeStats {
+                parent: info.name.clone(),
+                child: child.info.name.clone(),
+                edge,
+                collected: info.emitted,
+                emitted: info.emitted.saturating_sub(child.inbox.len() as u64),
+            }));
             nodes.push(NodeStats {
                 name: info.name.clone(),
-                kind: info.kind.label,
-                edge: edge_name(info.gives),
-                collected: info.collected + answered(slot) + by_root.sum::<u64>(),
-                emitted: info.emitted * info.children.len() as u64,
+                kind: planned.kind.label,
+                edge,
+                collected: info.collected + results(slot) + children.map(results).sum::<u64>(),
+                emitted: info.emitted * planned.children.len() as u64,
                 errors: info.errors,
-                working_cardinality: slot.run.cardinality() as u64,
+                working_cardinality: slot.node.cardinality() as u64,
                 avg_exec_time_ns: i64::try_from(info.average.as_nanos()).unwrap_or(i64::MAX),
-                extra: slot.run.counters(),
+                extra: slot.node.counters(),
             });
         }
         TaskStats { throughput: self.throughput.rate(now), nodes, edges }

@@ -1,5 +1,5 @@
-//! Alert nodes beyond the recorded cases: what is raised for which topic, restoring, inhibition,
-//! batches, handlers of the script.
+//! Alert behaviour beyond the recorded cases: topics, restoring, inhibition, batches and inline
+//! handlers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -10,8 +10,8 @@ use model::{Duration, Time};
 use super::{Bench, plan, point, run, settings};
 use crate::{Effect, Settings, Task, World};
 
-/// Starts scripts (each as one task) and gives points to all of them in turn; lists what is raised
-/// as `TOPIC ID LEVEL duration [cold]`.
+/// Starts each script as a task and passes the points to all of them in turn. Lists the raised
+/// events as `TOPIC ID LEVEL duration [cold]`.
 fn raised(scripts: &[&str], settings: &Settings, world: &dyn World, lines: &[&str]) -> String {
     let start = |(i, script): (usize, &&str)| {
         let settings = Settings { task_id: format!("t{i}").into(), ..settings.clone() };
@@ -173,7 +173,7 @@ fn a_group_that_shares_its_id_goes_on_with_what_another_has_just_raised() {
         "stream|from().groupBy('k')|alert().id('same').crit(lambda: \"v\" > 20).topic('x')";
     let mut task =
         Task::start(&plan(script, &BTreeMap::new()).expect("valid"), &settings()).expect("starts");
-    // Nothing is taken out between the two points.
+    // No effects are polled between the two points.
     let points = [point("m,k=a v=30 1000000000"), point("m,k=b v=1 1000000000")];
     task.handle_points(Time(0), &points, &super::Nowhere);
     let mut out = String::new();
@@ -213,7 +213,7 @@ fn each_id_has_a_level_also_where_the_group_does_not_tell_them_apart() {
         let script = format!("stream|from(){from}{alert}{id}");
         assert_eq!(one(&script, lines), wanted, "{from}{id}");
     }
-    // After a restart each goes on with the level that its topic had.
+    // After a restart, each continues with the level from its topic.
     let known = Known::default().with("x", alert::Level::Critical, 1);
     let script = format!("stream|from(){alert}.id('m:k={{{{ index .Tags \"k\" }}}}')");
     let lines = ["m,k=b v=95 2000000000", "m,k=a v=95 3000000000", "m,k=a v=5 4000000001"];
@@ -253,7 +253,7 @@ fn inhibition_works_across_tasks_by_category_and_tags_and_ends_with_the_task() {
     ];
     let out = raised(&[big, small], &settings, &super::Nowhere, &lines);
     assert_eq!(out, "x cpu:c=1,k=b CRITICAL 0s\nx cpu:c=1,k=a OK 2s\n");
-    // The inhibiting task of a run is gone after it; its inhibitors with it.
+    // The inhibiting task is dropped after a run, and so are its inhibitors.
     let out = raised(&[big], &settings, &super::Nowhere, &lines[..1]);
     assert_eq!(out, "");
     let out = raised(&[small], &settings, &super::Nowhere, &lines[1..2]);
@@ -360,7 +360,7 @@ fn the_default_details_are_what_their_template_gives() {
         let Some(Effect::Raise { body, .. }) = bench.task.poll_effect() else { panic!("raised") };
         body.details().to_string()
     };
-    // A space in the action keeps the second from being taken for the default.
+    // A space in the action keeps the second from being recognised as the default.
     assert_eq!(details(""), details(".details('{{ json  . }}')"));
 }
 
@@ -415,7 +415,7 @@ fn counters_tell_levels_and_inhibited_events() {
     }
 }
 
-/// What an event costs; see `pace.rs` for how to measure.
+/// Measures the cost of an event; see `pace.rs`.
 fn pace(number: i64) {
     let script = "stream|from().measurement('m').groupBy('host')|alert().crit(lambda: \"v\" > 0.0)\
                   .topic('x')";
@@ -534,7 +534,7 @@ fn a_level_that_cannot_be_judged_stays_as_it_is() {
             &["sys uptime=10i 0", "sys load=0.5 1", "sys uptime=20i 2", "sys uptime=900i 3"][..],
             "CRITICAL OK",
         ),
-        // What is judged by other fields than it is ended by.
+        // The condition and the reset use different fields.
         (
             ".warn(lambda: \"b\" > 5).crit(lambda: \"a\" > 5)",
             &["m a=9i 0", "m b=9i 1", "m a=1i 2", "m b=9i 3", "m a=1i 4", "m b=1i 5"],

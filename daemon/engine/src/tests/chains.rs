@@ -24,7 +24,7 @@ data
 #[test]
 fn nodes_are_named_in_order_of_creation_and_listed_parents_first() {
     let plan = plan(BRANCHES, &BTreeMap::new()).unwrap();
-    let names: Vec<String> = plan.nodes().map(|(name, _)| name.to_string()).collect();
+    let names: Vec<String> = plan.nodes.iter().map(|node| node.name.to_string()).collect();
     assert_eq!(names, ["stream0", "from1", "window2", "mean3", "http_out4", "log5"]);
     expect![[r"
         digraph t {

@@ -43,9 +43,7 @@ fn in_a_cluster_windows_are_aligned_and_partial_until_full() {
     bench.write(&["m v=3 21000000000"]);
     assert!(bench.task.is_partial());
     bench.write(&["m v=4 26000000000"]);
-    let warmth = bench.task.warmth();
-    assert_eq!((warmth.partial, warmth.since), (false, Some(Time(25_000_000_000))));
-    assert_eq!(warmth.newest, Some(Time(26_000_000_000)));
+    assert!(!bench.task.is_partial());
     expect![[r#"
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:12Z",1]]}
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:12Z",1],["1970-01-01T00:00:16Z",2]]}
@@ -59,7 +57,7 @@ fn a_task_without_windows_is_never_partial() {
     let mut bench = Bench::start("stream|from()|log()", &settings()).unwrap();
     assert!(!bench.task.is_partial());
     bench.write(&["m v=1 5"]);
-    assert_eq!(bench.task.warmth().since, None);
+    assert!(!bench.task.is_partial());
     assert_eq!(
         bench.text(),
         "Info log2 {\"name\":\"m\",\"columns\":[\"time\",\"v\"],\"values\":[[\"1970-01-01T00:00:00.000000005Z\",1]]}\n"

@@ -53,7 +53,7 @@ fn a_task_gets_the_points_that_it_may_want_each_once_and_in_order() {
     for (scripts, expect) in [
         (&["stream|from()"][..], "1:1,2,3,4,5,6,7"),
         (&["stream|from().measurement('mem')", "stream|from().measurement('none')"], "1:2"),
-        // One that wants a host also judges points without this tag.
+        // A task that wants one host also gets points without this tag.
         (&["stream|from().measurement('cpu').where(lambda: \"host\" == 'a')"], "1:1,4,5,6,7"),
         (&["stream|from().measurement('cpu')|where(lambda: \"host\" == 'b')"], "1:3,4,6"),
         (&["stream|from().where(lambda: \"host\" == 'c')"], "1:4,6"),
@@ -62,7 +62,7 @@ fn a_task_gets_the_points_that_it_may_want_each_once_and_in_order() {
             "1:1,2,3,4,5,6",
         ),
         (&["stream|from().where(lambda: \"host\" == 'a')|where(lambda: \"host\" == 'b')"], "1:4,6"),
-        // It counts, or others look at what comes before the condition.
+        // The condition is stateful, or other nodes see the points before it.
         (&["stream|from().where(lambda: \"host\" == 'a' AND count() > 0)"], "1:1,2,3,4,5,6,7"),
         (
             &["stream|from().where(lambda: count() > 0)|where(lambda: \"host\" == 'c')"],
@@ -74,7 +74,7 @@ fn a_task_gets_the_points_that_it_may_want_each_once_and_in_order() {
             "1:1,2,3,4,5,6,7",
         ),
         (&["stream|from().where(lambda: \"host\" == 'c')\nstream|stats(1s)"], "1:1,2,3,4,5,6,7"),
-        // What a `from` hands on is the same.
+        // A `from` emits the same points either way.
         (&["stream|from().where(lambda: \"host\" == 'c')|stats(1s)"], "1:4,6"),
         (&["stream|from().where(lambda: \"host\" == 'c')|deadman(0.0, 1s)"], "1:4,6"),
         (&["stream|from()|from().where(lambda: \"host\" == 'c')"], "1:4,6"),
@@ -186,7 +186,7 @@ fn a_series_is_judged_anew_for_each_database_and_whenever_tasks_change() {
     let mut taken = |index: &Index, database: &str| {
         let (database, policy) = pair(database);
         let matches = index.matches(&database, &policy).expect("a task wants some of it");
-        // The second line of a series is read by what the first one left behind.
+        // The second line of a series is parsed from the cache that the first one filled.
         let body = b"cpu,host=y v=1 1\ncpu,host=y v=1 2";
         let (now, precision) = (Time(0), line::Precision::default());
         line::select(body, now, precision, &mut interner, &database, &policy, matches)

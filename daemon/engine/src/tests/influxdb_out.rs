@@ -1,4 +1,4 @@
-//! What `influxDBOut` hands to the host, and when.
+//! The writes of `influxDBOut` and their timing.
 
 use expect_test::{Expect, expect};
 use model::Time;
@@ -8,7 +8,7 @@ use super::{Bench, Nowhere, run, settings};
 const LINES: &[&str] =
     &["m,h=a v=1,s=\"x\" 1000000000", "m,h=a v=2i 2000000000", "n,h=b v=t 3000000000"];
 
-/// What a script writes while it gets points, and what when it stops.
+/// Returns the writes of a script while it gets points, and when it stops.
 fn check(script: &str, lines: &[&str], expect: Expect) {
     let script = format!("stream|from(){script}");
     let mut bench = Bench::start(&script, &settings()).expect("it starts");
@@ -70,7 +70,7 @@ fn points_of_windows_keep_their_tags_and_need_a_database() {
         "|window().periodCount(2).everyCount(2)|influxDBOut()",
         LINES,
         expect![[r#"
-            Error influxdb_out3 these points came from no database: say where they go with .database('NAME')
+            Error influxdb_out3 these points have no database: set one with .database('NAME')
             stop
         "#]],
     );

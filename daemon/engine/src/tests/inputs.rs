@@ -1,4 +1,4 @@
-//! Nodes that hold data back: `join`, `union`, `barrier`, and what goes back into the member.
+//! Nodes that buffer data (`join`, `union`, `barrier`), and `kapacitorLoopback`.
 
 use expect_test::{Expect, expect};
 use model::Time;
@@ -228,7 +228,7 @@ fn a_point_from_the_future_moves_no_nodes_time() {
             expect![[r#"
                 o {"name":"m","columns":["time","count"],"values":[["1970-01-01T00:00:10Z",1]]}
                 o {"name":"m","columns":["time","count"],"values":[["1970-01-01T00:00:20Z",1]]}
-                Error window2 left out data of m,h=a: their time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
+                Error window2 dropped data of m,h=a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
             "#]],
         ),
         (
@@ -238,7 +238,7 @@ fn a_point_from_the_future_moves_no_nodes_time() {
             expect![[r#"
                 o {"name":"a","columns":["time","l.v","r.v"],"values":[["1970-01-01T00:00:01Z",1,3]]}
                 o {"name":"a","columns":["time","l.v","r.v"],"values":[["1970-01-01T00:00:02Z",4,5]]}
-                Error join4 left out data of a: their time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
+                Error join4 dropped data of a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
             "#]],
         ),
         (
@@ -282,7 +282,7 @@ fn a_point_from_the_future_moves_no_nodes_time() {
             "#]],
         ),
         (
-            // What is moved on purpose is no mistake.
+            // Times that are shifted on purpose are not errors.
             "stream|from()|shift(365d)|window().period(10s).every(10s)|count('v')|httpPost('x/o')",
             &["m v=1 1", "m v=1 11"],
             expect![[r#"
@@ -344,7 +344,7 @@ fn a_union_merges_by_time_and_arguments_come_first() {
 fn each_input_takes_a_number_of_the_names_of_nodes() {
     let names = |script: &str| {
         let plan = super::plan(&format!("{TWO}{script}"), &std::collections::BTreeMap::new());
-        plan.unwrap().nodes().map(|(name, _)| name.to_string()).collect::<Vec<_>>().join(" ")
+        plan.unwrap().nodes.iter().map(|node| node.name.to_string()).collect::<Vec<_>>().join(" ")
     };
     for (script, expect) in [
         ("a|join(b).as('a','b')|alert()", "stream0 from1 from2 join4 alert5"),

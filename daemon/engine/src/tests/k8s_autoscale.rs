@@ -1,4 +1,4 @@
-//! `k8sAutoscale` at work: what it asks for, and what it makes of the answers.
+//! The requests of `k8sAutoscale`, and how it handles the responses.
 
 use expect_test::{Expect, expect};
 use model::Time;
@@ -6,10 +6,10 @@ use model::Time;
 use super::{Bench, Nowhere, settings};
 use crate::{Answer, Settings};
 
-/// What the host answers, in order.
+/// The host's responses, in order.
 type Answers<'a> = &'a [Result<i64, &'a str>];
 
-/// Writes lines, each at the clock's time of its point in seconds, and answers what is asked meanwhile.
+/// Writes each line at its own time in seconds, and answers the requests in between.
 fn play(script: &str, settings: &Settings, lines: &[&str], answers: Answers<'_>) -> String {
     let mut bench = Bench::start(script, settings).unwrap();
     let mut answers = answers.iter();
@@ -73,8 +73,8 @@ fn a_point_that_wants_another_count_sets_it_within_bounds() {
             read "far" default/statefulsets/db
             set 3 "far" default/statefulsets/db
             Info log3 {"name":"m","tags":{"app":"db","k":"statefulsets","r":"db"},"columns":["time","new","old"],"values":[["1970-01-01T00:00:01Z",3,2]]}
-            Error k8s_autoscale2 "" is no name of a resource or a namespace
-            Error k8s_autoscale2 "a/../b" is no name of a resource or a namespace
+            Error k8s_autoscale2 invalid resource or namespace name ""
+            Error k8s_autoscale2 invalid resource or namespace name "a/../b"
             Error k8s_autoscale2 failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: left reference value "rps" is missing value
             Error k8s_autoscale2 failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: invalid math operator / for type string
             drops, decreases, increases: 0 0 1

@@ -1,4 +1,4 @@
-//! Scripts that are refused, and how. The original's wordings are tested with the recorded cases.
+//! Invalid scripts and their errors. The recorded cases test the original's wording.
 
 use super::run;
 
@@ -16,9 +16,12 @@ fn scripts_with_mistakes_are_refused_in_the_words_users_know() {
         ("|k8sAutoscale().resourceName('a')", "must provide a replicas lambda expression"),
         (
             "|ec2Autoscale()",
-            "node \"ec2Autoscale\" is not planned: let |httpPost() tell a service that sets the capacity of the group",
+            "line 1 char 15: ec2Autoscale of FromNode: this node is not supported: use |httpPost() to call a service that resizes the group",
         ),
-        ("|sideload().source('x')", "sideload has no files here: there is no source \"x\""),
+        (
+            "|sideload().source('x')",
+            "cannot open sideload source \"x\": sideload is not available here",
+        ),
         ("|stats(0s)", "stats node must have positive interval"),
         ("|shift(1s)|nothing()", "line 1 char 25: no method or property \"nothing\" on ShiftNode"),
         ("|groupBy('a').exclude('b')", "exclude requires '*'"),
@@ -51,7 +54,7 @@ fn scripts_with_mistakes_are_refused_in_the_words_users_know() {
     assert_eq!(batch, "error: line 1 char 8: no method or property \"window\" on StreamNode\n");
 }
 
-/// Stored and enabled, it would end the member again at the first point after each start.
+/// A stored, enabled task like this would otherwise crash the member after every start.
 #[test]
 fn a_point_that_takes_any_memory_is_dropped_and_counted() {
     let long = format!("lambda: strReplace(\"v\", '', '{}', -1)", "0".repeat(1_000));
@@ -61,7 +64,7 @@ fn a_point_that_takes_any_memory_is_dropped_and_counted() {
     for (script, expect) in [
         (
             format!("stream|from()|eval({all}).as({names})|log()"),
-            "the texts of the point get longer than 16 MiB together",
+            "the strings of the point exceed 16 MiB in total",
         ),
         (
             format!("stream|from(){}|log()", "|eval(lambda: \"v\" + \"v\").as('v')".repeat(30)),
@@ -81,7 +84,7 @@ fn a_script_that_makes_thousands_of_steps_of_a_point_is_refused() {
         (format!("var u0 = stream|from()\n{unions}"), " gets each point more than 10000 times"),
         (
             format!("stream|from()|delete(){}", ".field('a')".repeat(1_001)),
-            "a node and its properties have at most 1000 arguments",
+            "a node and its properties may have at most 1000 arguments",
         ),
     ] {
         let found = run(&script, &[]);
@@ -164,7 +167,7 @@ fn functions_refuse_what_they_cannot_take_and_odd_numbers_never_panic() {
         }
     }
     for (rest, error) in [
-        ("movingAverage('v', 0)", "movingAverage takes 1 to 1000000 points"),
+        ("movingAverage('v', 0)", "the window must be between 1 and 1000000 points"),
         ("holtWinters('v', 3, 0, 0s)", "holtWinters must have a positive interval"),
         ("sample(0)", "invalid sample rate: must be positive integer or duration"),
         ("shift(0s)", "invalid shift value: must be non zero duration"),

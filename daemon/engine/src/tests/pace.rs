@@ -1,5 +1,5 @@
-//! What a point costs. Run each size under `valgrind --tool=cachegrind --cache-sim=no` with
-//! `--ignored --exact`; the difference of two sizes is the cost of the points between them.
+//! Measures the cost of a point. Run each size under `valgrind --tool=cachegrind --cache-sim=no`
+//! with `--ignored --exact`. The difference between two sizes is the cost of the additional points.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ fn points(number: i64) -> Vec<Arc<Point>> {
     (0..number).map(point).collect()
 }
 
-/// Always makes the same points, and runs so many of them.
+/// Always creates the same points, and runs `number` of them.
 fn pace(script: &str, number: usize) {
     let points = points(40_000);
     let mut bench = Bench::start(script, &settings()).unwrap();

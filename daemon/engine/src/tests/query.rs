@@ -1,4 +1,4 @@
-//! Batch tasks in their own time: what they ask for and when, and what becomes of the answers.
+//! Batch tasks in virtual time: their queries, schedules and results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -124,7 +124,7 @@ fn each_series_becomes_a_batch_and_a_failure_an_error() {
     .assert_eq(&text);
 }
 
-/// Answers the queries of a script time after time, each with a row of `n` or with nothing; the levels of its alerts.
+/// Answers successive queries with a row of `n` or with nothing. Returns the levels of the alerts.
 fn levels(script: &str, answers: &[&[Option<f64>]]) -> String {
     let mut bench = start(script, &settings()).expect("it starts");
     let mut now = time("01:46:40");
@@ -172,7 +172,7 @@ fn a_query_without_rows_gives_the_number_that_the_script_fills_with() {
         let script = query(more, properties) + alert;
         assert_eq!(levels(&script, &one), expect, "{more}{properties}");
     }
-    // Filled rows do not keep a dead-man switch quiet.
+    // Filled rows do not satisfy a `deadman`.
     let script = query("", ".fill(0)|deadman(0.0, 4s).stateChangesOnly().topic('x')");
     let dead = [&[Some(5.0)][..], &[Some(5.0)], &[None], &[None], &[Some(5.0)], &[Some(5.0)]];
     assert_eq!(levels(&script, &dead), "CRITICAL OK");

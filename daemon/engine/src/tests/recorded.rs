@@ -29,7 +29,7 @@ const KNOWN: &[(&str, &str)] = &[
     ("from__one_named_one_open", "the original delivers twice, a bug"),
 ];
 
-/// Refusals that say what they are: these cases wait for their node.
+/// Cases that fail with this error are skipped.
 const NOT_YET: &str = "not built yet";
 
 fn close(a: &Json, b: &Json) -> bool {
@@ -61,7 +61,7 @@ fn close(a: &Json, b: &Json) -> bool {
     }
 }
 
-/// Whether two lists hold the same, in any order.
+/// Checks that two lists have the same elements, in any order.
 fn same(want: &[Json], got: &[Json]) -> Result<(), String> {
     let mut left: Vec<&Json> = got.iter().collect();
     for want in want {
@@ -98,7 +98,8 @@ fn same_in_order(want: &[Json], got: &[Json]) -> Result<(), String> {
     Ok(())
 }
 
-/// Where the original names Go's types, we use words of our own for the same place; and we may add what to do.
+/// Compares an error up to the first Go type name in the original's text. We may also append
+/// advice.
 fn is_told(want: &str, have: &str) -> bool {
     let words = ["*pipeline.", "*ast.", "reflect", "int64", "time.Duration"];
     let word = words.iter().filter_map(|word| want.find(word)).min();
@@ -132,7 +133,7 @@ fn check(case: &Json) -> Result<(), String> {
         Ok(_) if !want_error.is_empty() => return Err(format!("no error, want {want_error}")),
         Ok(bench) => bench,
     };
-    // The cases are older.
+    // Later than the times of all cases.
     bench.clock = Time(1_800_000_000_000_000_000);
     let once = [serde_json::json!({
         "db": case["db"], "rp": case["rp"], "lines": case["input"]
@@ -145,7 +146,7 @@ fn check(case: &Json) -> Result<(), String> {
             bench.point(point.into());
         }
     }
-    // What is served is read before the end.
+    // `httpOut` results are read before the task stops.
     let names = list(&case["outputs"]);
     let names = names.iter().filter_map(Json::as_str);
     let served = names.map(|n| (n.to_owned(), bench.task.http_out(n))).collect();

@@ -1,4 +1,4 @@
-//! `stats` and `deadman`: what they say second after second of the wall clock.
+//! The output of `stats` and `deadman`, second by second of the wall clock.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -9,12 +9,12 @@ use tick::TaskType;
 use super::{Bench, settings};
 use crate::{Definition, Functions, MAX_REMEMBERED, Outage, Plan, Settings, World};
 
-/// Writes these lines in each second, and lists what comes out at its end. Gives the task as it then is.
+/// Writes these lines in each second and lists the output at its end. Returns the task.
 fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Bench) {
     play_through(script, settings, seconds, 0..0)
 }
 
-/// InfluxDB is away for this time, in milliseconds.
+/// An InfluxDB outage, in milliseconds.
 struct Away(Range<i64>, Time);
 
 impl World for Away {
@@ -26,7 +26,7 @@ impl World for Away {
     }
 }
 
-/// The same while InfluxDB is away at times.
+/// The same with InfluxDB outages.
 fn play_through(
     script: &str,
     settings: &Settings,
@@ -83,7 +83,7 @@ fn a_deadman_raises_what_falls_silent_and_what_comes_back() {
         play(script, &settings(), seconds).0,
         "2 raise x k=b:from1 CRITICAL\n4 raise x k=b:from1 OK\n5 raise x k=b:from1 CRITICAL\n"
     );
-    // Nothing ever came, until it did.
+    // No data arrives at first.
     let seconds: &[&[&str]] = &[&[], &[], &[], &[A], &[A]];
     assert_eq!(
         play(script, &settings(), seconds).0,
@@ -98,7 +98,8 @@ fn a_group_that_fell_silent_while_the_task_did_not_run_is_noticed() {
     let again = Settings { alive: before.alive, ..settings() };
     let (said, before) = play(script, &again, &[&[], &[A], &[A], &[A]]);
     assert_eq!(said, "2 raise x k=b:from1 CRITICAL\n");
-    // Its topic knows; a group that is gone for good is not dead again after each restart.
+    // A group that is gone for good is not reported again after each restart: its topic has the
+    // state.
     let again = Settings { alive: before.alive, ..settings() };
     assert_eq!(play(script, &again, &[&[], &[A], &[A], &[A]]).0, "");
 }
@@ -108,7 +109,7 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
     let both: &[&str] = &[A, B];
     let script = "stream|from().groupBy('k')|deadman(0.0, 1s).stateChangesOnly().topic('x')";
     for (away, seconds, wanted) in [
-        // Everybody comes back with it.
+        // All hosts come back with InfluxDB.
         (
             2_500..5_500,
             &[&[], both, both, &[], &[], &[], both, both, both][..],
@@ -120,15 +121,15 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
             &[&[], both, both, &[A], &[], &[], &[A], &[A], &[A]],
             "3 InfluxDB CRITICAL\n8 InfluxDB OK\n8 k=b CRITICAL\n",
         ),
-        // It stays away, and points come all the same.
+        // InfluxDB stays down, but points still arrive.
         (
             2_500..99_000,
             &[&[], both, both, both, both, &[A], &[A], &[A], both],
             "5 k=b CRITICAL\n8 k=b OK\n",
         ),
-        // It was restarted in a moment.
+        // InfluxDB restarts quickly.
         (2_950..2_990, &[&[], both, both, &[A], &[A]], "3 k=b CRITICAL\n"),
-        // It was away before the task began.
+        // InfluxDB was down before the task started.
         (
             -1_000..3_500,
             &[&[], &[], &[], &[], both, both, both],

@@ -1,4 +1,4 @@
-//! What a replayed task does, and when.
+//! The effects of a replayed task and their times.
 
 use std::collections::{BTreeMap, BTreeSet};
 

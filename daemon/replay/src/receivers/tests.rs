@@ -1,4 +1,4 @@
-//! Who is told what.
+//! Routing of events to receivers.
 
 use alert::{Body, Level};
 

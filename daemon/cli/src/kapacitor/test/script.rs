@@ -255,7 +255,11 @@ mod tests {
             ("stream|fromm()", "{}", "fromm"),
             ("var a = 5", "{}", "has neither, or both"),
             ("stream|log()\nbatch|query('SELECT v FROM d.r.m')|log()", "{}", "or both"),
-            ("stream|from()|sideload().source('file:///x')", "{}", "sideload has no files here"),
+            (
+                "stream|from()|sideload().source('file:///x')",
+                "{}",
+                "sideload is not available here",
+            ),
         ] {
             let error = plan(script, vars).err().expect(script);
             assert!(error.contains(expect), "{script}: {error}");

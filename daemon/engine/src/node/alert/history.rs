@@ -1,61 +1,57 @@
-//! What an alert node remembers of a group, and when it fires.
+//! The level history of an alert, and the rules for when it fires.
 
 use alert::Level;
 use model::{Duration, Time};
 
-/// When to fire, of the whole node.
+/// The node's settings for firing.
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
-    /// Levels that are remembered for flapping.
+    /// The number of levels kept for flapping detection.
     pub(super) history: usize,
-    /// Flapping ends below the first and starts above the second share of changes.
+    /// Flapping ends when the share of changes falls below the first value, and starts above the
+    /// second.
     pub(super) flapping: Option<(f64, f64)>,
-    /// Only changes fire …
     pub(super) state_changes_only: bool,
-    /// … or this long after the last firing; zero never.
+    /// With `state_changes_only`: fire again this long after the last event. Zero means never.
     pub(super) interval: Duration,
 }
 
-/// Weight of the first change in the share of changes; the weight of the last would be 1.2.
+/// The weight of the first change in the share of changes. The weights rise towards 1.2.
 const WEIGHT_MIN: f64 = 0.8;
 const WEIGHT_RISE: f64 = 0.4;
 
-/// The levels of a group and its times.
 #[derive(Clone, Debug)]
 pub(super) struct History {
     level: Level,
-    /// Last levels in a ring; empty unless flapping is looked for.
+    /// A ring buffer of the last levels; empty without flapping detection.
     ring: Box<[Level]>,
     newest: usize,
     flapping: bool,
-    /// When it last left OK, as far as it is known.
+    /// When it last left OK, if known.
     first: Option<Time>,
     last: Time,
-    /// The level that its topics know.
-    told: Level,
-    /// The topics know that it is OK, the receivers do not.
+    /// The level that its topics have.
+    published: Level,
+    /// The topics have the recovery, but the receivers have not been notified.
     owes_recovery: bool,
 }
 
-/// What one message did to a group.
+/// The effect of one message on an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LevelChange {
-    /// Level before.
     pub(super) previous: Level,
-    /// Level now.
     pub(super) level: Level,
-    /// Neither flapping nor an unchanged state that is not to be repeated.
+    /// Suppressed neither by flapping nor by `stateChangesOnly`.
     unsuppressed: bool,
     flapping: bool,
 }
 
 impl LevelChange {
-    /// Whether a message on a stream edge fires.
     pub(super) fn fires_on_stream(self) -> bool {
         self.unsuppressed && (self.level > Level::Ok || self.level != self.previous)
     }
 
-    /// Whether a batch fires: a recovery does so even while flapping.
+    /// On a batch edge, a recovery fires even while flapping.
     pub(super) fn fires_on_batch(self) -> bool {
         match self.level {
             Level::Ok => self.previous != Level::Ok,
@@ -65,26 +61,22 @@ impl LevelChange {
 }
 
 impl History {
-    /// A group that is OK, or at the level and time that a topic had for it.
+    /// Starts at OK, or at the level and time restored from a topic.
     pub(super) fn new(rules: &Rules, restored: Option<(Level, Time)>) -> Self {
         let level = restored.map_or(Level::Ok, |(level, _)| level);
         let first = restored.map(|(_, time)| time);
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
-        let mut ring = vec![Level::Ok; length].into_boxed_slice();
-        if let Some(slot) = ring.first_mut() {
-            *slot = level;
-        }
+        let ring = (0..length).map(|i| if i == 0 { level } else { Level::Ok }).collect();
         let last = first.unwrap_or(Time(0));
-        let (told, owes_recovery) = (level, false);
-        Self { level, ring, newest: 0, flapping: false, first, last, told, owes_recovery }
+        let (published, owes_recovery) = (level, false);
+        Self { level, ring, newest: 0, flapping: false, first, last, published, owes_recovery }
     }
 
-    /// The level now.
     pub(super) fn level(&self) -> Level {
         self.level
     }
 
-    /// Takes the level of the next message in.
+    /// Records the level of the next message.
     pub(super) fn step(&mut self, rules: &Rules, time: Time, level: Level) -> LevelChange {
         let previous = std::mem::replace(&mut self.level, level);
         let changed = previous != level;
@@ -96,55 +88,51 @@ impl History {
             self.flapping = if self.flapping { share >= low } else { share > high };
         }
         let repeats = rules.state_changes_only && !changed && !expired;
-        LevelChange {
-            previous,
-            level,
-            unsuppressed: !self.flapping && !repeats,
-            flapping: self.flapping,
-        }
+        let flapping = self.flapping;
+        LevelChange { previous, level, unsuppressed: !flapping && !repeats, flapping }
     }
 
-    /// Whether something is held back that may be sent once no inhibitor is on.
+    /// True if an event was suppressed and can be sent once no inhibitor is active.
     pub(super) fn holds_back(&self, step: LevelChange) -> bool {
-        !step.flapping && (step.level != self.told || self.owes_recovery)
+        !step.flapping && (step.level != self.published || self.owes_recovery)
     }
 
-    /// Whether the topics do not know yet that it is OK.
-    pub(super) fn is_over_unheard(&self) -> bool {
-        self.level == Level::Ok && self.told != Level::Ok
+    /// True if the alert is OK but its topics still have another level.
+    pub(super) fn recovery_is_unpublished(&self) -> bool {
+        self.level == Level::Ok && self.published != Level::Ok
     }
 
-    /// Whether it is OK, topics and receivers know that, and no changes are counted.
+    /// True if the alert is OK, topics and receivers are up to date, and flapping is not tracked.
     pub(super) fn is_settled(&self) -> bool {
-        let is_told = self.told == Level::Ok && !self.owes_recovery;
-        self.level == Level::Ok && is_told && self.ring.is_empty()
+        let is_published = self.published == Level::Ok && !self.owes_recovery;
+        self.level == Level::Ok && is_published && self.ring.is_empty()
     }
 
-    /// The topics know the level now. `sent`: the receivers, too.
-    pub(super) fn tell(&mut self, sent: bool) {
-        self.told = self.level;
+    /// Records that the topics have the current level and, if `sent`, that the receivers do too.
+    pub(super) fn mark_published(&mut self, sent: bool) {
+        self.published = self.level;
         self.owes_recovery = !sent;
     }
 
-    /// How long it is or was not OK.
+    /// The time since it last left OK.
     pub(super) fn duration(&self, time: Time) -> Duration {
         time.since(self.first.unwrap_or(time))
     }
 
-    /// The group fires: notes the time, and says how long it is or was not OK.
+    /// Records an event and returns its duration.
     pub(super) fn fire(&mut self, step: LevelChange, time: Time) -> Duration {
         self.last = time;
         if step.previous == Level::Ok && step.level != Level::Ok {
             self.first = Some(time);
         }
-        // What left OK while it was flapping counts from its first event.
+        // An alert that left OK while flapping counts from its first event.
         time.since(*self.first.get_or_insert(time))
     }
 
-    /// Weighted share of changes between neighbours in the ring. The walk starts at the newest level
-    /// and goes on with the oldest, as the original's does: a change that just happened weighs least
-    /// at first, the seam between newest and oldest counts, and the pair before the newest does not
-    /// (recorded: case alert__flapping_default_history).
+    /// The weighted share of changes between neighbours in the ring. As in the original, the walk
+    /// starts at the newest level and continues with the oldest. So the latest change weighs least,
+    /// the pair of newest and oldest counts, and the pair before the newest does not (recorded case
+    /// `alert__flapping_default_history`).
     fn share_of_changes(&self) -> f64 {
         let length = self.ring.len();
         let pairs = (length - 1) as f64;
@@ -171,7 +159,7 @@ mod tests {
     const RULES: Rules =
         Rules { history: 21, flapping: None, state_changes_only: false, interval: Duration(0) };
 
-    /// Plays levels (`O I W C`), one per second, and gives those that fired with their durations in
+    /// Plays levels (`O I W C`), one per second. Returns those that fired, with their durations in
     /// seconds.
     fn play(rules: &Rules, levels: &str) -> String {
         let mut history = History::new(rules, None);
@@ -238,9 +226,9 @@ mod tests {
         assert!(!history.is_settled(), "it is critical");
         history.step(&RULES, Time(2), Level::Ok);
         assert!(!history.is_settled(), "nobody knows that it is over");
-        history.tell(false);
+        history.mark_published(false);
         assert!(!history.is_settled(), "the receivers do not know");
-        history.tell(true);
+        history.mark_published(true);
         assert!(history.is_settled());
     }
 

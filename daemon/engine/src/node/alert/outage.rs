@@ -1,94 +1,83 @@
-//! A dead-man switch while InfluxDB is away: one event says so, and silence is not reported.
+//! `deadman` during an InfluxDB outage: one event reports the outage, and silent groups are not reported.
 //!
-//! A count is ignored if InfluxDB did not answer in its interval, or in the one before, whose data a batch query may
-//! have asked for. In a stream task, outages shorter than a tenth of the interval hide nothing. If points come without
-//! InfluxDB, counts are judged as ever, so a dead host cannot go unreported for good.
+//! A count is ignored if InfluxDB did not respond during its interval or the previous one, whose data a
+//! batch query may have requested. In a stream task, outages shorter than a tenth of the interval are
+//! ignored. If points keep arriving without InfluxDB, counts are evaluated as usual, so a dead host cannot
+//! go unreported forever.
 
 use model::{Duration, Group, Point, Str, Tags, Time, Value};
 
-use super::run::Alerter;
-use super::{Alert, Watched};
+use super::Alert;
+use super::run::AlertNode;
 use crate::Outage;
-use crate::graph::{Grouped, Out};
-use crate::node::{Run as _, Start};
+use crate::graph::Out;
+use crate::message::GroupedPoint;
+use crate::node::{RunningNode as _, StartContext};
 
-/// The field that says why InfluxDB is away; empty if it is not.
-const WHY: &str = "influxdb";
+/// The field with the reason for the outage; empty if there is none.
+const REASON: &str = "influxdb";
 
-const MESSAGE: &str = "{{ if eq .Level \"OK\" }}Silence is reported again\
-    {{ else }}InfluxDB is away. Silence is not reported until it is back: {{ .Fields.influxdb }}{{ end }}";
+const MESSAGE: &str = "{{ if eq .Level \"OK\" }}Deadman alerts have resumed\
+    {{ else }}InfluxDB is unavailable. Deadman alerts are paused until it is back: {{ .Fields.influxdb }}{{ end }}";
 
-/// Decides which counts of points are judged.
-pub(super) struct SourceWatch {
+/// Decides which point counts of a `deadman` are evaluated.
+pub(super) struct OutageWatch {
     interval: Duration,
-    /// Shorter outages hide no silence.
+    /// Shorter outages are ignored.
     shortest: Duration,
-    /// Raises the events about InfluxDB, for the same handlers.
-    alerter: Box<Alerter>,
-    /// The time of the counts for which the alerter was last told.
-    told: Option<Time>,
-    /// When points first came although InfluxDB had been away for a whole interval.
+    /// Raises the events about InfluxDB, with the same handlers.
+    alert: Box<AlertNode>,
+    /// The time of the last count passed to `alert`.
+    reported: Option<Time>,
+    /// When points first arrived although InfluxDB had been down for a whole interval.
     flowed: Option<Time>,
 }
 
-impl SourceWatch {
-    /// For the dead-man switch `alert`.
-    pub(super) fn start(
-        alert: &Alert,
-        watched: &Watched,
-        start: &Start<'_>,
-    ) -> Result<Self, String> {
-        let is_away = tick::parse_lambda(&format!("\"{WHY}\" != ''")).map_err(|e| e.to_string())?;
-        let (node, task) = (&watched.node, &start.settings.task_id);
+impl OutageWatch {
+    /// Returns `None` unless `deadman` is the alert of a `deadman` call.
+    pub(super) fn start(deadman: &Alert, start: &StartContext<'_>) -> Result<Option<Self>, String> {
+        let Some((node, interval)) = deadman.watched.clone() else { return Ok(None) };
+        let is_down =
+            tick::parse_lambda(&format!("\"{REASON}\" != ''")).map_err(|e| e.to_string())?;
         let alert = Alert {
-            conditions: [None, None, Some(is_away)],
-            id: Some(format!("InfluxDB:{node} for task '{task}'").into()),
+            conditions: [None, None, Some(is_down)],
+            id: Some(format!("InfluxDB:{node} for task '{}'", start.settings.task_id).into()),
             message: Some(MESSAGE.into()),
             state_changes_only: true,
-            topic: alert.topic.clone(),
-            handlers: alert.handlers.clone(),
-            no_recoveries: alert.no_recoveries,
-            adds: alert.adds.clone(),
-            ..Alert::default()
+            topic: deadman.topic.clone(),
+            handlers: deadman.handlers.clone(),
+            no_recoveries: deadman.no_recoveries,
+            additions: deadman.additions.clone(),
+            ..Alert::new()
         };
-        Ok(Self {
-            interval: watched.interval,
-            // One query that fails makes all counts of a batch task 0.
-            shortest: Duration(if start.is_batch { 0 } else { watched.interval.0 / 10 }),
-            alerter: Box::new(Alerter::start(&alert, start)?),
-            told: None,
-            flowed: None,
-        })
+        let alert = Box::new(AlertNode::start(alert, start)?);
+        // In a batch task, a single failed query makes all counts 0.
+        let shortest = Duration(if start.is_batch { 0 } else { interval.0 / 10 });
+        Ok(Some(Self { interval, shortest, alert, reported: None, flowed: None }))
     }
 
-    /// Whether a count of points is to be judged.
-    pub(super) fn counts(&mut self, count: &Grouped, out: &mut Out<'_, '_>) -> bool {
+    /// True if the count should be evaluated.
+    pub(super) fn admits(&mut self, count: &GroupedPoint, out: &mut Out<'_>) -> bool {
         let Point { time, fields, .. } = &*count.point;
         let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
         let began = time.minus(self.interval);
-        let hides = |it: &Outage| it.end.unwrap_or(*time).since(it.since) >= self.shortest;
-        let why = match out.outage(began.minus(self.interval)).filter(hides) {
-            None => "".into(),
-            Some(outage) => {
-                let lasts = outage.end.is_none() && outage.since <= began;
-                self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
-                let flows = self.flowed.is_some_and(|at| at < *time);
-                if lasts && !is_silent {
-                    self.flowed.get_or_insert(*time);
-                }
-                if flows { "".into() } else { outage.why }
+        let matters = |it: &Outage| it.end.unwrap_or(*time).since(it.since) >= self.shortest;
+        let reason = out.outage(began.minus(self.interval)).filter(matters).and_then(|outage| {
+            let lasts = outage.end.is_none() && outage.since <= began;
+            self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
+            let flows = self.flowed.is_some_and(|at| at < *time);
+            if lasts && !is_silent {
+                self.flowed.get_or_insert(*time);
             }
-        };
-        let counts = why.is_empty();
-        if (counts || is_silent) && self.told.replace(*time) != Some(*time) {
-            self.tell(count, why, out);
+            (!flows).then_some(outage.why)
+        });
+        let reason: Str = reason.unwrap_or_default();
+        let admitted = reason.is_empty();
+        if (admitted || is_silent) && self.reported.replace(*time) != Some(*time) {
+            let fields = fields.with(REASON.into(), Value::Str(reason));
+            let point = Point { tags: Tags::empty(), fields, ..(*count.point).clone() };
+            self.alert.point(&GroupedPoint { point: point.into(), group: Group::none() }, out);
         }
-        counts
-    }
-
-    fn tell(&mut self, count: &Grouped, why: Str, out: &mut Out<'_, '_>) {
-        let fields = count.point.fields.with(WHY.into(), Value::Str(why));
-        let point = Point { tags: Tags::empty(), fields, ..(*count.point).clone() };
-        self.alerter.point(&Grouped { point: point.into(), group: Group::none() }, out);
+        admitted
     }
 }

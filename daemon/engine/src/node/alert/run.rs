@@ -1,4 +1,4 @@
-//! An alert node at work.
+//! The running alert node: keeps the level of each alert id and raises events.
 
 use std::sync::Arc;
 
@@ -6,120 +6,110 @@ use alert::{
     Body, Data, HandlerSpec, Inhibitor, Inhibitors, Level, Position, Positions, Series, SeriesRow,
     ServerInfo, Source,
 };
-use model::{Batch, Duration, Fields, Group, Str, Tags, Time};
+use model::{Batch, Duration, Group, Str, Time};
 use rustc_hash::FxHashMap;
 
-use super::forward::{Adds, Fired};
-use super::history::{History, LevelChange, Rules};
-use super::ladder::{Ladder, LadderState};
-use super::outage::SourceWatch;
-use super::text::{Facts, Happened, Known, Mistakes, Texts};
-use super::{Alert, Inhibit, handlers};
+use super::forward::Additions;
+use super::history::{History, Rules};
+use super::levels::{ConditionState, Conditions};
+use super::outage::OutageWatch;
+use super::text::{EventData, GroupTexts, TemplateData, Templates};
+use super::{Alert, handlers};
 use crate::effect::Effect;
-use crate::graph::{Grouped, Out};
+use crate::graph::Out;
 use crate::group::Groups;
-use crate::node::{Run, Start};
+use crate::message::{GroupedPoint, PointView, views};
+use crate::node::{RunningNode, StartContext, ensure};
 
-/// The machine.
-pub(super) struct Alerter {
-    levels: Levels,
-    /// For a dead-man switch.
-    source: Option<SourceWatch>,
-    node: Node,
+/// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
+const MAX_IDS: usize = 100_000;
+
+/// The maximum `history`. Flapping detection walks it for every point.
+const MAX_HISTORY: i64 = 100_000;
+
+pub(super) struct AlertNode {
+    states: States,
+    outage: Option<OutageWatch>,
+    evaluator: Evaluator,
 }
 
-/// What is kept of a level: nothing while it is OK, until it is not or a condition has something to remember.
-type Kept = Option<Box<GroupState>>;
+/// `None` while the alert is OK and its conditions have no state, which saves memory.
+type StateSlot = Option<Box<AlertState>>;
 
-/// Levels by group, and by id where a group has several.
 #[derive(Default)]
-struct Levels {
+struct States {
     /// The measurement of the first data.
     name: Option<Str>,
-    groups: Groups<Kept>,
-    /// By id, for data whose id does not follow from its group.
-    ids: Groups<FxHashMap<Str, Kept>>,
+    groups: Groups<StateSlot>,
+    /// By alert id, for data whose id is not determined by its group.
+    ids: Groups<FxHashMap<Str, StateSlot>>,
 }
 
-/// What all groups share.
-struct Node {
-    ladder: Ladder,
+/// The state of one alert id.
+struct AlertState {
+    conditions: ConditionState,
+    history: History,
+    texts: GroupTexts,
+    inhibitors: Vec<Inhibitor>,
+}
+
+/// The part of the node that all groups share.
+struct Evaluator {
+    alert: Alert,
+    conditions: Conditions,
     rules: Rules,
-    texts: Texts,
-    all: bool,
-    no_recoveries: bool,
-    category: Str,
-    inhibits: Vec<Inhibit>,
-    adds: Adds,
+    templates: Templates,
+    /// Forwarded data gets additional tags or fields.
+    adds: bool,
     task: Str,
     server: Arc<ServerInfo>,
     source: Source,
-    /// The anonymous topic, when there are inline handlers.
+    /// The anonymous topic, if there are inline handlers.
     anonymous: Option<Str>,
-    /// The named topic.
     named: Option<Str>,
     handlers: Vec<HandlerSpec>,
     inhibitors: Inhibitors,
     positions: Positions,
+    /// Events by level.
     triggered: [i64; 4],
     inhibited: i64,
 }
 
-/// What is kept per group.
-struct GroupState {
-    ladder: LadderState,
-    history: History,
-    known: Known,
-    inhibitors: Vec<Inhibitor>,
-}
-
-impl GroupState {
-    /// Whether nothing of it is needed any more: the group was OK before, too, and everybody knows.
-    fn is_over(&self, step: LevelChange) -> bool {
-        step.previous == Level::Ok && self.history.is_settled() && self.ladder.is_empty()
-    }
-}
-
-/// The data behind an event, of a point or a batch.
+/// The data behind an event.
+#[derive(Clone, Copy)]
 struct Subject<'a> {
-    name: &'a Str,
-    group: &'a Group,
-    tags: &'a Tags,
-    fields: &'a Fields,
-    time: Time,
+    /// For a batch: the tags of its group, and the fields of its worst point.
+    point: PointView<'a>,
+    batch: Option<&'a Batch>,
 }
 
-impl Alerter {
-    /// Compiles conditions and templates and checks the handlers.
-    pub(super) fn start(alert: &Alert, start: &Start<'_>) -> Result<Self, String> {
+impl AlertNode {
+    /// Compiles conditions and templates, and checks the handlers.
+    pub(super) fn start(alert: Alert, start: &StartContext<'_>) -> Result<Self, String> {
         let settings = start.settings;
         let source = Source::of_node(settings.replay.as_deref(), &settings.task_id, start.name);
-        let ladder = Ladder::compile(alert, settings)?;
-        let texts = Texts::parse(alert, &settings.zone)?;
-        if alert.flapping && (alert.flap_low > 1.0 || alert.flap_high > 1.0) {
-            let text = "alert flap thresholds are percentages and should be between 0 and 1";
-            return Err(text.to_owned());
-        }
+        let conditions = Conditions::compile(&alert, settings)?;
+        let templates = Templates::parse(&alert, &settings.zone)?;
+        let error = "alert flap thresholds are percentages and should be between 0 and 1";
+        ensure(!alert.flapping || alert.flap_low.max(alert.flap_high) <= 1.0, error)?;
         let handlers = handlers::specs(&alert.handlers, &source.0, settings)?;
         let rules = Rules {
-            history: usize::try_from(alert.history).unwrap_or(0).clamp(2, MAX_HISTORY),
+            history: alert.history.clamp(2, MAX_HISTORY) as usize,
             flapping: alert.flapping.then_some((alert.flap_low, alert.flap_high)),
             state_changes_only: alert.state_changes_only || settings.sections.state_changes_only(),
             interval: alert.interval,
         };
-        let node = Node {
-            ladder,
+        let outage = OutageWatch::start(&alert, start)?;
+        let evaluator = Evaluator {
+            conditions,
             rules,
-            texts,
-            all: alert.all,
-            no_recoveries: alert.no_recoveries,
-            category: alert.category.clone(),
-            inhibits: alert.inhibits.clone(),
-            adds: alert.adds.clone(),
+            templates,
+            adds: alert.additions != Additions::default(),
             task: settings.task_id.clone(),
             server: Arc::clone(&settings.server),
             anonymous: (!handlers.is_empty()).then(|| source.0.clone()),
             named: (!alert.topic.is_empty()).then(|| alert.topic.clone()),
+            alert,
             source,
             handlers,
             inhibitors: settings.inhibitors.clone(),
@@ -127,132 +117,92 @@ impl Alerter {
             triggered: [0; 4],
             inhibited: 0,
         };
-        let source = alert.watched.as_ref();
-        let source = source.map(|watched| SourceWatch::start(alert, watched, start)).transpose()?;
-        Ok(Self { levels: Levels::default(), source, node })
+        Ok(Self { states: States::default(), outage, evaluator })
     }
 }
 
-/// Ids that are remembered for a group. One more clears them; their levels come back from the topics.
-const MAX_IDS: usize = 100_000;
-
-impl Levels {
-    /// The state behind the id of this data.
-    fn of(&mut self, subject: &Subject<'_>, node: &Node, out: &mut Out<'_, '_>) -> &mut Kept {
-        let Subject { name, group, tags, .. } = *subject;
-        let first = self.name.get_or_insert_with(|| name.clone());
-        if node.texts.has_id_of_group(group, first, (name, tags)) {
-            return self.groups.entry(group, || node.meet(subject, out));
+impl States {
+    /// Returns the state for the alert id of this data.
+    fn of(&mut self, point: PointView<'_>, node: &Evaluator, out: &mut Out<'_>) -> &mut StateSlot {
+        let first = self.name.get_or_insert_with(|| point.name.clone());
+        if node.templates.group_determines_id(point, first) {
+            return self.groups.entry(point.group, || node.restore(point, out));
         }
-        let id = node.id(subject);
-        let ids = self.ids.entry(group, FxHashMap::default);
+        let id = node.id(point);
+        let ids = self.ids.entry(point.group, FxHashMap::default);
         if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
             ids.clear();
         }
-        ids.entry(id).or_insert_with(|| node.meet(subject, out))
+        ids.entry(id).or_insert_with(|| node.restore(point, out))
     }
 
-    /// Forgets a group; whether there was something to forget.
+    /// Returns true if the group was known.
     fn remove(&mut self, group: &Group) -> bool {
-        let ids = self.ids.remove(group).is_some();
-        self.groups.remove(group).is_some() || ids
-    }
-
-    fn len(&self) -> usize {
-        self.groups.len() + self.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
+        let had_ids = self.ids.remove(group).is_some();
+        self.groups.remove(group).is_some() || had_ids
     }
 }
 
-/// Longest history for flapping; more costs time with every point.
-const MAX_HISTORY: usize = 100_000;
-
-impl Run for Alerter {
-    fn point(&mut self, point: &Grouped, out: &mut Out<'_, '_>) {
-        let Self { levels, source, node } = self;
-        if let Some(source) = source
-            && !source.counts(point, out)
-        {
-            // Another member may have judged this one: the topics know.
-            levels.remove(&point.group);
+impl RunningNode for AlertNode {
+    fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
+        let Self { states, outage, evaluator } = self;
+        if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
+            // Another member may have evaluated this count, so restore the level from the topics later.
+            states.remove(&grouped.group);
             return;
         }
-        let p = &*point.point;
-        let subject = Subject {
-            name: &p.name,
-            group: &point.group,
-            tags: &p.tags,
-            fields: &p.fields,
-            time: p.time,
-        };
-        let kept = levels.of(&subject, node, out);
-        let Some(level) = node.judge(p, kept, &subject, out) else { return };
-        let Some(state) = kept else { return };
-        let step = state.history.step(&node.rules, out.reached(p.time), level);
-        let fires = step.fires_on_stream();
-        if let Some(fired) = node.follow(state, step, fires, &subject, || Series::Point, out) {
-            if node.adds.is_empty() {
-                out.point(point);
-            } else {
-                out.point(&point.with(node.adds.to_point(p, &fired)));
+        let point = grouped.view();
+        let slot = states.of(point, evaluator, out);
+        let Some(level) = evaluator.level(point, slot, point, out) else { return };
+        match evaluator.advance(slot, level, Subject { point, batch: None }, out) {
+            Some(event) if evaluator.adds => {
+                out.point(&grouped.with(evaluator.alert.additions.to_point(point, &event)));
             }
-        } else if state.is_over(step) {
-            *kept = None;
+            Some(_) => out.point(grouped),
+            None => {}
         }
     }
 
-    fn batch(&mut self, batch: &Batch, out: &mut Out<'_, '_>) {
-        let Self { levels, node, .. } = self;
-        let Some(first) = batch.points.first() else { return };
-        let mut subject = Subject {
-            name: &batch.name,
-            group: &batch.group,
-            tags: batch.group.tags(),
-            fields: &first.fields,
-            time: batch.tmax,
-        };
-        let kept = levels.of(&subject, node, out);
-        let (mut lowest, mut highest, mut worst) = (None, Level::Ok, first);
-        for point in &*batch.points {
-            let Some(level) = node.judge(point, kept, &subject, out) else { continue };
-            lowest = Some(lowest.map_or(level, |lowest: Level| lowest.min(level)));
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let Self { states, evaluator, .. } = self;
+        let Some(mut worst) = views(batch).next() else { return };
+        let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..worst };
+        let slot = states.of(whole, evaluator, out);
+        let (mut lowest, mut highest) = (None, Level::Ok);
+        for point in views(batch) {
+            let Some(level) = evaluator.level(point, slot, whole, out) else { continue };
+            lowest = Some(level.min(lowest.unwrap_or(level)));
             if level > highest {
                 (highest, worst) = (level, point);
             }
         }
-        let (Some(lowest), Some(state)) = (lowest, &mut *kept) else { return };
-        let level = if node.all { lowest } else { highest };
-        subject.fields = &worst.fields;
-        if !node.all && level != Level::Ok {
-            subject.time = worst.time;
-        }
-        let step = state.history.step(&node.rules, out.reached(subject.time), level);
-        let series = || Series::Rows(Arc::new([SeriesRow::of_batch(batch)]));
-        let fires = step.fires_on_batch();
-        if let Some(fired) = node.follow(state, step, fires, &subject, series, out) {
-            if node.adds.is_empty() {
-                out.batch(batch);
-            } else {
-                out.batch(&node.adds.to_batch(batch, &fired));
+        let Some(lowest) = lowest else { return };
+        let level = if evaluator.alert.all { lowest } else { highest };
+        let time = if evaluator.alert.all || level == Level::Ok { batch.tmax } else { worst.time };
+        let point = PointView { fields: worst.fields, time, ..whole };
+        match evaluator.advance(slot, level, Subject { point, batch: Some(batch) }, out) {
+            Some(event) if evaluator.adds => {
+                out.batch(&evaluator.alert.additions.to_batch(batch, &event));
             }
-        } else if state.is_over(step) {
-            *kept = None;
+            Some(_) => out.batch(batch),
+            None => {}
         }
     }
 
-    fn delete_group(&mut self, group: &Group, out: &mut Out<'_, '_>) {
-        if self.levels.remove(group) {
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        if self.states.remove(group) {
             out.delete_group(group);
         }
     }
 
     fn cardinality(&self) -> usize {
-        self.levels.len()
+        self.states.groups.len() + self.states.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {
-        let [oks, infos, warns, crits] = self.node.triggered;
+        let [oks, infos, warns, crits] = self.evaluator.triggered;
         vec![
-            ("alerts_inhibited", self.node.inhibited),
+            ("alerts_inhibited", self.evaluator.inhibited),
             ("alerts_triggered", oks + infos + warns + crits),
             ("crits_triggered", crits),
             ("infos_triggered", infos),
@@ -262,230 +212,189 @@ impl Run for Alerter {
     }
 
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
-        let topic = self.node.anonymous.clone()?;
-        Some((topic, self.node.handlers.clone()))
+        Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.clone()))
     }
 }
 
-impl Node {
-    /// The id of an event about this data. The event itself says what is wrong with it.
-    fn id(&self, subject: &Subject<'_>) -> Str {
-        let mut known = Known::new(subject.group);
-        let group = known.group.clone();
-        self.texts.id(&self.facts(subject, &group), &mut known, &mut Mistakes::default())
+impl Evaluator {
+    /// The alert id of this data. Template errors are reported later, with the event.
+    fn id(&self, point: PointView<'_>) -> Str {
+        let mut texts = GroupTexts::new(point.group);
+        let group = texts.group.clone();
+        self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
     }
 
-    /// The state of a level that is met first: it is read back from the topics.
-    fn meet(&self, subject: &Subject<'_>, out: &mut Out<'_, '_>) -> Kept {
-        let restored = self.restore(&self.id(subject), out)?;
-        let known = Known::new(subject.group);
-        Some(self.state(LadderState::default(), known, Some(restored), subject))
+    fn template_data<'a>(&'a self, point: PointView<'a>, group: &'a str) -> TemplateData<'a> {
+        let Self { task, server, .. } = self;
+        TemplateData { point, task, group, server, event: None, message: None }
     }
 
-    /// The state of a group that is not OK any more, or was not when the task ran last.
-    fn state(
-        &self,
-        ladder: LadderState,
-        known: Known,
-        restored: Option<(Level, Time)>,
-        subject: &Subject<'_>,
-    ) -> Box<GroupState> {
-        let tags = |names: &[Str]| -> Tags {
-            let value = |name: &Str| subject.tags.get(name).cloned().unwrap_or_default();
-            names.iter().map(|name| (name.clone(), value(name))).collect()
+    /// Reads the state of a new alert id from the topics. The anonymous topic takes precedence, and a
+    /// topic that differs is updated.
+    fn restore(&self, point: PointView<'_>, out: &mut Out<'_>) -> StateSlot {
+        let id = self.id(point);
+        let stored = |topic: &Option<Str>| out.topic_state(topic.as_ref()?, &id);
+        let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
+            (Some(own), Some(named)) if own.level != named.level => (own, self.named.clone()),
+            (Some(own), _) => (own, None),
+            (None, named) => (named?, self.anonymous.clone()),
         };
-        let inhibitors = self.inhibits.iter().map(|inhibit| {
-            let mut inhibitor =
-                self.inhibitors.register(inhibit.category.clone(), tags(&inhibit.tags));
-            // Restored as not OK, it may not fire for long.
+        let (level, time) = (state.level, out.plausible(state.time));
+        if let Some(topic) = outdated {
+            out.effect(Effect::Restore { topic, id, state });
+        }
+        (level != Level::Ok).then(|| self.new_state(Some((level, time)), point))
+    }
+
+    fn new_state(&self, restored: Option<(Level, Time)>, point: PointView<'_>) -> Box<AlertState> {
+        let inhibitors = self.alert.inhibits.iter().map(|(category, names)| {
+            let tag =
+                |name: &Str| (name.clone(), point.tags.get(name).cloned().unwrap_or_default());
+            let tags = names.iter().map(tag).collect();
+            let mut inhibitor = self.inhibitors.register(category.clone(), tags);
+            // A restored alert inhibits at once: its next event may be a long time away.
             inhibitor.set(restored.is_some());
             inhibitor
         });
-        let inhibitors = inhibitors.collect();
-        let history = History::new(&self.rules, restored);
-        Box::new(GroupState { ladder, history, known, inhibitors })
+        Box::new(AlertState {
+            conditions: ConditionState::default(),
+            history: History::new(&self.rules, restored),
+            texts: GroupTexts::new(point.group),
+            inhibitors: inhibitors.collect(),
+        })
     }
 
-    /// What the topics know of an event id; the anonymous topic wins, and topics that differ are set
-    /// to the same state.
-    fn restore(&self, id: &Str, out: &mut Out<'_, '_>) -> Option<(Level, Time)> {
-        let stored = |topic: &Option<Str>, out: &Out<'_, '_>| {
-            topic.as_ref().and_then(|topic| out.topic_state(topic, id))
-        };
-        let anonymous = stored(&self.anonymous, out);
-        let named = stored(&self.named, out);
-        let (state, other) = match (anonymous, named) {
-            (Some(anonymous), Some(named)) => {
-                let differs = anonymous.level != named.level;
-                (anonymous, self.named.as_ref().filter(|_| differs))
-            }
-            (Some(anonymous), None) => (anonymous, None),
-            (None, Some(named)) => (named, self.anonymous.as_ref()),
-            (None, None) => return None,
-        };
-        let restored = (state.level, out.reached(state.time));
-        if let Some(topic) = other {
-            out.effect(Effect::Restore { topic: topic.clone(), id: id.clone(), state });
-        }
-        (restored.0 != Level::Ok).then_some(restored)
-    }
-
-    /// The level after a point; none when it cannot be judged.
-    fn judge(
+    /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
+    /// `owner`, the point itself or its batch, once it is needed.
+    fn level(
         &self,
-        point: &impl crate::lambda::Source,
-        state: &mut Kept,
-        subject: &Subject<'_>,
-        out: &mut Out<'_, '_>,
+        point: PointView<'_>,
+        slot: &mut StateSlot,
+        owner: PointView<'_>,
+        out: &mut Out<'_>,
     ) -> Option<Level> {
-        let (now, mut new) = (out.now(), None);
-        let (current, ladder) = match state {
-            Some(state) => (state.history.level(), &mut state.ladder),
-            None => (Level::Ok, new.insert(LadderState::default())),
-        };
-        let level = self.ladder.judge(point, now, current, ladder, |failure| {
-            out.error(format_args!("error evaluating expression for level: {failure}"));
-        })?;
-        if let Some(ladder) = new
-            && (level != Level::Ok || !ladder.is_empty())
-        {
-            *state = Some(self.state(ladder, Known::new(subject.group), None, subject));
+        if let Some(state) = slot {
+            return self.conditions.next_level(
+                point,
+                state.history.level(),
+                &mut state.conditions,
+                out,
+            );
+        }
+        let mut conditions = ConditionState::default();
+        let level = self.conditions.next_level(point, Level::Ok, &mut conditions, out)?;
+        if level != Level::Ok || !conditions.is_empty() {
+            slot.insert(self.new_state(None, owner)).conditions = conditions;
         }
         Some(level)
     }
 
-    /// What follows from a message that `fires` or does not. Gives what is forwarded.
-    fn follow(
+    /// Records the new level and raises the resulting event. Returns it if the data is to be forwarded.
+    fn advance(
         &mut self,
-        state: &mut GroupState,
-        step: LevelChange,
-        fires: bool,
-        subject: &Subject<'_>,
-        series: impl FnOnce() -> Series,
-        out: &mut Out<'_, '_>,
-    ) -> Option<Fired> {
-        let fires = fires || (state.history.holds_back(step) && !self.is_inhibited(subject));
-        if fires {
-            let duration = state.history.fire(step, out.reached(subject.time));
-            for inhibitor in &mut state.inhibitors {
-                inhibitor.set(step.level != Level::Ok);
-            }
-            if !self.no_recoveries || step.level != Level::Ok {
-                return Some(self.fire(state, step.level, duration, subject, series, out));
+        slot: &mut StateSlot,
+        level: Level,
+        subject: Subject<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<Arc<Body>> {
+        let (state, time) = (slot.as_mut()?, out.plausible(subject.point.time));
+        let change = state.history.step(&self.rules, time, level);
+        let fires = if subject.batch.is_some() {
+            change.fires_on_batch()
+        } else {
+            change.fires_on_stream()
+        };
+        if fires || (state.history.holds_back(change) && !self.is_inhibited(subject)) {
+            let duration = state.history.fire(change, time);
+            state.inhibitors.iter_mut().for_each(|inhibitor| inhibitor.set(level != Level::Ok));
+            if !self.alert.no_recoveries || level != Level::Ok {
+                let body = self.body(state, duration, subject, out);
+                return Some(self.fire(
+                    state,
+                    Body { quiet: self.is_inhibited(subject), ..body },
+                    out,
+                ));
             }
         }
-        if state.history.is_over_unheard() {
-            let duration = state.history.duration(out.reached(subject.time));
-            let body = self.body(&mut state.known, step.level, duration, subject, series, out);
+        if state.history.recovery_is_unpublished() {
+            let body = self.body(state, state.history.duration(time), subject, out);
             self.raise(Body { quiet: true, ..body }, out);
-            state.history.tell(self.no_recoveries);
+            state.history.mark_published(self.alert.no_recoveries);
+        }
+        if change.previous == Level::Ok && state.history.is_settled() && state.conditions.is_empty()
+        {
+            *slot = None;
         }
         None
     }
 
-    /// Raises an event; while it is inhibited, its topics learn no more than that it is over.
-    fn fire(
-        &mut self,
-        state: &mut GroupState,
-        level: Level,
-        duration: Duration,
-        subject: &Subject<'_>,
-        series: impl FnOnce() -> Series,
-        out: &mut Out<'_, '_>,
-    ) -> Fired {
-        let mut body = self.body(&mut state.known, level, duration, subject, series, out);
-        let fired = Fired { id: body.id.clone(), message: body.message.clone(), level, duration };
-        body.quiet = self.is_inhibited(subject);
+    /// Raises an event. An inhibited (`quiet`) event reaches its topics only if it is a recovery.
+    fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if body.quiet {
             self.inhibited += 1;
-            if let Some(topic) = self.named.as_ref().or(self.anonymous.as_ref()) {
-                let (topic, body) = (topic.clone(), Arc::new(body.clone()));
-                out.effect(Effect::Inhibited { topic, body });
+            if let Some(topic) = self.named.clone().or(self.anonymous.clone()) {
+                out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
+            }
+            if !state.history.recovery_is_unpublished() {
+                return Arc::new(body);
             }
         } else {
-            self.triggered[level as usize] += 1;
+            self.triggered[body.level as usize] += 1;
         }
-        if !body.quiet || state.history.is_over_unheard() {
-            state.history.tell(!body.quiet);
-            self.raise(body, out);
-        }
-        fired
+        state.history.mark_published(!body.quiet);
+        self.raise(body, out)
     }
 
-    fn is_inhibited(&self, subject: &Subject<'_>) -> bool {
-        self.inhibitors.is_inhibited(&self.category, subject.tags)
+    fn is_inhibited(&self, subject: Subject<'_>) -> bool {
+        self.inhibitors.is_inhibited(&self.alert.category, subject.point.tags)
     }
 
-    /// Renders the texts and puts the event together.
+    /// Renders the templates and assembles the event for the current level.
     fn body(
         &self,
-        known: &mut Known,
-        level: Level,
+        state: &mut AlertState,
         duration: Duration,
-        subject: &Subject<'_>,
-        series: impl FnOnce() -> Series,
-        out: &mut Out<'_, '_>,
+        of: Subject<'_>,
+        out: &mut Out<'_>,
     ) -> Body {
-        let mut mistakes = Mistakes::default();
-        let group = known.group.clone();
-        let mut facts = self.facts(subject, &group);
-        let id = self.texts.id(&facts, known, &mut mistakes);
-        let (fields, time) = (subject.fields, subject.time);
-        let event = Happened { id: &id, fields, level, time, duration };
-        facts.event = Some(event);
-        let message = self.texts.message(&facts, &event, &mut mistakes);
-        facts.message = Some(&message);
-        let details = self.texts.details(&facts, &mut mistakes);
-        for mistake in mistakes.0 {
-            out.error(mistake);
+        let PointView { name, tags, fields, time, .. } = of.point;
+        let (level, group, mut errors) =
+            (state.history.level(), state.texts.group.clone(), Vec::new());
+        let mut data = self.template_data(of.point, &group);
+        let id = self.templates.id(&data, &mut state.texts, &mut errors);
+        let event = EventData { id: &id, level, duration };
+        data.event = Some(event);
+        let message = self.templates.message(&data, event, &mut errors);
+        data.message = Some(&message);
+        let details = self.templates.details(&data, &mut errors);
+        for error in errors {
+            out.error(error);
         }
         let data = Data {
-            name: subject.name.clone(),
+            name: name.clone(),
             task: self.task.clone(),
-            category: self.category.clone(),
+            category: self.alert.category.clone(),
             group,
-            tags: subject.tags.clone(),
+            tags: tags.clone(),
             fields: fields.clone(),
-            recoverable: !self.no_recoveries,
-            series: series(),
+            recoverable: !self.alert.no_recoveries,
+            series: of
+                .batch
+                .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
         };
-        Body {
-            id,
-            message,
-            details,
-            time,
-            duration,
-            level,
-            data,
-            quiet: false,
-            source: self.source.clone(),
-            position: Position::default(),
-        }
+        let (source, position) = (self.source.clone(), Position::default());
+        Body { id, message, details, time, duration, level, data, quiet: false, source, position }
     }
 
-    /// Gives an event to the topics.
-    fn raise(&mut self, mut body: Body, out: &mut Out<'_, '_>) {
-        if self.anonymous.is_none() && self.named.is_none() {
-            return;
+    /// Sends an event to the node's topics.
+    fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
+        if self.anonymous.is_some() || self.named.is_some() {
+            body.position = self.positions.next(&body.id, body.time);
         }
-        body.position = self.positions.next(&body.id, body.time);
-        let body = Arc::new(body);
-        let partial = out.is_partial();
+        let (body, partial) = (Arc::new(body), out.is_partial());
         for topic in self.anonymous.iter().chain(&self.named) {
-            let (topic, body) = (topic.clone(), Arc::clone(&body));
-            out.effect(Effect::Raise { topic, body, partial });
+            out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(&body), partial });
         }
-    }
-
-    fn facts<'a>(&'a self, subject: &'a Subject<'_>, group: &'a str) -> Facts<'a> {
-        Facts {
-            name: subject.name,
-            task: &self.task,
-            group,
-            tags: subject.tags,
-            server: &self.server,
-            event: None,
-            message: None,
-        }
+        body
     }
 }

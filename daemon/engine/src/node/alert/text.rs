@@ -1,47 +1,47 @@
-//! The texts of an event: id, message and details, by template, or by a fast path where the template
-//! is the default or has no action.
+//! Renders the id, message and details of an event. Default and constant templates take a fast path.
+//!
+//! If a template fails, the event is sent with the default text, and the error is added to it.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use alert::{Details, Level, ServerInfo, template_value};
 use jiff::tz::TimeZone;
-use model::{Duration, Fields, Group, Str, Tags, Time};
+use model::{Duration, Group, Str};
 use template::{Mode, Object, Template, Value};
 
 use super::Alert;
+use crate::message::PointView;
 
-/// What the templates are rendered over. Fields that are not known yet are not there.
-pub(super) struct Facts<'a> {
-    pub(super) name: &'a Str,
+const DEFAULT_ID: &str = "{{ .Name }}:{{ .Group }}";
+const DEFAULT_MESSAGE: &str = "{{ .ID }} is {{ .Level }}";
+const DEFAULT_DETAILS: &str = "{{ json . }}";
+
+/// The data of the templates. Each of id, message and details sees more than the previous one.
+pub(super) struct TemplateData<'a> {
+    pub(super) point: PointView<'a>,
     pub(super) task: &'a Str,
-    /// Group id; empty when ungrouped.
+    /// The group id; empty if ungrouped.
     pub(super) group: &'a str,
-    pub(super) tags: &'a Tags,
     pub(super) server: &'a Arc<ServerInfo>,
-    /// Not known for the id.
-    pub(super) event: Option<Happened<'a>>,
-    /// Known for the details.
+    /// Set for the message and the details.
+    pub(super) event: Option<EventData<'a>>,
+    /// Set for the details.
     pub(super) message: Option<&'a Str>,
 }
 
-/// The part of the facts that the message knows.
 #[derive(Clone, Copy)]
-pub(super) struct Happened<'a> {
+pub(super) struct EventData<'a> {
     pub(super) id: &'a Str,
-    pub(super) fields: &'a Fields,
     pub(super) level: Level,
-    pub(super) time: Time,
     pub(super) duration: Duration,
 }
 
-/// The three templates of a node.
-pub(super) struct Texts {
+pub(super) struct Templates {
     id: Text,
-    /// Whether the measurement is part of the id.
+    /// The id depends on the measurement.
     id_has_name: bool,
-    /// Tags that are part of the id; an empty one stands for all.
+    /// The tags that the id depends on. An empty name stands for all tags.
     id_tags: Vec<String>,
     message: Text,
     details: Text,
@@ -53,164 +53,119 @@ enum Text {
     Template(Template),
 }
 
-/// Texts of a group that do not change: default ids are made once.
-pub(super) struct Known {
-    /// Group id; empty when ungrouped.
+impl Text {
+    /// Returns `None` if the default applies.
+    fn render(&self, data: &TemplateData<'_>, errors: &mut Vec<String>) -> Option<Str> {
+        match self {
+            Self::Default => None,
+            Self::Constant(text) => Some(text.clone()),
+            Self::Template(it) => it.render(data).map(Str::from).map_err(|e| errors.push(e)).ok(),
+        }
+    }
+}
+
+/// Cached texts of a group.
+pub(super) struct GroupTexts {
+    /// The group id; empty if ungrouped.
     pub(super) group: Str,
-    /// The measurement and the id made of it.
+    /// A measurement and the default id for it.
     id: Option<(Str, Str)>,
 }
 
-/// Why templates of an event could not be rendered. The event is sent with their defaults and says so.
-#[derive(Default)]
-pub(super) struct Mistakes(pub(super) Vec<String>);
-
-impl fmt::Display for Mistakes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.join("; "))
-    }
-}
-
-impl Text {
-    fn parse(
-        name: &str,
-        text: Option<&Str>,
-        default: &str,
-        mode: Mode,
-        zone: &TimeZone,
-    ) -> Result<Self, String> {
-        match text {
-            None => Ok(Self::Default),
-            Some(text) if **text == *default => Ok(Self::Default),
-            Some(text) if !text.contains("{{") => Ok(Self::Constant(text.clone())),
-            Some(text) => {
-                let template = Template::parse(name, text, mode)?;
-                Ok(Self::Template(template.in_zone(zone.clone())))
-            }
-        }
-    }
-}
-
-impl Texts {
-    /// Parses the templates; the error is Go's text. `zone` is what `.Local` of times shows.
-    pub(super) fn parse(alert: &Alert, zone: &TimeZone) -> Result<Self, String> {
-        let (id, message) = ("{{ .Name }}:{{ .Group }}", "{{ .ID }} is {{ .Level }}");
-        let details = "{{ json . }}";
-        let id = Text::parse("id", alert.id.as_ref(), id, Mode::Text, zone)?;
-        let mut reads = match &id {
-            Text::Constant(_) => Vec::new(),
-            Text::Template(template) => template.reads(),
-            Text::Default => vec![("Name".to_owned(), String::new())],
-        };
-        let id_has_name = reads.iter().any(|(field, _)| field == "Name");
-        reads.retain(|(field, _)| field == "Tags");
-        Ok(Self {
-            id,
-            id_has_name,
-            id_tags: reads.into_iter().map(|(_, key)| key).collect(),
-            message: Text::parse("message", alert.message.as_ref(), message, Mode::Text, zone)?,
-            details: Text::parse("details", alert.details.as_ref(), details, Mode::Html, zone)?,
-        })
-    }
-
-    /// Whether the group alone decides which id data with this measurement and these tags has. `name` is the usual
-    /// measurement of the node. If not, the id must be rendered to know it.
-    pub(super) fn has_id_of_group(&self, group: &Group, name: &Str, data: (&Str, &Tags)) -> bool {
-        let has_tag = |key: &String| match &**key {
-            "" => data.1.len() == group.tags().len(),
-            key => group.tags().get(key).is_some(),
-        };
-        let is_named = !self.id_has_name || group.name().is_some() || same(name, data.0);
-        is_named && self.id_tags.iter().all(has_tag)
-    }
-
-    /// The id of a group's event.
-    pub(super) fn id(&self, facts: &Facts<'_>, known: &mut Known, mistakes: &mut Mistakes) -> Str {
-        match &self.id {
-            Text::Constant(text) => text.clone(),
-            Text::Template(template) => match template.render(facts) {
-                Ok(text) => text.into(),
-                Err(mistake) => {
-                    mistakes.0.push(mistake);
-                    known.id(facts)
-                }
-            },
-            Text::Default => known.id(facts),
-        }
-    }
-
-    /// The message; with the mistakes that were made so far and in itself.
-    pub(super) fn message(
-        &self,
-        facts: &Facts<'_>,
-        event: &Happened<'_>,
-        mistakes: &mut Mistakes,
-    ) -> Str {
-        let text = match &self.message {
-            Text::Constant(text) => text.clone(),
-            Text::Template(template) => match template.render(facts) {
-                Ok(text) => text.into(),
-                Err(mistake) => {
-                    mistakes.0.push(mistake);
-                    default_message(event)
-                }
-            },
-            Text::Default => default_message(event),
-        };
-        if mistakes.0.is_empty() { text } else { format!("{text} ({mistakes})").into() }
-    }
-
-    /// The details; `facts.event` and `facts.message` must be there.
-    pub(super) fn details(&self, facts: &Facts<'_>, mistakes: &mut Mistakes) -> Details {
-        match &self.details {
-            Text::Default => Details::Default(Arc::clone(facts.server)),
-            Text::Constant(text) => Details::of_text(text.clone()),
-            Text::Template(template) => match template.render(facts) {
-                Ok(text) => Details::of_text(text.into()),
-                Err(mistake) => {
-                    let details = Details::of_plain(&mistake);
-                    mistakes.0.push(mistake);
-                    details
-                }
-            },
-        }
-    }
-}
-
-impl Known {
-    /// Of a group, so far only its id.
+impl GroupTexts {
     pub(super) fn new(group: &Group) -> Self {
         Self { group: group.id().into(), id: None }
     }
 
-    /// The default id.
-    fn id(&mut self, facts: &Facts<'_>) -> Str {
-        match &self.id {
-            Some((name, id)) if same(name, facts.name) => id.clone(),
-            _ => {
-                let id: Str = format!("{}:{}", facts.name, facts.group()).into();
-                self.id = Some((facts.name.clone(), id.clone()));
-                id
-            }
-        }
+    fn default_id(&mut self, data: &TemplateData<'_>) -> Str {
+        let name = data.point.name;
+        self.id.take_if(|(cached, _)| !same(cached, name));
+        let render = || (name.clone(), format!("{name}:{}", data.group()).into());
+        self.id.get_or_insert_with(render).1.clone()
     }
-}
-
-fn default_message(event: &Happened<'_>) -> Str {
-    format!("{} is {}", event.id, event.level).into()
 }
 
 fn same(a: &Str, b: &Str) -> bool {
     Arc::ptr_eq(a, b) || a == b
 }
 
-impl Facts<'_> {
+impl Templates {
+    /// Errors have Go's wording. `zone` is the zone of `.Time.Local`.
+    pub(super) fn parse(alert: &Alert, zone: &TimeZone) -> Result<Self, String> {
+        let parse = |name, text: &Option<Str>, default: &str, mode| -> Result<Text, String> {
+            Ok(match text.as_ref().filter(|text| ***text != *default) {
+                None => Text::Default,
+                Some(text) if !text.contains("{{") => Text::Constant(text.clone()),
+                Some(text) => {
+                    Text::Template(Template::parse(name, text, mode)?.in_zone(zone.clone()))
+                }
+            })
+        };
+        let id = parse("id", &alert.id, DEFAULT_ID, Mode::Text)?;
+        let reads = match &id {
+            Text::Constant(_) => Vec::new(),
+            Text::Template(template) => template.reads(),
+            Text::Default => vec![("Name".to_owned(), String::new())],
+        };
+        Ok(Self {
+            id,
+            id_has_name: reads.iter().any(|(field, _)| field == "Name"),
+            id_tags: reads.into_iter().filter(|it| it.0 == "Tags").map(|(_, key)| key).collect(),
+            message: parse("message", &alert.message, DEFAULT_MESSAGE, Mode::Text)?,
+            details: parse("details", &alert.details, DEFAULT_DETAILS, Mode::Html)?,
+        })
+    }
+
+    /// True if the point's group alone determines its id, so that the id need not be rendered. `usual`
+    /// is the measurement of the node's first data.
+    pub(super) fn group_determines_id(&self, point: PointView<'_>, usual: &Str) -> bool {
+        let PointView { name, group, tags, .. } = point;
+        let has_tag = |key: &String| match &**key {
+            "" => tags.len() == group.tags().len(),
+            key => group.tags().get(key).is_some(),
+        };
+        let is_named = !self.id_has_name || group.name().is_some() || same(usual, name);
+        is_named && self.id_tags.iter().all(has_tag)
+    }
+
+    pub(super) fn id(
+        &self,
+        data: &TemplateData<'_>,
+        cache: &mut GroupTexts,
+        errors: &mut Vec<String>,
+    ) -> Str {
+        self.id.render(data, errors).unwrap_or_else(|| cache.default_id(data))
+    }
+
+    /// Renders the message, followed by all errors so far.
+    pub(super) fn message(
+        &self,
+        data: &TemplateData<'_>,
+        event: EventData<'_>,
+        errors: &mut Vec<String>,
+    ) -> Str {
+        let text = self.message.render(data, errors);
+        let text = text.unwrap_or_else(|| format!("{} is {}", event.id, event.level).into());
+        if errors.is_empty() { text } else { format!("{text} ({})", errors.join("; ")).into() }
+    }
+
+    pub(super) fn details(&self, data: &TemplateData<'_>, errors: &mut Vec<String>) -> Details {
+        let before = errors.len();
+        match (self.details.render(data, errors), errors.get(before)) {
+            (Some(text), _) => Details::of_text(text),
+            (None, Some(error)) => Details::of_plain(error),
+            (None, None) => Details::Default(Arc::clone(data.server)),
+        }
+    }
+}
+
+impl TemplateData<'_> {
     fn group(&self) -> &str {
         if self.group.is_empty() { "nil" } else { self.group }
     }
 }
 
-impl Object for Facts<'_> {
+impl Object for TemplateData<'_> {
     fn fields(&self) -> &'static [&'static str] {
         const ALL: &[&str] = &[
             "Name",
@@ -233,17 +188,26 @@ impl Object for Facts<'_> {
     }
 
     fn field(&self, name: &str) -> Option<Value> {
-        Some(match name {
-            "Name" => Value::Str(self.name.clone()),
-            "TaskName" => Value::Str(self.task.clone()),
-            "Group" => Value::Str(self.group().into()),
-            "Tags" => {
-                let tags = self.tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
+        let PointView { tags, fields, time, .. } = self.point;
+        Some(match (name, self.event) {
+            ("Name", _) => Value::Str(self.point.name.clone()),
+            ("TaskName", _) => Value::Str(self.task.clone()),
+            ("Group", _) => Value::Str(self.group().into()),
+            ("Tags", _) => {
+                let tags = tags.iter().map(|(k, v)| (k.to_string(), Value::Str(v.clone())));
                 Value::Tags(tags.collect::<BTreeMap<_, _>>().into())
             }
-            "ServerInfo" => Value::Object(Arc::new(Server(Arc::clone(self.server)))),
-            "Message" => Value::Str(self.message?.clone()),
-            _ => return self.event?.field(name),
+            ("ServerInfo", _) => Value::Object(Arc::new(Server(Arc::clone(self.server)))),
+            ("Message", _) => Value::Str(self.message?.clone()),
+            ("ID", Some(event)) => Value::Str(event.id.clone()),
+            ("Fields", Some(_)) => {
+                let fields = fields.iter().map(|(n, v)| (n.to_string(), template_value(v)));
+                Value::Map(fields.collect::<BTreeMap<_, _>>().into())
+            }
+            ("Level", Some(event)) => Value::Str(event.level.name().into()),
+            ("Time", Some(_)) => Value::Time(time.0),
+            ("Duration", Some(event)) => Value::Duration(event.duration.0),
+            _ => return None,
         })
     }
 
@@ -253,22 +217,6 @@ impl Object for Facts<'_> {
             (Some(_), None) => "kapacitor.messageInfo",
             (Some(_), Some(_)) => "kapacitor.detailsInfo",
         }
-    }
-}
-
-impl Happened<'_> {
-    fn field(&self, name: &str) -> Option<Value> {
-        Some(match name {
-            "ID" => Value::Str(self.id.clone()),
-            "Fields" => {
-                let fields = self.fields.iter().map(|(n, v)| (n.to_string(), template_value(v)));
-                Value::Map(fields.collect::<BTreeMap<_, _>>().into())
-            }
-            "Level" => Value::Str(self.level.name().into()),
-            "Time" => Value::Time(self.time.0),
-            "Duration" => Value::Duration(self.duration.0),
-            _ => return None,
-        })
     }
 }
 

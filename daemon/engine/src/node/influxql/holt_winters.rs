@@ -1,167 +1,107 @@
-//! `holtWinters` and `holtWintersWithFit`: the damped forecast of Holt and Winters, with or without
-//! seasons.
+//! `holtWinters` and `holtWintersWithFit`: a damped Holt-Winters forecast, with or without seasons.
 //!
-//! Points are put on a grid of the interval (the first of a place counts, empty places are skipped).
-//! The factors for level, trend, season and damping, and the start values, are fitted to the least
-//! squared error from sixteen first guesses. Nothing is given for fewer than two points or for less
-//! than one season. Numbers follow InfluxDB 1.8, see `simplex.rs`.
+//! Points are placed on a grid of the interval. The first point in a cell is used, and empty cells are
+//! skipped. The factors for level, trend, season and damping, and the start values, are fitted by least
+//! squares from sixteen initial guesses. With fewer than two points or less than one season, the result
+//! is an empty batch. The numbers match InfluxDB 1.8, see `simplex.rs`.
 
-use model::{Duration, Kind as ValueKind, Time, Value};
-use tick::{ArgType, Signature};
+use model::{Duration, Time, Value};
 
-use super::{
-    Args, Define, Definer, Edge, Function, Gives, Kind, Numbers, Outcome, Picked, Reduce, Sample,
-    simplex,
-};
+use super::reduce::{Aggregate, Sample};
+use super::simplex;
+use crate::node::{Args, ensure};
 
-/// Points a forecast may have, and places the points may take on the grid.
+/// Maximum number of forecast points, and of cells in the grid.
 const MAX_POINTS: usize = 100_000;
 
-/// Points a season may have; the work grows with its square.
+/// Maximum number of points in a season. The work grows with its square.
 const MAX_SEASON: usize = 1_000;
 
-/// Fitted values that one of the searches for factors computes, about: each takes some 40 ns.
+/// Approximate number of fitted values that one search may compute. Each takes about 40 ns.
 const MAX_WORK: usize = 2 << 20;
 
-/// The search for factors ends when the errors deviate by less.
+/// The search ends when the errors deviate by less than this.
 const EPSILON: f64 = 1e-4;
 
-/// First guesses of each factor.
+/// Initial guesses for each factor.
 const GUESSES: [f64; 2] = [0.3, 0.3 + 0.4];
 
-/// `|holtWinters('f', 10, 4, 1m)`
-pub(crate) static KIND: Kind = kind("holtWinters", |args, _| define(&PLAIN, args));
-
-/// `|holtWintersWithFit('f', 10, 4, 1m)`; in all but the call it goes by the other's name.
-pub(crate) static WITH_FIT: Kind =
-    Kind { label: "holtWinters", ..kind("holtWintersWithFit", |args, _| define(&FIT, args)) };
-
-static PLAIN: Function = Function {
-    name: "holtWinters",
-    reducer: |kind, numbers| reducer(kind, numbers, false),
-    empty: None,
-};
-
-static FIT: Function = Function {
-    name: "holtWinters",
-    reducer: |kind, numbers| reducer(kind, numbers, true),
-    empty: None,
-};
-
-const fn kind(name: &'static str, define: Definer) -> Kind {
-    const ARGS: &[ArgType] = &[ArgType::String, ArgType::Int, ArgType::Int, ArgType::Duration];
-    super::kind_of(Signature::method(name, ARGS), Gives::Always(Edge::Batch), define)
-}
-
-fn define(function: &'static Function, args: &Args<'_>) -> Result<Box<dyn Define>, String> {
-    let name = function.name;
-    let count = usize::try_from(args.int(1).max(0)).unwrap_or(usize::MAX);
-    let season = usize::try_from(args.int(2).max(0)).unwrap_or(usize::MAX);
-    let unit = args.duration(3);
-    if count > MAX_POINTS || season > MAX_SEASON {
-        return Err(format!(
-            "{name} forecasts at most {MAX_POINTS} points, with seasons of at most {MAX_SEASON}"
-        ));
-    }
-    if unit.0 <= 0 {
-        return Err(format!("{name} must have a positive interval"));
-    }
-    Ok(super::define_with(function, args.str(0), Numbers { count, season, unit, percent: 0.0 }))
-}
-
-fn reducer(kind: ValueKind, numbers: &Numbers, fit: bool) -> Option<Box<dyn Reduce>> {
-    match kind {
-        ValueKind::Float | ValueKind::Int => Some(Box::new(Forecaster {
-            horizon: numbers.count,
-            season: if numbers.season < 2 { 0 } else { numbers.season },
-            interval: numbers.unit,
-            fit,
-            points: Vec::new(),
-        })),
-        _ => None,
-    }
-}
-
-struct Forecaster {
+#[derive(Clone, Copy)]
+pub(super) struct HoltWinters {
+    /// Number of points to forecast.
     horizon: usize,
-    /// Points of a season; 0 without seasons.
+    /// Points in a season; 0 without seasons.
     season: usize,
     interval: Duration,
-    /// Whether the fitted values are given too.
-    fit: bool,
-    points: Vec<(Time, f64)>,
+    /// Also return the fitted values.
+    with_fit: bool,
 }
 
-impl Reduce for Forecaster {
-    fn take(&mut self, sample: Sample<'_>) {
-        self.points.extend(sample.value.as_float().map(|value| (sample.time, value)));
+impl HoltWinters {
+    pub(super) fn parse(args: Args<'_>, with_fit: bool) -> Result<Aggregate, String> {
+        let (horizon, season) = (args.int(1).max(0) as usize, args.int(2).max(0) as usize);
+        let error =
+            format!("at most {MAX_POINTS} points and seasons of {MAX_SEASON} are supported");
+        ensure(horizon <= MAX_POINTS && season <= MAX_SEASON, error)?;
+        let (season, interval) = (if season < 2 { 0 } else { season }, args.duration(3));
+        ensure(interval.0 > 0, "holtWinters must have a positive interval")?;
+        Ok(Aggregate::HoltWinters(Self { horizon, season, interval, with_fit }))
     }
 
-    fn result(&self) -> Option<Outcome> {
-        // With too few points the batch is empty.
-        let nothing = || Outcome::Many { points: Vec::new(), own_times: true };
-        Some(self.outcome().unwrap_or_else(nothing))
+    /// How far the forecast extends beyond the last point.
+    pub(super) fn reach(&self) -> Duration {
+        self.intervals(self.horizon)
     }
-}
 
-impl Forecaster {
-    fn outcome(&self) -> Option<Outcome> {
-        let (first, last) = (self.points.first()?.0, self.points.last()?.0);
-        if self.points.len() < self.season || self.horizon == 0 {
-            return None;
-        }
-        let series = self.on_grid()?;
-        if series.len() < self.season.max(2) {
+    fn intervals(&self, count: usize) -> Duration {
+        Duration(self.interval.0.saturating_mul(count as i64))
+    }
+
+    /// Returns `None` if there are too few points.
+    pub(super) fn forecast(&self, samples: &[Sample]) -> Option<Vec<Sample>> {
+        let series = self.on_grid(samples)?;
+        if self.horizon == 0 || samples.len().min(series.len()) < self.season.max(2) {
             return None;
         }
         let model = Model { series: &series, season: self.season };
         let forecast = model.forecast(&mut model.fit(), self.horizon);
-        let (skipped, from) =
-            if self.fit { (0, first) } else { (series.len(), last.plus(self.interval)) };
-        let step = self.interval.0;
-        let time = |i: usize| from.plus(Duration(step.saturating_mul(i as i64)));
-        let picked = |(i, value): (usize, &f64)| Picked {
-            value: Value::Float(*value),
-            time: time(i),
-            tags: None,
-        };
-        let values = forecast[skipped..].iter().enumerate();
-        let points = values.filter(|(_, value)| !value.is_nan()).map(picked).collect();
-        Some(Outcome::Many { points, own_times: true })
+        let (first, next) = (samples.first()?.time, samples.last()?.time.plus(self.interval));
+        let (skipped, from) = if self.with_fit { (0, first) } else { (series.len(), next) };
+        let values = forecast.into_iter().skip(skipped).enumerate().filter(|(_, y)| !y.is_nan());
+        Some(
+            values
+                .map(|(i, y)| Sample::new(Value::Float(y), from.plus(self.intervals(i))))
+                .collect(),
+        )
     }
 
-    /// The number of the place of `time` on the grid, halves down.
-    fn place(&self, time: Time) -> i64 {
+    /// The grid cell of a time. Halves are rounded down.
+    fn cell(&self, time: Time) -> i64 {
         let (interval, half) = (self.interval.0, self.interval.0 / 2);
         time.0 / interval + i64::from(time.0 % interval > half)
     }
 
-    /// The values by place, NaN where there is none; `None` when all are in one place, or too far
-    /// apart.
-    fn on_grid(&self) -> Option<Vec<f64>> {
-        let ((first, value), rest) = self.points.split_first()?;
-        let start = self.place(*first);
-        let mut series = vec![*value];
-        if self.place(rest.last()?.0) <= start {
-            return None;
-        }
-        for (time, value) in rest {
-            let place = usize::try_from(self.place(*time).saturating_sub(start)).unwrap_or(0);
-            if place < series.len() {
-                continue;
-            }
-            if place >= MAX_POINTS.min(MAX_WORK / (SEASONS + self.season)) {
+    /// Returns the values by cell, with NaN in empty cells. Returns `None` if the last point is not in a
+    /// later cell than the first, or if the points are too far apart.
+    fn on_grid(&self, samples: &[Sample]) -> Option<Vec<f64>> {
+        let start = self.cell(samples.first()?.time);
+        let mut series = Vec::new();
+        for Sample { value, time, .. } in samples {
+            let cell = usize::try_from(self.cell(*time).saturating_sub(start)).unwrap_or(0);
+            if cell >= MAX_POINTS.min(MAX_WORK / (SEASONS + self.season)) {
                 return None;
             }
-            series.resize(place, f64::NAN);
-            series.push(*value);
+            if cell >= series.len() {
+                series.resize(cell, f64::NAN);
+                series.push(value.as_float()?);
+            }
         }
-        Some(series)
+        (self.cell(samples.last()?.time) > start).then_some(series)
     }
 }
 
-/// Where in the parameters the start values of the seasons begin; before them stand the factors of
-/// level, trend, season and damping, the first level and the first trend.
+/// The index of the first seasonal start value in the parameters. Before it come the factors for
+/// level, trend, season and damping, the initial level and the initial trend.
 const SEASONS: usize = 6;
 
 struct Model<'a> {
@@ -170,7 +110,7 @@ struct Model<'a> {
 }
 
 impl Model<'_> {
-    /// First guess of level, trend and seasons; the factors are left 0.
+    /// The initial guess of level, trend and seasons. The factors are left at 0.
     fn guess(&self) -> Vec<f64> {
         let (y, m) = (self.series, self.season);
         let mut parameters = vec![0.0; SEASONS + m];
@@ -222,8 +162,8 @@ impl Model<'_> {
         sum
     }
 
-    /// The fitted values and `horizon` more. Clamps the factors, and leaves the seasons as they
-    /// ended: the search goes on with both.
+    /// Returns the fitted values and `horizon` more. Clamps the factors and updates the seasons in
+    /// place; the search continues with both.
     fn forecast(&self, parameters: &mut [f64], horizon: usize) -> Vec<f64> {
         for factor in &mut parameters[..4] {
             *factor = factor.clamp(0.0, 1.0);
@@ -236,7 +176,7 @@ impl Model<'_> {
         let mut values = Vec::with_capacity(self.series.len() + horizon);
         values.push(y);
         for t in 1..self.series.len() + horizon {
-            // The ring of seasons turns by one place beside the clock: its place for t is 2t-2.
+            // The ring of seasons also rotates by one in each step, so the index for t is 2t-2.
             let (season, ahead) = if m == 0 {
                 (1.0, 1.0)
             } else {

@@ -1,19 +1,18 @@
-//! Minimises a function of several numbers with the downhill simplex method of Nelder and Mead.
+//! Minimises a function of several variables with the Nelder-Mead simplex method.
 //!
-//! Step by step as InfluxDB 1.8 does it, so that forecasts agree to the last digits: the function may
-//! move the corner it is asked about, and what it moved stays moved.
+//! It follows InfluxDB 1.8 step by step, so that forecasts agree to the last digit. In particular,
+//! the function may modify the corner that it evaluates, and the modification persists.
 
-/// Rounds of the search.
 const MAX_ROUNDS: usize = 1_000;
 
-/// Corners and what the function says of them.
+/// The corners, and the function's value at each.
 struct Simplex {
     corners: Vec<Vec<f64>>,
     values: Vec<f64>,
 }
 
-/// Searches from `start` until the values at the corners deviate by less than `epsilon`, for so many `rounds` at most;
-/// gives the smallest value found and where it is.
+/// Searches from `start` for at most `rounds`, until the values at the corners deviate by less than
+/// `epsilon`. Returns the smallest value found and its position.
 pub(super) fn minimise(
     start: &[f64],
     epsilon: f64,
@@ -61,7 +60,7 @@ impl Simplex {
         (0..values.len()).fold(0, |worst, i| if values[i] > values[worst] { i } else { worst })
     }
 
-    /// The worst but one.
+    /// The second-worst corner.
     fn second(&self, best: usize, worst: usize) -> usize {
         let values = &self.values;
         (0..values.len()).fold(best, |second, i| {
@@ -79,8 +78,8 @@ impl Simplex {
         (0..n).map(|i| sum(i) / n as f64).collect()
     }
 
-    /// One round: reflects the worst corner, goes further when that is the best so far, contracts
-    /// when it is among the worst, shrinks when nothing helps.
+    /// One round: reflects the worst corner, expands if the result is the best so far, contracts if
+    /// it is among the worst, and shrinks if nothing helps.
     fn improve(&mut self, f: &mut impl FnMut(&mut [f64]) -> f64) {
         let (best, worst) = (self.best(), self.worst());
         let second = self.second(best, worst);

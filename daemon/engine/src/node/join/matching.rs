@@ -1,110 +1,83 @@
-//! `join.on`: data grouped by more tags (*specific*) meets data grouped by exactly the `on` tags
+//! `join.on`: pairs data grouped by more tags (*specific*) with data grouped by exactly the `on` tags
 //! (*matched*).
 //!
-//! Specific data waits until matched data of the same time comes, or all inputs have moved past that
-//! time (the *low mark*). Matched data serves all specific data of its time, also of groups that are late: it
-//! stays until specific data comes for which the low mark has passed. Of several from one input the first
-//! serves. What met goes through the normal join of the specific group.
+//! Specific data waits until matched data with the same time arrives, or until all inputs have moved
+//! past that time (the *low mark*). Matched data serves all specific data of its time, including late
+//! groups: it is kept until specific data arrives after the low mark has passed it. If one input sends
+//! several for the same time, the first is used. Pairs then go through the normal join of the specific
+//! group.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Batch, Group, Str, Time};
+use model::{Group, Str, Time};
 
-use super::MAX_HELD;
 use super::waiting::Specific;
-use crate::graph::{Grouped, Message};
-use crate::group::{By, Grouper, Groups};
+use super::{Arrival, MAX_HELD};
+use crate::group::{Grouper, Grouping, Groups};
 
-/// A message for the join of a group.
-#[derive(Clone)]
-pub(super) struct Collected {
-    /// Its time, rounded.
-    pub(super) time: Time,
-    pub(super) input: usize,
-    pub(super) group: Group,
-    pub(super) message: Message,
-    pub(super) partial: bool,
-}
-
-/// Groups by the `on` tags.
 pub(super) struct Matching {
     grouper: Grouper,
+    /// Number of distinct `on` tags.
     tags: usize,
     inputs: usize,
-    nothing: Str,
-    groups: Groups<Meeting>,
+    groups: Groups<OnGroup>,
     held: usize,
 }
 
-/// What waits in one group of the `on` tags.
-struct Meeting {
-    /// By input: the time of its last message, which may be an older one than before.
+/// The data waiting in one group of the `on` tags.
+#[derive(Default)]
+struct OnGroup {
+    /// By input: the time of its last message. It can move backwards.
     marks: Vec<Option<Time>>,
     specific: Specific,
-    /// At most one of each input.
-    matched: BTreeMap<Time, Vec<Collected>>,
-    /// With more than two inputs, by specific group: how much each has brought.
-    brought: BTreeMap<Time, Groups<Vec<usize>>>,
+    /// At most one for each input.
+    matched: BTreeMap<Time, Vec<Arrival>>,
+    /// With more than two inputs: how many messages each has sent for a specific group.
+    received: BTreeMap<Time, Groups<Vec<usize>>>,
 }
 
-impl Meeting {
-    /// The smallest of these times, once every input has one.
-    fn low_mark(&self) -> Option<Time> {
-        self.marks.iter().copied().min().flatten()
+impl OnGroup {
+    fn new(inputs: usize) -> Self {
+        Self { marks: vec![None; inputs], ..Self::default() }
     }
 
-    /// Whether specific data begins a set in the join of its group. Else it belongs to one that another
-    /// input has begun, for which the matched data is sent already.
-    fn begins_set(&mut self, data: &Collected) -> bool {
+    /// True if specific data begins a set in the join of its group. Otherwise it belongs to a set that
+    /// another input began, and which already has its matched data.
+    fn begins_set(&mut self, data: &Arrival) -> bool {
         let inputs = self.marks.len();
-        if inputs <= 2 {
-            return true;
-        }
-        let groups = self.brought.entry(data.time).or_default();
-        let brought = groups.entry(&data.group, || vec![0; inputs]);
-        let sets = brought.iter().copied().max();
-        brought[data.input] += 1;
-        Some(brought[data.input]) > sets
+        let groups = self.received.entry(data.time).or_default();
+        let received = groups.entry(&data.group, || vec![0; inputs]);
+        let sets = received.iter().copied().max();
+        received[data.input] += 1;
+        Some(received[data.input]) > sets
     }
 
-    /// Forgets specific data older than `mark`; what met nothing goes alone. Gives how much was forgotten.
-    fn pass(&mut self, mark: Time, out: &mut Vec<Collected>) -> usize {
-        self.brought = self.brought.split_off(&mark);
-        self.specific.pass(mark, |waiting| {
-            if !waiting.is_sent {
-                out.push(waiting.collected);
-            }
-        })
+    /// Removes specific data older than `mark`, and adds the unmatched part of it to `out`. Returns the
+    /// number of messages removed.
+    fn pass(&mut self, mark: Time, out: &mut Vec<Arrival>) -> usize {
+        self.received = self.received.split_off(&mark);
+        self.specific
+            .pass(mark, |waiting| out.extend((!waiting.is_sent).then_some(waiting.arrival)))
     }
 
-    /// Forgets matched data older than `mark`; gives how much that was.
+    /// Removes matched data older than `mark`. Returns the number of messages removed.
     fn pass_matched(&mut self, mark: Time) -> usize {
         let later = self.matched.split_off(&mark);
-        let passed = std::mem::replace(&mut self.matched, later);
-        passed.values().map(Vec::len).sum()
+        std::mem::replace(&mut self.matched, later).values().map(Vec::len).sum()
     }
 }
 
-/// The message in another group.
-fn moved(collected: &Collected, group: &Group) -> Collected {
-    let message = match &collected.message {
-        Message::Point(point) => {
-            Message::Point(Grouped { point: point.point.clone(), group: group.clone() })
-        }
-        Message::Batch(batch) => Message::Batch(Batch { group: group.clone(), ..batch.clone() }),
-        other => other.clone(),
-    };
-    Collected { group: group.clone(), message, ..collected.clone() }
+/// Copies matched data into a specific group. The merged result takes its group from the join, so the
+/// message itself needs no change.
+fn moved(arrival: &Arrival, group: &Group) -> Arrival {
+    Arrival { group: group.clone(), ..arrival.clone() }
 }
 
 impl Matching {
     pub(super) fn new(on: &[Str], inputs: usize) -> Self {
-        let mut names = on.to_vec();
-        names.sort();
-        names.dedup();
-        let tags = names.len();
-        let grouper = Grouper::new(By::Tags(names));
-        Self { grouper, tags, inputs, nothing: "".into(), groups: Groups::default(), held: 0 }
+        let tags = on.iter().collect::<BTreeSet<_>>().len();
+        let grouper = Grouper::new(Grouping::tags(on.to_vec()));
+        Self { grouper, tags, inputs, groups: Groups::default(), held: 0 }
     }
 
     fn is_specific(&self, group: &Group) -> bool {
@@ -112,107 +85,83 @@ impl Matching {
     }
 
     fn on(&mut self, group: &Group) -> Group {
-        self.grouper.group_of(false, &self.nothing, group.tags())
+        self.grouper.group_of(false, &Str::default(), group.tags())
     }
 
-    fn meeting<'g>(groups: &'g mut Groups<Meeting>, on: &Group, inputs: usize) -> &'g mut Meeting {
-        groups.entry(on, || Meeting {
-            marks: vec![None; inputs],
-            specific: Specific::default(),
-            matched: BTreeMap::new(),
-            brought: BTreeMap::new(),
-        })
-    }
-
-    /// Takes a message; gives what goes to the joins of groups, in order.
-    pub(super) fn take(&mut self, collected: Collected) -> Vec<Collected> {
-        let Collected { time, input, ref group, .. } = collected;
-        let is_specific = self.is_specific(group);
+    /// Returns the messages to pass to the joins of their groups, in order.
+    pub(super) fn receive(&mut self, arrival: Arrival) -> Vec<Arrival> {
+        let Arrival { time, input, ref group, .. } = arrival;
         let mut out = self.advance(group, input, time);
-        let on = self.on(group);
-        let inputs = self.inputs;
-        let meeting = Self::meeting(&mut self.groups, &on, inputs);
+        let (is_specific, on, inputs) = (self.is_specific(group), self.on(group), self.inputs);
+        let state = self.groups.entry(&on, || OnGroup::new(inputs));
+        if is_specific && inputs > 2 && !state.begins_set(&arrival) {
+            out.push(arrival);
+            return out;
+        }
+        let matched = state.matched.get(&time).map_or(&[][..], Vec::as_slice);
         if is_specific {
-            if !meeting.begins_set(&collected) {
-                out.push(collected);
-                return out;
-            }
-            let group = group.clone();
-            let mut is_sent = false;
-            for matched in meeting.matched.get(&time).into_iter().flatten() {
-                if !std::mem::replace(&mut is_sent, true) {
-                    out.push(collected.clone());
-                }
-                out.push(moved(matched, &group));
-            }
+            let is_sent = !matched.is_empty();
+            out.extend(is_sent.then(|| arrival.clone()));
+            out.extend(matched.iter().map(|matched| moved(matched, group)));
             if !is_sent || inputs > 2 {
-                meeting.specific.push(collected, is_sent);
+                state.specific.push(arrival, is_sent);
                 self.held += 1;
             }
-            return out;
-        }
-        let known = meeting.matched.get(&time).into_iter().flatten();
-        if known.into_iter().any(|known| known.input == input) {
-            return out;
-        }
-        for waiting in meeting.specific.at(time) {
-            if !std::mem::replace(&mut waiting.is_sent, true) {
-                out.push(waiting.collected.clone());
+        } else if !matched.iter().any(|known| known.input == input) {
+            for waiting in state.specific.at(time) {
+                if !std::mem::replace(&mut waiting.is_sent, true) {
+                    out.push(waiting.arrival.clone());
+                }
+                out.push(moved(&arrival, &waiting.arrival.group));
             }
-            out.push(moved(&collected, &waiting.collected.group));
+            if inputs == 2 {
+                self.held -= state.specific.remove(time);
+            }
+            state.matched.entry(time).or_default().push(arrival);
+            self.held += 1;
         }
-        if inputs == 2 {
-            self.held -= meeting.specific.remove(time);
-        }
-        meeting.matched.entry(time).or_default().push(collected);
-        self.held += 1;
         out
     }
 
-    /// An input of a group has moved to `time`; gives what need not wait any more.
-    pub(super) fn advance(&mut self, group: &Group, input: usize, time: Time) -> Vec<Collected> {
-        let on = self.on(group);
-        let is_specific = self.is_specific(group);
-        let full = self.held > MAX_HELD;
-        let meeting = Self::meeting(&mut self.groups, &on, self.inputs);
-        if let Some(mark) = meeting.marks.get_mut(input) {
-            *mark = Some(time);
-        }
+    /// Moves an input of a group to `time`. Returns the messages that no longer need to wait.
+    pub(super) fn advance(&mut self, group: &Group, input: usize, time: Time) -> Vec<Arrival> {
+        let (on, is_specific, full) =
+            (self.on(group), self.is_specific(group), self.held > MAX_HELD);
+        let state = self.groups.entry(&on, || OnGroup::new(self.inputs));
+        state.marks[input] = Some(time);
+        let low_mark = state.marks.iter().copied().min().flatten();
         let mut out = Vec::new();
-        let mark = if full { Some(Time(i64::MAX)) } else { meeting.low_mark() };
-        if let Some(mark) = mark {
-            self.held -= meeting.pass(mark, &mut out);
+        if let Some(mark) = if full { Some(Time(i64::MAX)) } else { low_mark } {
+            self.held -= state.pass(mark, &mut out);
             if is_specific || full {
-                self.held -= meeting.pass_matched(mark);
+                self.held -= state.pass_matched(mark);
             }
         }
         out
     }
 
-    /// Forgets a group; `all`: also how far the inputs of all groups are.
+    /// Deletes a group. `all` also resets the marks of all other groups.
     pub(super) fn delete(&mut self, group: &Group, all: bool) {
         let on = self.on(group);
         if on == *group {
-            if let Some(mut meeting) = self.groups.remove(&on) {
-                self.held -= meeting.pass(Time(i64::MAX), &mut Vec::new());
-                self.held -= meeting.pass_matched(Time(i64::MAX));
+            if let Some(mut state) = self.groups.remove(&on) {
+                self.held -= state.pass(Time(i64::MAX), &mut Vec::new());
+                self.held -= state.pass_matched(Time(i64::MAX));
             }
-        } else if let Some(meeting) = self.groups.get_mut(&on) {
-            self.held -= meeting.specific.delete(group);
-            meeting.brought.values_mut().for_each(|groups| _ = groups.remove(group));
+        } else if let Some(state) = self.groups.get_mut(&on) {
+            self.held -= state.specific.delete(group);
+            state.received.values_mut().for_each(|groups| _ = groups.remove(group));
         }
         if all {
-            for (_, meeting) in self.groups.iter_mut() {
-                meeting.marks.fill(None);
-            }
+            self.groups.iter_mut().for_each(|(_, state)| state.marks.fill(None));
         }
     }
 
-    /// Gives everything that met nothing.
-    pub(super) fn finish(&mut self) -> Vec<Collected> {
+    /// Returns all unmatched data.
+    pub(super) fn finish(&mut self) -> Vec<Arrival> {
         let mut out = Vec::new();
-        for (_, mut meeting) in self.groups.take() {
-            meeting.pass(Time(i64::MAX), &mut out);
+        for (_, mut state) in self.groups.take() {
+            state.pass(Time(i64::MAX), &mut out);
         }
         self.held = 0;
         out

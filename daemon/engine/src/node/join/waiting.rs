@@ -1,74 +1,74 @@
 //! Specific data that waits for matched data, by time.
 //!
-//! Groups are often deleted one after another, when all of them have fallen silent. So data of a deleted group
-//! are passed over first, and many groups are looked for at once.
+//! Many groups are often deleted in a row, when they all go silent. To avoid a scan for each, the
+//! data of a deleted group is only skipped at first, and removed later for many groups at once.
 
 use std::collections::BTreeMap;
 
 use model::{Group, Time};
 use rustc_hash::FxHashMap;
 
-use super::matching::Collected;
+use super::Arrival;
 
-/// Specific data, and whether it has already gone to its join.
+/// Specific data. `is_sent` is true once it has been passed to its join.
 pub(super) struct Waiting {
-    pub(super) collected: Collected,
+    pub(super) arrival: Arrival,
     pub(super) is_sent: bool,
     number: u64,
 }
 
-/// All that waits in one group of the `on` tags.
+/// The waiting data in one group of the `on` tags.
 #[derive(Default)]
 pub(super) struct Specific {
     by_time: BTreeMap<Time, Vec<Waiting>>,
     length: usize,
-    /// The number of what comes next.
+    /// The sequence number of the next entry.
     next: u64,
-    /// Deleted groups: what has a smaller number is not theirs any more.
+    /// Deleted groups. Their entries with a smaller sequence number are dead.
     deleted: FxHashMap<Group, u64>,
 }
 
-/// Looks for deleted groups once there is one for so many that wait.
+/// Dead entries are removed when there is one deleted group for this many entries.
 const WAITING_PER_DELETED: usize = 8;
 
-fn counts(deleted: &FxHashMap<Group, u64>, waiting: &Waiting) -> bool {
-    deleted.get(&waiting.collected.group).is_none_or(|next| waiting.number >= *next)
+fn is_live(deleted: &FxHashMap<Group, u64>, waiting: &Waiting) -> bool {
+    deleted.get(&waiting.arrival.group).is_none_or(|next| waiting.number >= *next)
 }
 
 impl Specific {
-    pub(super) fn push(&mut self, collected: Collected, is_sent: bool) {
-        let waiting = Waiting { collected, is_sent, number: self.next };
-        self.by_time.entry(waiting.collected.time).or_default().push(waiting);
+    pub(super) fn push(&mut self, arrival: Arrival, is_sent: bool) {
+        let waiting = Waiting { arrival, is_sent, number: self.next };
+        self.by_time.entry(waiting.arrival.time).or_default().push(waiting);
         self.next += 1;
         self.length += 1;
     }
 
-    /// What waits at a time.
     pub(super) fn at(&mut self, time: Time) -> impl Iterator<Item = &mut Waiting> {
         let Self { by_time, deleted, .. } = self;
         let all = by_time.get_mut(&time).into_iter().flatten();
-        all.filter(|waiting| counts(deleted, waiting))
+        all.filter(|waiting| is_live(deleted, waiting))
     }
 
-    /// Forgets a time; gives how much that was.
+    /// Removes the entries of one time and returns their number.
     pub(super) fn remove(&mut self, time: Time) -> usize {
         let count = self.by_time.remove(&time).map_or(0, |waiting| waiting.len());
         self.length -= count;
         count
     }
 
-    /// Forgets what is older than `mark`: `each` gets it. Gives how much that was.
+    /// Removes the entries older than `mark`, passes the live ones to `each`, and returns the
+    /// number removed.
     pub(super) fn pass(&mut self, mark: Time, each: impl FnMut(Waiting)) -> usize {
         let later = self.by_time.split_off(&mark);
         let passed = std::mem::replace(&mut self.by_time, later);
         let before = self.length;
         self.length -= passed.values().map(Vec::len).sum::<usize>();
         let all = passed.into_values().flatten();
-        all.filter(|waiting| counts(&self.deleted, waiting)).for_each(each);
+        all.filter(|waiting| is_live(&self.deleted, waiting)).for_each(each);
         before - self.length
     }
 
-    /// Forgets a group; gives how much is gone that waited.
+    /// Deletes a group and returns the number of entries removed now.
     pub(super) fn delete(&mut self, group: &Group) -> usize {
         self.deleted.insert(group.clone(), self.next);
         if self.deleted.len() * WAITING_PER_DELETED < self.length {
@@ -77,7 +77,7 @@ impl Specific {
         let Self { by_time, deleted, .. } = self;
         let before = self.length;
         by_time.retain(|_, waiting| {
-            waiting.retain(|waiting| counts(deleted, waiting));
+            waiting.retain(|waiting| is_live(deleted, waiting));
             !waiting.is_empty()
         });
         self.length = by_time.values().map(Vec::len).sum();
@@ -91,7 +91,7 @@ mod tests {
     use model::{Dimensions, Tags};
 
     use super::*;
-    use crate::graph::Message;
+    use crate::message::Message;
 
     #[test]
     fn data_of_deleted_groups_are_passed_over_and_what_comes_after_is_not() {
@@ -104,7 +104,7 @@ mod tests {
         let push = |all: &mut Specific, host: usize, time: i64| {
             let (group, time) = (group(host), Time(time));
             let message = Message::Barrier(group.clone(), time);
-            all.push(Collected { time, input: 0, group, message, partial: false }, false);
+            all.push(Arrival { time, input: 0, group, message, partial: false }, false);
         };
         (0..100).for_each(|host| push(&mut all, host, 1 + (host % 2) as i64));
         let mut gone = 0;

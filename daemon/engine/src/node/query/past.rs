@@ -1,72 +1,75 @@
-//! Queries about the past, for recordings: those that a node would have made in a range of time, and
-//! those that a user writes.
+//! Queries for recordings: those that a node would have made in a past time range, and those that a user
+//! writes.
 
 use model::{Batch, Str, Time};
 
-use super::Question;
-use super::answers::Answers;
 use super::schedule::Schedule;
 use super::select::Select;
+use super::statement::Statement;
+use super::{NO_INFLUXDB, QueryDefinition};
 use crate::effect::Query;
+use crate::node::ensure;
 use crate::series::Series;
+use crate::task::Settings;
 
-/// The queries that a node of a batch task would have made in a range of time, one after the other.
+/// The queries that a `query` node would have made in a time range, in order.
 #[derive(Debug)]
 pub struct PastQueries {
-    question: Question,
+    statement: Statement,
     schedule: Schedule,
     next: Option<Time>,
     to: Time,
-    answers: Answers,
+}
+
+impl QueryDefinition {
+    pub(crate) fn past(
+        &self,
+        settings: &Settings,
+        from: Time,
+        to: Time,
+    ) -> Result<PastQueries, String> {
+        let (statement, schedule) = self.compile(settings)?;
+        settings.check_influxdb(&self.cluster, NO_INFLUXDB)?;
+        Ok(PastQueries { statement, next: schedule.first(from), schedule, to })
+    }
 }
 
 impl PastQueries {
-    pub(super) fn new(question: Question, schedule: Schedule, from: Time, to: Time) -> Self {
-        let next = schedule.first(from);
-        Self { question, schedule, next, to, answers: Answers::default() }
-    }
-
-    /// The time of the next query, and the query. `None`: there is no other in the range.
+    /// Returns the next query and its time, or `None` at the end of the range.
     pub fn next_query(&mut self) -> Option<(Time, Query)> {
         let at = self.next.filter(|at| *at <= self.to)?;
-        // A schedule that stands still is at the end of time.
+        // The schedule stops advancing at the largest representable time.
         self.next = self.schedule.after(at).filter(|next| *next > at);
-        Some((at, self.question.query(at)))
+        Some((at, self.statement.query(at)))
     }
 
-    /// What the answer to the query of a time becomes. Queries are answered in order.
+    /// Converts the result of the query at `at`. Results must be passed in order.
     pub fn batches(&mut self, at: Time, series: Vec<Series>) -> Vec<Batch> {
-        self.answers.batches(&self.question, at, series)
+        self.statement.batches(at, series)
     }
 }
 
-/// A query that a user writes for a recording: one `SELECT` from one database and retention policy.
+/// A user's query for a recording: one `SELECT` from one database and retention policy.
 #[derive(Debug)]
 pub struct UserQuery {
-    /// What InfluxDB is asked.
+    /// The statement to send to InfluxDB.
     pub statement: String,
-    /// The database it reads from.
     pub database: Str,
-    /// The retention policy it reads from.
     pub retention_policy: Str,
 }
 
 impl UserQuery {
-    /// Reads it; the error is the one that users know.
     pub fn parse(text: &str) -> Result<Self, String> {
         let Select { text, mut sources, .. } = Select::parse(text)?;
         sources.dedup();
-        match &sources[..] {
-            [_, _, ..] => Err("the query reads from several databases or retention policies: use one query for each"
-                .to_owned()),
-            [(database, policy)] if !database.is_empty() && !policy.is_empty() => Ok(Self {
-                statement: text,
-                database: database.as_str().into(),
-                retention_policy: policy.as_str().into(),
-            }),
-            _ => Err("could not determine database and retention policy. Is the query fully qualified?"
-                .to_owned()),
-        }
+        let error =
+            "the query reads from several databases or retention policies: use one query for each";
+        ensure(sources.len() <= 1, error)?;
+        let (database, policy) = sources.pop().unwrap_or_default();
+        let error =
+            "could not determine database and retention policy. Is the query fully qualified?";
+        ensure(!database.is_empty() && !policy.is_empty(), error)?;
+        Ok(Self { statement: text, database: database.into(), retention_policy: policy.into() })
     }
 }
 

@@ -1,4 +1,4 @@
-//! When a batch query runs: every so often, or by a cron expression.
+//! The schedule of a batch query: a fixed interval or a cron expression.
 
 use std::cmp::Ordering;
 
@@ -10,26 +10,23 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp, Zoned};
 use model::{Duration, Time};
 
-/// Times in order.
 #[derive(Clone, Debug)]
 pub(super) enum Schedule {
-    /// So long after one another.
     Every {
-        /// The interval.
         every: Duration,
-        /// At its multiples; else counted from the second in which the task started.
+        /// Run at multiples of `every`, rather than counting from the second in which the task
+        /// started.
         aligned: bool,
     },
-    /// By the wall clock of a zone.
     Cron(Box<Cron>, TimeZone),
 }
 
-/// Times that were missed are looked at up to this many; of more the last one is not searched for.
+/// The maximum number of missed cron times to walk. After more, the schedule resumes from now.
 const MAX_MISSED: usize = 1_000;
 
 impl Schedule {
-    /// Reads a cron expression of the original's form: five fields, a year after them, and seconds
-    /// before them if there are seven.
+    /// Parses the original's cron syntax: five fields, optionally followed by a year. With seven
+    /// fields, the first is seconds.
     pub(super) fn parse_cron(text: &str, zone: &TimeZone) -> Result<Self, String> {
         let fields = text.split_whitespace().count();
         let text = match fields {
@@ -42,8 +39,8 @@ impl Schedule {
         Ok(Self::Cron(Box::new(cron), zone.clone()))
     }
 
-    /// The first time for a task that starts at `now`. `None`: never. Tasks work at whole seconds,
-    /// so that many of them wake the member once.
+    /// Returns the first time for a task that starts at `now`, or `None` for never. Tasks run at
+    /// whole seconds, so that one wake-up serves many of them.
     pub(super) fn first(&self, now: Time) -> Option<Time> {
         match self {
             Self::Every { every, aligned } => {
@@ -54,8 +51,8 @@ impl Schedule {
         }
     }
 
-    /// The time to run after the one at `last`, when it is `now`. Of several that were missed only
-    /// the newest is made up for: a slow InfluxDB gets no slower.
+    /// Returns the time of the run after `last`. Of several missed runs only the latest is made up,
+    /// so that a slow InfluxDB gets no extra load.
     pub(super) fn next(&self, last: Time, now: Time) -> Option<Time> {
         let mut next = self.after(last)?;
         if let Self::Every { every, .. } = self {
@@ -71,7 +68,6 @@ impl Schedule {
         self.after(now)
     }
 
-    /// The first time after this one.
     pub(super) fn after(&self, time: Time) -> Option<Time> {
         match self {
             Self::Every { every, .. } => Some(time.plus(*every)),
@@ -85,7 +81,7 @@ impl Schedule {
     }
 }
 
-/// A time on the wall clock of a zone.
+/// Adapts `jiff` 0.2 to `croner`, which itself supports only `jiff` 1.
 #[derive(Clone)]
 struct Local(Zoned);
 

@@ -1,69 +1,69 @@
-//! A `SELECT` of InfluxQL, read as far as a batch query must change it: where its clauses begin, and
-//! which databases it reads. The rest is passed on as written.
+//! Parses an InfluxQL `SELECT` just enough to find its clauses and the databases that it reads.
+//! Everything else is passed on as written.
 //!
-//! InfluxDB may read a text differently, for example where a regular expression begins. So this reading protects
-//! nothing: [`check`] refuses what could write or begin another statement wherever it stands, also within quotes.
+//! InfluxDB may parse the text differently, for example at the start of a regular expression, so
+//! security must not depend on this parser. Instead, [`check`] rejects anything that could write
+//! data or begin another statement, even inside quotes.
 
-use std::fmt::Write as _;
+use crate::node::ensure;
 
-/// A statement in parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Select {
-    /// All of it, without comments and the `;` at its end.
+    /// The whole statement, without comments and the final `;`.
     pub(super) text: String,
     /// `SELECT … FROM …`
     head: String,
-    /// What follows `WHERE`; may be empty.
+    /// The text after `WHERE`; may be empty.
     condition: String,
     /// `fill(…)`; may be empty.
     pub(super) fill: String,
     /// From `ORDER BY` or `LIMIT` on.
     tail: String,
-    /// Database and retention policy of each measurement; empty where the text names none.
+    /// Database and retention policy of each measurement; empty if the statement omits them.
     pub(super) sources: Vec<(String, String)>,
 }
 
-/// Parentheses in each other: subqueries are read one within the other.
+/// The maximum nesting of parentheses. Subqueries are parsed recursively.
 const MAX_DEPTH: usize = 100;
 
-/// Words that begin a clause, in their order.
+/// The keywords that begin a clause, in order.
 const CLAUSES: [&str; 10] =
     ["FROM", "WHERE", "GROUP", "FILL", "ORDER", "LIMIT", "OFFSET", "SLIMIT", "SOFFSET", "TZ"];
 
-/// Words that begin a statement.
+/// The keywords that begin a statement.
 const STATEMENTS: [&str; 11] = [
     "SELECT", "DELETE", "SHOW", "CREATE", "DROP", "EXPLAIN", "GRANT", "REVOKE", "ALTER", "SET",
     "KILL",
 ];
 
-/// Words after which `/` begins a regular expression and does not divide.
+/// The keywords after which `/` begins a regular expression rather than a division.
 const BEFORE_REGEX: [&str; 7] = ["SELECT", "FROM", "BY", "WHERE", "AND", "OR", "INTO"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    /// A keyword, a plain name, a number.
+enum TokenKind {
+    /// A keyword, an unquoted name or a number.
     Word,
     /// `"name"`
     Name,
     /// `'text'` or `/regex/`
     Text,
-    /// Anything else, one character.
+    /// Any other character.
     Symbol(char),
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Token {
-    kind: Kind,
+    kind: TokenKind,
     start: usize,
     end: usize,
 }
 
 impl Select {
-    /// Reads a statement; the errors are the original's, where it has one.
+    /// Errors have the original's wording where it has one.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (text, tokens) = read(text)?;
         let statements: Vec<&[Token]> = tokens
-            .split(|token| token.kind == Kind::Symbol(';'))
+            .split(|token| token.kind == TokenKind::Symbol(';'))
             .filter(|statement| !statement.is_empty())
             .collect();
         for statement in &statements {
@@ -88,7 +88,7 @@ impl Select {
         let clauses = clauses(text, tokens)?;
         let find = |name: &str| clauses.iter().position(|(clause, _)| *clause == name);
         let end = tokens.last().map_or(0, |token| token.end);
-        // From the token `skip` words into the clause to the beginning of the next one.
+        // The text of a clause without its first `skip` tokens.
         let cut = |name: &str, skip: usize| {
             let Some(i) = find(name) else { return "" };
             let from = tokens.get(clauses[i].1 + skip).map_or(end, |token| token.start);
@@ -118,63 +118,48 @@ impl Select {
         })
     }
 
-    /// The statement with a range of time, with dimensions in place of its own, and with a `fill(…)`
-    /// in place of its own if there is one.
+    /// Returns the statement with a time range added, and with its `GROUP BY` and `fill(…)`
+    /// replaced.
     pub(super) fn statement(&self, range: &str, dimensions: &str, fill: &str) -> String {
         let Self { head, condition, tail, .. } = self;
-        let mut statement = format!("{head} WHERE ");
-        if !condition.is_empty() {
-            let _ = write!(statement, "({condition}) AND ");
-        }
-        statement.push_str(range);
+        let condition =
+            if condition.is_empty() { String::new() } else { format!("({condition}) AND") };
         let group = if dimensions.is_empty() { "" } else { "GROUP BY" };
-        let fill = if fill.is_empty() { &self.fill } else { fill };
-        for part in [group, dimensions, fill, tail].into_iter().filter(|part| !part.is_empty()) {
-            statement.push(' ');
-            statement.push_str(part);
-        }
-        statement
+        let parts = [head, "WHERE", &condition, range, group, dimensions, fill, tail];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     }
 }
 
-/// An error if InfluxDB might do more than answer this text, which begins with `SELECT`.
+/// Fails if this text, which begins with `SELECT`, might make InfluxDB do more than read.
 fn check(text: &str) -> Result<(), String> {
-    if text.contains(';') {
-        return Err("invalid query: a ';' may stand only at its end; within a text, write a regular expression with \\x3B"
-            .to_owned());
-    }
+    let error = "invalid query: ';' is allowed only at the end; to match one, use a regular expression with \\x3B";
+    ensure(!text.contains(';'), error)?;
     let upper = text.to_ascii_uppercase();
-    // A digit before it may end a number.
+    // A preceding digit may be the end of a number.
     let is_into = |(at, word): (usize, &str)| {
         let (before, after) = (&upper[..at], &upper[at + word.len()..]);
         !before.ends_with(|c: char| c.is_ascii_alphabetic() || c == '_')
             && !after.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
     };
-    if upper.match_indices("INTO").any(is_into) {
-        return Err(
-            "invalid query: it must not contain the word INTO; write results back with influxDBOut"
-                .to_owned(),
-        );
-    }
-    Ok(())
+    let error =
+        "invalid query: it must not contain the word INTO; write results back with influxDBOut";
+    ensure(!upper.match_indices("INTO").any(is_into), error)
 }
 
-/// Where clauses begin: the word, and the number of its token.
+/// Returns the keyword and token index of each clause.
 fn clauses(text: &str, tokens: &[Token]) -> Result<Vec<(&'static str, usize)>, String> {
     let mut depth = 0usize;
     let mut found = Vec::new();
     for (at, token) in tokens.iter().enumerate() {
         match token.kind {
-            Kind::Symbol('(') if depth == MAX_DEPTH => {
-                return Err(format!(
-                    "the query has more than {MAX_DEPTH} parentheses in each other"
-                ));
+            TokenKind::Symbol('(') if depth == MAX_DEPTH => {
+                return Err(format!("the query nests more than {MAX_DEPTH} parentheses"));
             }
-            Kind::Symbol('(') => depth += 1,
-            Kind::Symbol(')') => {
+            TokenKind::Symbol('(') => depth += 1,
+            TokenKind::Symbol(')') => {
                 depth = depth.checked_sub(1).ok_or_else(|| unexpected(text, Some(token), "EOF"))?;
             }
-            Kind::Word if depth == 0 => {
+            TokenKind::Word if depth == 0 => {
                 let upper = word(text, token).to_uppercase();
                 found.extend(CLAUSES.iter().find(|clause| **clause == upper).map(|c| (*c, at)));
             }
@@ -184,7 +169,7 @@ fn clauses(text: &str, tokens: &[Token]) -> Result<Vec<(&'static str, usize)>, S
     if depth > 0 { Err(unexpected(text, None, ")")) } else { Ok(found) }
 }
 
-/// Databases and retention policies of what stands after `FROM`, subqueries included.
+/// Returns the databases and retention policies after `FROM`, including those of subqueries.
 fn sources(text: &str, tokens: &[Token]) -> Result<Vec<(String, String)>, String> {
     let mut found = Vec::new();
     let mut rest = tokens;
@@ -192,21 +177,21 @@ fn sources(text: &str, tokens: &[Token]) -> Result<Vec<(String, String)>, String
         let mut depth = 0usize;
         let comma = rest.iter().position(|token| {
             match token.kind {
-                Kind::Symbol('(') => depth += 1,
-                Kind::Symbol(')') => depth = depth.saturating_sub(1),
+                TokenKind::Symbol('(') => depth += 1,
+                TokenKind::Symbol(')') => depth = depth.saturating_sub(1),
                 _ => {}
             }
-            depth == 0 && token.kind == Kind::Symbol(',')
+            depth == 0 && token.kind == TokenKind::Symbol(',')
         });
         let (source, others) = rest.split_at(comma.unwrap_or(rest.len()));
         rest = others.get(1..).unwrap_or_default();
-        if first.kind == Kind::Symbol('(') {
+        if first.kind == TokenKind::Symbol('(') {
             let inner = source.get(1..source.len().saturating_sub(1)).unwrap_or_default();
             found.append(&mut Select::of(text, inner)?.sources);
             continue;
         }
         let parts: Vec<String> = source
-            .split(|token| token.kind == Kind::Symbol('.'))
+            .split(|token| token.kind == TokenKind::Symbol('.'))
             .map(|part| part.iter().map(|token| name(text, token)).collect())
             .collect();
         found.push(match &parts[..] {
@@ -225,17 +210,14 @@ fn word<'a>(text: &'a str, token: &Token) -> &'a str {
 /// A name without its quotes.
 fn name(text: &str, token: &Token) -> String {
     let word = word(text, token);
-    if token.kind != Kind::Name {
+    if token.kind != TokenKind::Name {
         return word.to_owned();
     }
     let mut name = String::new();
     let mut chars = word[1..word.len() - 1].chars();
     while let Some(c) = chars.next() {
-        name.push(if c == '\\' {
-            chars.next().map_or(c, |c| if c == 'n' { '\n' } else { c })
-        } else {
-            c
-        });
+        let escaped = if c == '\\' { chars.next() } else { None };
+        name.push(escaped.map_or(c, |c| if c == 'n' { '\n' } else { c }));
     }
     name
 }
@@ -250,33 +232,34 @@ fn unexpected(text: &str, found: Option<&Token>, expected: &str) -> String {
     )
 }
 
-/// Cuts a text into tokens; comments become blanks.
+/// Splits a text into tokens, and replaces its comments with spaces.
 fn read(text: &str) -> Result<(String, Vec<Token>), String> {
     let mut text = text.to_owned();
     let mut tokens: Vec<Token> = Vec::new();
     let mut at = 0;
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
+        let comment = match rest.get(..2) {
+            Some("--") => Some(rest.find('\n').unwrap_or(rest.len())),
+            Some("/*") => Some(rest.find("*/").map_or(rest.len(), |end| end + 2)),
+            _ => None,
+        };
+        if let Some(length) = comment {
+            text.replace_range(at..at + length, &" ".repeat(length));
+            continue;
+        }
         let (kind, length) = match c {
             c if c.is_whitespace() => {
                 at += c.len_utf8();
                 continue;
             }
-            '-' if rest.starts_with("--") => {
-                let length = rest.find('\n').unwrap_or(rest.len());
-                blank(&mut text, at, length);
-                continue;
+            '\'' => (TokenKind::Text, quoted(rest, c)),
+            '"' => (TokenKind::Name, quoted(rest, c)),
+            '/' if begins_regex(&text, tokens.last()) => (TokenKind::Text, quoted(rest, c)),
+            c if is_of_word(c) => {
+                (TokenKind::Word, rest.find(|c| !is_of_word(c)).or(Some(rest.len())))
             }
-            '/' if rest.starts_with("/*") => {
-                let length = rest.find("*/").map_or(rest.len(), |end| end + 2);
-                blank(&mut text, at, length);
-                continue;
-            }
-            '\'' => (Kind::Text, quoted(rest, c)),
-            '"' => (Kind::Name, quoted(rest, c)),
-            '/' if begins_regex(&text, tokens.last()) => (Kind::Text, quoted(rest, c)),
-            c if is_of_word(c) => (Kind::Word, rest.find(|c| !is_of_word(c)).or(Some(rest.len()))),
-            c => (Kind::Symbol(c), Some(c.len_utf8())),
+            c => (TokenKind::Symbol(c), Some(c.len_utf8())),
         };
         let Some(length) = length else {
             let token = Token { kind, start: at, end: text.len() };
@@ -292,11 +275,7 @@ fn is_of_word(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-fn blank(text: &mut String, at: usize, length: usize) {
-    text.replace_range(at..at + length, &" ".repeat(length));
-}
-
-/// Bytes up to the closing `mark`; `None` without one.
+/// Returns the length in bytes including the closing `mark`, or `None` if it is missing.
 fn quoted(text: &str, mark: char) -> Option<usize> {
     let mut escaped = false;
     for (at, c) in text.char_indices().skip(1) {
@@ -310,9 +289,9 @@ fn quoted(text: &str, mark: char) -> Option<usize> {
 
 fn begins_regex(text: &str, before: Option<&Token>) -> bool {
     before.is_none_or(|token| match token.kind {
-        Kind::Word => BEFORE_REGEX.contains(&&*word(text, token).to_uppercase()),
-        Kind::Name | Kind::Text | Kind::Symbol(')') => false,
-        Kind::Symbol(_) => true,
+        TokenKind::Word => BEFORE_REGEX.contains(&&*word(text, token).to_uppercase()),
+        TokenKind::Name | TokenKind::Text | TokenKind::Symbol(')') => false,
+        TokenKind::Symbol(_) => true,
     })
 }
 
@@ -338,7 +317,7 @@ mod tests {
             ),
         ] {
             let select = Select::parse(text).expect(text);
-            assert_eq!(select.statement("RANGE", "host", ""), expect);
+            assert_eq!(select.statement("RANGE", "host", &select.fill), expect);
         }
         let nested = format!("SELECT a FROM {}d.r.m{}", "(".repeat(3000), ")".repeat(3000));
         let refused = Select::parse(&nested).err().unwrap_or_default();
@@ -373,7 +352,8 @@ mod tests {
             ("SELECT v FROM d.r.m;", Ok("SELECT v FROM d.r.m")),
             ("-- the worst\nSELECT v FROM d.r.pinto /* ; */ ; ", Ok("SELECT v FROM d.r.pinto")),
             ("SELECT v FROM d.r.into_a", Ok("SELECT v FROM d.r.into_a")),
-            // For us "5. /" begins a regular expression, for InfluxDB it divides.
+            // We parse "5. /" as the start of a regular expression; InfluxDB parses it as a
+            // division.
             ("SELECT v + 5. / 2 FROM d.r.m; DROP DATABASE d; SELECT 1 / 2 FROM d.r.m", Err("';'")),
             ("SELECT v FROM d.r.m WHERE a = 'x;y'", Err("';'")),
             ("SELECT v FROM d.r.m WHERE \"a;\" = 1", Err("';'")),

@@ -1,0 +1,95 @@
+//! The conditions of an alert node, and how they determine the next level.
+
+use std::ops::Range;
+
+use alert::Level;
+use tick::Lambda;
+
+use super::Alert;
+use crate::graph::Out;
+use crate::lambda::{Expected, Expression, FunctionState};
+use crate::message::PointView;
+use crate::task::Settings;
+
+const CONTEXT: &str = "error evaluating expression for level";
+
+/// The compiled conditions and reset conditions for INFO, WARNING and CRITICAL.
+#[derive(Default)]
+pub(super) struct Conditions {
+    enter: [Option<Expression>; 3],
+    reset: [Option<Expression>; 3],
+}
+
+/// The state of their functions in one group.
+#[derive(Default)]
+pub(super) struct ConditionState {
+    enter: [FunctionState; 3],
+    reset: [FunctionState; 3],
+}
+
+impl ConditionState {
+    pub(super) fn is_empty(&self) -> bool {
+        self.enter.iter().chain(&self.reset).all(FunctionState::is_empty)
+    }
+}
+
+impl Conditions {
+    /// A reset condition is ignored if its level has no condition.
+    pub(super) fn compile(alert: &Alert, settings: &Settings) -> Result<Self, String> {
+        let mut conditions = Self::default();
+        for (i, name) in ["info", "warn", "crit"].into_iter().enumerate() {
+            let compile = |lambda: &Lambda, suffix: &str| {
+                Expression::compile(lambda, Expected::Bool, settings).map_err(|e| {
+                    format!("Failed to compile stateful expression for {name}{suffix}: {e}")
+                })
+            };
+            let Some(lambda) = &alert.conditions[i] else { continue };
+            conditions.enter[i] = Some(compile(lambda, "")?);
+            conditions.reset[i] =
+                alert.resets[i].as_ref().map(|it| compile(it, "Reset")).transpose()?;
+        }
+        Ok(conditions)
+    }
+
+    /// Returns the level after a point. Returns `None` if the condition or reset of the current level
+    /// fails, so that the level stays. Any other condition that fails counts as false.
+    ///
+    /// If the current level's condition is false, it is evaluated twice: before and after the reset.
+    /// Stateful functions depend on that (recorded case `alert__stateful_condition`).
+    pub(super) fn next_level(
+        &self,
+        point: PointView<'_>,
+        current: Level,
+        state: &mut ConditionState,
+        out: &mut Out<'_>,
+    ) -> Option<Level> {
+        // The condition of level number n has the index n - 1.
+        let above = current as usize;
+        let higher = self.highest_true(above..self.enter.len(), point, state, out);
+        if higher.is_some() || current == Level::Ok {
+            return higher.or(Some(Level::Ok));
+        }
+        let mut test = |condition: &Option<Expression>, state: &mut FunctionState, unset: bool| {
+            condition.as_ref().map_or(Some(unset), |it| it.test(point, state, CONTEXT, out))
+        };
+        let i = above - 1;
+        if test(&self.enter[i], &mut state.enter[i], false)?
+            || !test(&self.reset[i], &mut state.reset[i], true)?
+        {
+            return Some(current);
+        }
+        self.highest_true(0..above, point, state, out).or(Some(Level::Ok))
+    }
+
+    fn highest_true(
+        &self,
+        indexes: Range<usize>,
+        point: PointView<'_>,
+        state: &mut ConditionState,
+        out: &mut Out<'_>,
+    ) -> Option<Level> {
+        let mut test =
+            |i: usize| self.enter[i].as_ref()?.test(point, &mut state.enter[i], CONTEXT, out);
+        indexes.rev().find(|i| test(*i) == Some(true)).map(|i| Level::ALL[i + 1])
+    }
+}

@@ -1,0 +1,244 @@
+//! The arithmetic of aggregates and selectors. Ties and the times of results follow the original.
+
+use std::cmp::Ordering::{Equal, Greater, Less};
+
+use model::{BatchPoint, Kind as ValueKind, Str, Tags, Time, Value};
+use rustc_hash::FxHashSet;
+
+use super::holt_winters::HoltWinters;
+use super::{add, order, subtract, total_order};
+use crate::message::PointView;
+
+#[derive(Clone, Copy)]
+pub(super) enum Aggregate {
+    /// 0 for an empty batch.
+    Count,
+    /// The float 0 for an empty batch.
+    Sum,
+    /// Always a float. Integers are summed as integers first.
+    Mean,
+    /// The maximum minus the minimum.
+    Spread,
+    /// The sample standard deviation. It is NaN for a single point, so no condition holds for it.
+    Stddev,
+    /// The middle value as a float, or the mean of the two middle values.
+    Median,
+    /// The most frequent value.
+    Mode,
+    /// One point per value, in order of the time at which each value first appeared.
+    Distinct,
+    /// Selects the earliest point with the smallest value.
+    Min,
+    /// Selects the earliest point with the greatest value.
+    Max,
+    /// Selects the earliest point. At equal times the greater value wins, but false wins over true.
+    First,
+    /// Selects the latest point. At equal times the greater value wins.
+    Last,
+    /// Selects the point with the rank `floor(n·p/100 + 0.5)`, if there is one.
+    Percentile(f64),
+    /// The points with the greatest values, greatest first. Of equal values the earlier comes first.
+    Top(usize),
+    /// Like `Top`, with the smallest values.
+    Bottom(usize),
+    HoltWinters(HoltWinters),
+}
+
+/// A point with the value of the function's field.
+pub(super) type Selected = (Value, BatchPoint);
+
+pub(super) struct Sample {
+    pub(super) value: Value,
+    pub(super) time: Time,
+    /// `None` stands for the tags of the group.
+    pub(super) tags: Option<Tags>,
+}
+
+impl Sample {
+    pub(super) fn new(value: Value, time: Time) -> Self {
+        Self { value, time, tags: None }
+    }
+}
+
+pub(super) enum Outcome {
+    /// A computed value, and its time under `usePointTimes` if that is not the batch's time. As recorded
+    /// from the original, it is either 1970 or the time of the only point.
+    Value(Value, Option<Time>),
+    Selected(Selected),
+    /// Emitted as a batch.
+    Many(Vec<Sample>),
+}
+
+/// The state of a function over one batch, or one time of a stream. Each function uses only a few fields.
+#[derive(Default)]
+pub(super) struct Accumulator {
+    /// The type of all values; `None` before the first.
+    pub(super) kind: Option<ValueKind>,
+    count: i64,
+    sum: Option<Value>,
+    /// Minimum and maximum.
+    range: Option<(Value, Value)>,
+    /// Running mean and sum of squared deviations (Welford's algorithm).
+    mean: f64,
+    squares: f64,
+    samples: Vec<Sample>,
+    /// All points for `percentile`, the best so far for other selectors.
+    points: Vec<Selected>,
+    seen: FxHashSet<Key>,
+}
+
+/// A hashable value.
+#[derive(PartialEq, Eq, Hash)]
+enum Key {
+    Number(u64),
+    Text(Str),
+}
+
+impl Key {
+    fn of(value: &Value) -> Self {
+        match value {
+            // Adding 0 makes 0 and -0 the same key.
+            Value::Float(f) => Self::Number((f + 0.0).to_bits()),
+            Value::Int(i) => Self::Number(*i as u64),
+            Value::Bool(b) => Self::Number(u64::from(*b)),
+            Value::Str(text) => Self::Text(text.clone()),
+            Value::Nil | Value::Duration(_) => Self::Number(0),
+        }
+    }
+}
+
+impl Accumulator {
+    pub(super) fn add(&mut self, function: Aggregate, value: &Value, point: PointView<'_>) {
+        let sample = || Sample::new(value.clone(), point.time);
+        self.count += 1;
+        match function {
+            Aggregate::Count => {}
+            Aggregate::Sum | Aggregate::Mean => add(&mut self.sum, value),
+            Aggregate::Spread => {
+                let (low, high) = self.range.get_or_insert_with(|| (value.clone(), value.clone()));
+                for (bound, beyond) in [(low, Less), (high, Greater)] {
+                    if order(value, bound) == Some(beyond)
+                        || bound.as_float().is_some_and(f64::is_nan)
+                    {
+                        *bound = value.clone();
+                    }
+                }
+            }
+            Aggregate::Stddev => {
+                let value = value.as_float().unwrap_or_default();
+                let distance = value - self.mean;
+                self.mean += distance / self.count as f64;
+                self.squares += distance * (value - self.mean);
+            }
+            Aggregate::Median | Aggregate::Mode | Aggregate::HoltWinters(_) => {
+                self.samples.push(sample());
+            }
+            Aggregate::Distinct => {
+                self.samples.extend(self.seen.insert(Key::of(value)).then(sample));
+            }
+            Aggregate::Min | Aggregate::Max | Aggregate::First | Aggregate::Last => {
+                if self.points.first().is_none_or(|best| beats(function, value, point.time, best)) {
+                    self.points.clear();
+                    self.points.push((value.clone(), point.to_batch_point()));
+                }
+            }
+            Aggregate::Percentile(_) => self.points.push((value.clone(), point.to_batch_point())),
+            Aggregate::Top(count) | Aggregate::Bottom(count) => {
+                self.samples.push(Sample { tags: Some(point.tags.clone()), ..sample() });
+                if self.samples.len() / 2 > count.max(32) {
+                    keep_best(function, count, &mut self.samples);
+                }
+            }
+        }
+    }
+
+    pub(super) fn finish(self, function: Aggregate) -> Option<Outcome> {
+        let Self { count, sum, range, squares, mut samples, mut points, .. } = self;
+        let float = |number: f64| Outcome::Value(Value::Float(number), None);
+        Some(match function {
+            Aggregate::Count => Outcome::Value(Value::Int(count), Some(Time(0))),
+            Aggregate::Sum => Outcome::Value(sum.unwrap_or(Value::Float(0.0)), Some(Time(0))),
+            _ if count == 0 => return None,
+            Aggregate::Mean => float(sum?.as_float()? / count as f64),
+            Aggregate::Spread => {
+                Outcome::Value(range.and_then(|(low, high)| subtract(&high, &low))?, None)
+            }
+            Aggregate::Stddev => float((squares / (count - 1) as f64).sqrt()),
+            Aggregate::Median => median(samples)?,
+            Aggregate::Mode => mode(samples)?,
+            Aggregate::Distinct => {
+                samples.sort_by(|a, b| a.time.cmp(&b.time).then(total_order(&a.value, &b.value)));
+                Outcome::Many(samples)
+            }
+            Aggregate::Min | Aggregate::Max | Aggregate::First | Aggregate::Last => {
+                Outcome::Selected(points.pop()?)
+            }
+            Aggregate::Percentile(percent) => {
+                let rank = (count as f64 * percent / 100.0 + 0.5).floor() as usize;
+                points.sort_by(|a, b| total_order(&a.0, &b.0));
+                Outcome::Selected(points.into_iter().nth(rank.checked_sub(1)?)?)
+            }
+            Aggregate::Top(count) | Aggregate::Bottom(count) => {
+                keep_best(function, count, &mut samples);
+                Outcome::Many(samples)
+            }
+            Aggregate::HoltWinters(model) => {
+                Outcome::Many(model.forecast(&samples).unwrap_or_default())
+            }
+        })
+    }
+}
+
+/// True if the selector prefers this value to the best point so far.
+fn beats(selector: Aggregate, value: &Value, time: Time, (best, point): &Selected) -> bool {
+    let (by_value, by_time) = (order(value, best), time.cmp(&point.time));
+    match (selector, by_time) {
+        (Aggregate::Min | Aggregate::Max, Less) if by_value == Some(Equal) => true,
+        (Aggregate::Min, _) => by_value == Some(Less),
+        (Aggregate::First, Equal) if matches!(value, Value::Bool(_)) => by_value == Some(Less),
+        (Aggregate::Max, _) | (_, Equal) => by_value == Some(Greater),
+        (Aggregate::First, _) => by_time == Less,
+        _ => by_time == Greater,
+    }
+}
+
+/// Sorts the samples of `top` or `bottom` and keeps the first `count`.
+fn keep_best(function: Aggregate, count: usize, samples: &mut Vec<Sample>) {
+    samples.sort_by(|a, b| {
+        let (low, high) = if matches!(function, Aggregate::Top(_)) { (b, a) } else { (a, b) };
+        total_order(&low.value, &high.value).then(a.time.cmp(&b.time))
+    });
+    samples.truncate(count);
+}
+
+fn median(mut samples: Vec<Sample>) -> Option<Outcome> {
+    let compare = |a: &Sample, b: &Sample| total_order(&a.value, &b.value);
+    let count = samples.len();
+    let (_, low, above) = samples.select_nth_unstable_by((count - 1) / 2, compare);
+    let mut median = low.value.as_float()?;
+    if count.is_multiple_of(2) {
+        let high = above.iter().min_by(|a, b| compare(a, b))?;
+        median += subtract(&high.value, &low.value)?.as_float()? / 2.0;
+    }
+    let time = (count == 1 && low.value.kind() == ValueKind::Float).then_some(low.time);
+    Some(Outcome::Value(Value::Float(median), time))
+}
+
+/// Walks the sorted values. A value takes the lead when its run is longer than the leader's, or equally
+/// long and began no later than the leader's run ended.
+fn mode(mut samples: Vec<Sample>) -> Option<Outcome> {
+    samples.sort_by(|a, b| total_order(&a.value, &b.value));
+    let (mut leader, mut longest) = (samples.first()?, 0);
+    let (mut run_start, mut run) = (leader, 0);
+    for sample in &samples {
+        if sample.value != run_start.value {
+            (run_start, run) = (sample, 1);
+            continue;
+        }
+        run += 1;
+        if run > longest || (run == longest && run_start.time <= leader.time) {
+            (leader, longest) = (sample, run);
+        }
+    }
+    Some(Outcome::Value(leader.value.clone(), (samples.len() == 1).then_some(leader.time)))
+}

@@ -1,0 +1,176 @@
+//! Builds the statement for each run of a `query` node, and turns its result into batches.
+//!
+//! With `fill(NUMBER)`, a group that had rows before and has none now gets rows with that number.
+//! InfluxDB itself fills a series only if the time range contains one of its points.
+
+use model::{Batch, BatchPoint, Dimensions, Duration, Fields, Str, Time};
+use tick::Value;
+
+use super::QueryDefinition;
+use super::select::Select;
+use crate::effect::Query;
+use crate::group::Groups;
+use crate::node::ensure;
+use crate::series::Series;
+
+/// Maximum number of groups that are filled.
+const MAX_GROUPS: usize = 10_000;
+
+/// Consecutive queries for which a group is filled. After that, it is considered gone.
+const MAX_FILLED: u32 = 1_000;
+
+#[derive(Debug)]
+pub(super) struct Statement {
+    definition: QueryDefinition,
+    select: Select,
+    /// Length and offset of the `time(…)` dimension.
+    interval: Option<(Duration, Duration)>,
+    /// The other dimensions, in InfluxQL syntax.
+    tags: Vec<String>,
+    /// The `fill(…)` clause; may be empty.
+    fill: String,
+    /// With `fill(NUMBER)`: the groups that have had rows.
+    filled: Groups<Filled>,
+}
+
+#[derive(Debug)]
+struct Filled {
+    name: Str,
+    /// The fields of a row, all set to the fill number.
+    fields: Fields,
+    /// Queries since the last one that found rows.
+    missed: u32,
+}
+
+impl Statement {
+    pub(super) fn new(definition: &QueryDefinition) -> Result<Self, String> {
+        let select = Select::parse(&definition.text)?;
+        let (mut intervals, mut tags) = (Vec::new(), Vec::new());
+        for dimension in &definition.by {
+            match dimension {
+                Value::Time { length, offset } => intervals.push((*length, *offset)),
+                Value::Duration(length) => intervals.push((*length, Duration(0))),
+                Value::String(name) => {
+                    tags.push(format!("\"{}\"", name.replace('\\', "\\\\").replace('"', "\\\"")));
+                }
+                Value::Star => tags.push("*".to_owned()),
+                other => {
+                    let got = other.type_name();
+                    return Err(format!(
+                        "invalid dimension type:{got}, must be string or duration"
+                    ));
+                }
+            }
+        }
+        ensure(intervals.len() <= 1, "groupBy cannot have more than one time dimension")?;
+        let fill = match &definition.fill {
+            None => select.fill.clone(),
+            Some(Value::Int(n)) => format!("fill({n})"),
+            Some(Value::Float(n)) => format!("fill({n})"),
+            Some(Value::String(word)) => match &**word {
+                "null" | "none" | "previous" | "linear" => format!("fill({word})"),
+                _ => return Err(format!("unexpected fill option {word}")),
+            },
+            Some(other) => return Err(format!("unexpected fill option {}", other.type_name())),
+        };
+        let (definition, interval) = (definition.clone(), intervals.pop());
+        Ok(Self { definition, select, interval, tags, fill, filled: Groups::default() })
+    }
+
+    /// Checks that the statement reads only from these databases and retention policies.
+    pub(super) fn check_sources(&self, allowed: &[(Str, Str)]) -> Result<(), String> {
+        self.select.sources.iter().try_for_each(|(database, policy)| {
+            ensure(
+                allowed.iter().any(|(db, rp)| **db == **database && **rp == **policy),
+                format!("batch query is not allowed to request data from {database:?}.{policy:?}"),
+            )
+        })
+    }
+
+    /// The half-open time range of the query at `tick`.
+    fn range(&self, tick: Time) -> (Time, Time) {
+        let stop = tick.minus(self.definition.offset);
+        (stop.minus(self.definition.period), stop)
+    }
+
+    /// Length and offset of the intervals for a range from `start`. With `alignGroup`, they begin there.
+    fn interval(&self, start: Time) -> Option<(Duration, Duration)> {
+        let (length, offset) = self.interval?;
+        let aligned = Duration(start.0.rem_euclid(length.0.max(1)));
+        Some((length, if self.definition.align_group { aligned } else { offset }))
+    }
+
+    pub(super) fn query(&self, tick: Time) -> Query {
+        let (start, stop) = self.range(tick);
+        let range = format!("time >= '{start}' AND time < '{stop}'");
+        let time = self.interval(start).map(|(length, offset)| match offset.0 {
+            0 => format!("time({length})"),
+            _ => format!("time({length}, {offset})"),
+        });
+        let dimensions = [time.as_slice(), &self.tags].concat().join(", ");
+        let statement = self.select.statement(&range, &dimensions, &self.fill);
+        Query { influxdb: self.definition.cluster.clone(), statement }
+    }
+
+    /// Converts the result of the query at `tick`: one batch for each series, then the filled groups.
+    pub(super) fn batches(&mut self, tick: Time, series: Vec<Series>) -> Vec<Batch> {
+        let mut batches = series.into_iter().map(|series| self.batch(series, tick)).collect();
+        let argument = self.fill.split_once('(').map(|(_, rest)| rest.trim_end_matches(')').trim());
+        if let Some(Ok(number)) = argument.map(str::parse) {
+            self.fill(number, tick, &mut batches);
+        }
+        batches
+    }
+
+    fn batch(&self, series: Series, tick: Time) -> Batch {
+        let last = series.points.last().map(|point| point.time).filter(|_| self.interval.is_some());
+        let tmax = last.unwrap_or(self.range(tick).1);
+        let tags = series.tags.iter().map(|(key, _)| key.clone()).collect();
+        series.into_batch(&Dimensions { by_name: self.definition.by_name, tags }, tmax)
+    }
+
+    /// Appends a batch for each known group without rows.
+    fn fill(&mut self, number: f64, tick: Time, batches: &mut Vec<Batch>) {
+        self.filled.iter_mut().for_each(|(_, filled)| filled.missed += 1);
+        for batch in &*batches {
+            let Some(row) = batch.points.last() else { continue };
+            if let Some(filled) = self.filled.get_mut(&batch.group) {
+                filled.missed = 0;
+            } else if self.filled.len() < MAX_GROUPS {
+                let numbers = row.fields.iter().filter(|(_, value)| value.as_float().is_some());
+                let fields = numbers.map(|(name, _)| (name.clone(), number.into())).collect();
+                self.filled.entry(&batch.group, || Filled {
+                    name: batch.name.clone(),
+                    fields,
+                    missed: 0,
+                });
+            }
+        }
+        let mut gone = Vec::new();
+        for (group, Filled { name, fields, missed }) in self.filled.iter() {
+            if *missed > MAX_FILLED {
+                gone.push(group.clone());
+            } else if *missed > 0 {
+                let (name, tags) = (name.clone(), group.tags());
+                let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
+                let points = self.row_times(tick).map(row).collect();
+                batches.push(self.batch(Series { name, tags: tags.clone(), points }, tick));
+            }
+        }
+        for group in gone {
+            self.filled.remove(&group);
+        }
+    }
+
+    /// The times that the rows of an aggregating query at `tick` have.
+    fn row_times(&self, tick: Time) -> impl Iterator<Item = Time> + use<> {
+        let (Time(start), Time(stop)) = self.range(tick);
+        let (first, length) = match self.interval(Time(start)) {
+            Some((length, offset)) => {
+                (start - (start - offset.0).rem_euclid(length.0.max(1)), length)
+            }
+            None => (start, self.definition.period),
+        };
+        (first..stop).step_by(length.0.max(1) as usize).map(Time)
+    }
+}

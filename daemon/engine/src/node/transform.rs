@@ -1,0 +1,78 @@
+//! The common part of nodes that handle one point at a time, with a state for each group.
+//!
+//! A batch is emitted even if all of its points are dropped.
+
+use model::{Batch, BatchPoint, Group};
+
+use super::RunningNode;
+use crate::graph::Out;
+use crate::group::Groups;
+use crate::message::{GroupedPoint, PointView, views};
+
+/// The result of a [`Transform`] for one point.
+pub(super) enum Step {
+    Drop,
+    Keep,
+    Replace(BatchPoint),
+}
+
+impl Step {
+    pub(super) fn keep_if(keep: bool) -> Self {
+        if keep { Self::Keep } else { Self::Drop }
+    }
+}
+
+pub(super) trait Transform: Send + Sized + 'static {
+    /// The state of one group.
+    type State: Default + Send;
+
+    fn apply(&mut self, state: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step;
+
+    /// Called before a batch is emitted. By default, the next batch starts with a fresh state.
+    fn end_batch(state: &mut Self::State, _batch: &mut Batch) {
+        *state = Self::State::default();
+    }
+
+    fn into_node(self) -> Box<dyn RunningNode> {
+        Box::new(TransformNode { transform: self, groups: Groups::default() })
+    }
+}
+
+struct TransformNode<T: Transform> {
+    transform: T,
+    groups: Groups<T::State>,
+}
+
+impl<T: Transform> RunningNode for TransformNode<T> {
+    fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
+        let state = self.groups.entry(&point.group, T::State::default);
+        match self.transform.apply(state, point.view(), out) {
+            Step::Drop => {}
+            Step::Keep => out.point(point),
+            Step::Replace(new) => out.point(&point.with(new)),
+        }
+    }
+
+    fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        let state = self.groups.entry(&batch.group, T::State::default);
+        let mut points = Vec::with_capacity(batch.points.len());
+        for point in views(batch) {
+            match self.transform.apply(state, point, out) {
+                Step::Drop => {}
+                Step::Keep => points.push(point.to_batch_point()),
+                Step::Replace(new) => points.push(new),
+            }
+        }
+        let mut batch = Batch { points: points.into(), ..batch.clone() };
+        T::end_batch(state, &mut batch);
+        out.batch(&batch);
+    }
+
+    fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
+        self.groups.delete(group, out);
+    }
+
+    fn cardinality(&self) -> usize {
+        self.groups.len()
+    }
+}
