@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alert::{AlertUpdate, DeliveryRecord, DeliveryState, EventState};
 use connect::response::{Room, head};
-use engine::{Answer, Destination, HttpPost, Outage, Request, World, Write};
+use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
 use member::{Input, Raise};
 use model::{Str, Time};
 use tokio::runtime::Handle;
@@ -80,21 +80,21 @@ async fn answer(
     member: MemberHandle,
     services: Arc<Services>,
     influxdbs: Arc<InfluxDbs>,
-    request: Request,
+    request: NodeRequest,
 ) -> (Answer, Room) {
     let answer = match request {
-        Request::HttpPost(request) => post(&services, *request).await,
-        Request::Query(request) => match query(&influxdbs, *request).await {
+        NodeRequest::HttpPost(request) => post(&services, *request).await,
+        NodeRequest::Query(request) => match query(&influxdbs, *request).await {
             Ok((series, room)) => return (Answer::Series(series), room),
             Err(why) => Err(why),
         },
         // One member sets a count, the one that also writes the points of the task.
-        Request::Scale(scale)
+        NodeRequest::Scale(scale)
             if scale.replicas.is_some() && !is_turn(&member, &scale.task).await =>
         {
             Ok(Answer::Replicas(None))
         }
-        Request::Scale(scale) => {
+        NodeRequest::Scale(scale) => {
             let clusters = &services.overrides.in_effect().kubernetes;
             let count = kubernetes::scale(clusters, &scale, &services.guard).await;
             count.map(|count| Answer::Replicas(Some(count)))
@@ -106,7 +106,7 @@ async fn answer(
 /// What a task in a replay needs, whose thread may wait.
 impl TaskHost {
     /// The answer to a request.
-    pub(crate) fn wait_for_answer(&self, request: Request) -> Answer {
+    pub(crate) fn wait_for_answer(&self, request: NodeRequest) -> Answer {
         let (services, influxdbs) = (Arc::clone(&self.services), Arc::clone(&self.influxdbs));
         self.runtime.block_on(answer(self.member.clone(), services, influxdbs, request)).0
     }
@@ -187,7 +187,7 @@ impl World for TaskHost {
 }
 
 impl Host for TaskHost {
-    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>) {
+    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>) {
         let services = Arc::clone(&self.services);
         let (influxdbs, member) = (Arc::clone(&self.influxdbs), self.member.clone());
         self.runtime.spawn(async move {

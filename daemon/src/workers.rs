@@ -16,7 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 use connect::response::Room;
-use engine::{Answer, Destination, Effect, Request, Task, TaskKey, Token, World, Write};
+use engine::{Answer, Destination, Effect, NodeRequest, Task, TaskKey, Token, World, Write};
 use member::Raise;
 use model::{Point, Str, Time};
 use tokio::sync::oneshot;
@@ -79,7 +79,7 @@ pub(crate) struct Asker {
 pub(crate) trait Host: World + Send + Sync {
     /// Does what a task asks for, without blocking; the answer comes back as [`Job::Answer`]
     /// through `reply`.
-    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>);
+    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>);
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
     fn has_room(&self, task: &Running) -> bool;
     /// Takes the events a task raised in one slice.

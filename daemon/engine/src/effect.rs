@@ -17,7 +17,7 @@ pub struct Token(pub u64);
 
 /// The severity of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub enum LogLevel {
     Debug,
     Info,
     Warn,
@@ -31,7 +31,7 @@ pub enum Level {
 pub enum Effect {
     /// Perform the request and pass the result to [`crate::Task::handle_answer`] with this token. The
     /// node waits for it while the rest of the task continues.
-    Request { token: Token, request: Request },
+    Request { token: Token, request: NodeRequest },
     /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's anonymous
     /// topic (`main:TASK:alert2`) or its named one. `partial` is true if the event derives from a window
     /// that has not filled since the task started.
@@ -53,7 +53,7 @@ pub enum Effect {
     /// Create a database before any later write to it.
     CreateDatabase(Arc<Destination>),
     /// Log the output of a `log` node with its `.prefix()`, or an error of any node.
-    Log { node: Str, level: Level, prefix: Str, text: String },
+    Log { node: Str, level: LogLevel, prefix: Str, text: String },
 }
 
 impl Effect {
@@ -105,7 +105,7 @@ pub struct WriteCounters {
 
 /// A node's request to the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Request {
+pub enum NodeRequest {
     /// Send a POST. The response is [`Answer::Http`].
     HttpPost(Box<HttpPost>),
     /// Query an InfluxDB. The response is [`Answer::Series`].
@@ -161,7 +161,7 @@ pub struct HttpPost {
     pub timeout: Duration,
 }
 
-/// The result of a [`Request`].
+/// The result of a [`NodeRequest`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
     /// The body is truncated at the daemon's limit.

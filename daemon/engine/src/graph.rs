@@ -10,7 +10,7 @@ use std::time::Duration as Elapsed;
 
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
-use crate::effect::{Answer, Effect, Level, Request, Token};
+use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
@@ -291,7 +291,7 @@ impl Out<'_> {
         if self.info.logged < LOGGED_ERRORS_PER_CALL {
             self.info.logged += 1;
             self.info.failed.error = text.to_string();
-            self.log(Level::Error, Str::default(), self.info.failed.error.clone());
+            self.log(LogLevel::Error, Str::default(), self.info.failed.error.clone());
         }
     }
 
@@ -309,12 +309,12 @@ impl Out<'_> {
         self.info.name.clone()
     }
 
-    pub(crate) fn log(&mut self, level: Level, prefix: Str, text: String) {
+    pub(crate) fn log(&mut self, level: LogLevel, prefix: Str, text: String) {
         self.effect(Effect::Log { node: self.name(), level, prefix, text });
     }
 
     /// Sends a request to the host. The node receives no messages until the response has arrived.
-    pub(crate) fn request(&mut self, request: Request) {
+    pub(crate) fn request(&mut self, request: NodeRequest) {
         self.context.last_token += 1;
         let token = Token(self.context.last_token);
         self.info.waiting = Some((token, self.context.partial));

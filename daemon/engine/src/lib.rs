@@ -28,8 +28,8 @@ mod udf;
 mod tests;
 
 pub use effect::{
-    Answer, Destination, Effect, HttpPost, Level, MAX_REMEMBERED, Query, Request, Resource, Scale,
-    Token, Write, WriteCounters,
+    Answer, Destination, Effect, HttpPost, LogLevel, MAX_REMEMBERED, NodeRequest, Query, Resource,
+    Scale, Token, Write, WriteCounters,
 };
 pub use node::Edge;
 pub use node::deadman::DeadmanTexts;

@@ -26,8 +26,8 @@ use model::{Fields, Group, Point, Str, Tags, Time, Value};
 use tick::{TaskType, Var};
 
 use crate::{
-    Answer, DeadmanTexts, Definition, Destination, Effect, Functions, Index, NoSideloads, Plan,
-    Request, Resource, Settings, Task, TaskKey, ToAgent, Token, World,
+    Answer, DeadmanTexts, Definition, Destination, Effect, Functions, Index, NoSideloads,
+    NodeRequest, Plan, Resource, Settings, Task, TaskKey, ToAgent, Token, World,
 };
 
 /// A world without topic states or outages.
@@ -192,7 +192,7 @@ impl Bench {
     fn drain(&mut self) {
         while let Some(effect) = self.task.poll_effect() {
             match effect {
-                Effect::Request { token, request: Request::HttpPost(request) } => {
+                Effect::Request { token, request: NodeRequest::HttpPost(request) } => {
                     let name = request.url.rsplit('/').next().unwrap_or_default();
                     self.posts.push((name.to_owned(), request.body.trim_end().to_owned()));
                     if self.answers {
@@ -202,11 +202,11 @@ impl Bench {
                         self.open.push(token);
                     }
                 }
-                Effect::Request { token, request: Request::Query(query) } => {
+                Effect::Request { token, request: NodeRequest::Query(query) } => {
                     let _ = writeln!(self.log, "query {:?} {}", query.influxdb, query.statement);
                     self.open.push(token);
                 }
-                Effect::Request { token, request: Request::Scale(scale) } => {
+                Effect::Request { token, request: NodeRequest::Scale(scale) } => {
                     let (to, replicas) = (&scale.resource, scale.replicas);
                     let (cluster, Resource { namespace, kind, name }) = (&scale.cluster, to);
                     let asked = replicas.map_or("read".to_owned(), |n| format!("set {n}"));

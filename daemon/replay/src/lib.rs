@@ -14,4 +14,4 @@ mod player;
 mod receivers;
 
 pub use player::{Host, Player};
-pub use receivers::{Receiver, Receivers, Told};
+pub use receivers::{Notification, Receiver, Receivers};

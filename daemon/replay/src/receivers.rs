@@ -26,7 +26,7 @@ struct Listener {
 
 /// An event sent to one receiver.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct Notification {
     pub at: Time,
     pub event: Arc<Event>,
     pub receiver: Receiver,
@@ -65,22 +65,22 @@ impl Receivers {
     }
 
     /// Raises an event. Returns its notifications, after those of any summaries that were due.
-    pub fn raise(&mut self, now: Time, event: Event) -> Vec<Told> {
-        let mut told = self.advance(now);
-        self.collect(now, event, &mut told);
-        told
+    pub fn raise(&mut self, now: Time, event: Event) -> Vec<Notification> {
+        let mut sent = self.advance(now);
+        self.collect(now, event, &mut sent);
+        sent
     }
 
     /// Advances the time. Returns the notifications for the `aggregate` summaries that are due.
-    pub fn advance(&mut self, now: Time) -> Vec<Told> {
-        let mut told = Vec::new();
+    pub fn advance(&mut self, now: Time) -> Vec<Notification> {
+        let mut sent = Vec::new();
         loop {
             let all = self.listeners.values_mut().flatten();
             let windows = all.filter_map(|listener| listener.aggregate.as_mut());
             let first = windows.filter_map(|a| Some((a.poll_timeout()?, a))).min_by_key(|w| w.0);
-            let Some((due, aggregate)) = first.filter(|(due, _)| *due <= now) else { return told };
+            let Some((due, aggregate)) = first.filter(|(due, _)| *due <= now) else { return sent };
             if let Some(summary) = aggregate.handle_timeout(due) {
-                self.collect(due, summary, &mut told);
+                self.collect(due, summary, &mut sent);
             }
         }
     }
@@ -90,16 +90,16 @@ impl Receivers {
         std::mem::take(&mut self.mistakes)
     }
 
-    fn collect(&mut self, now: Time, event: Event, told: &mut Vec<Told>) {
+    fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
             let event = self.topics.collect(event).event;
             if event.body.quiet {
                 continue;
             }
-            let tell = |receiver| Told { at: now, event: Arc::clone(&event), receiver };
+            let notify = |receiver| Notification { at: now, event: Arc::clone(&event), receiver };
             let Some(listeners) = self.listeners.get_mut(&event.topic) else {
-                told.push(tell(Receiver::Topic(event.topic.clone())));
+                sent.push(notify(Receiver::Topic(event.topic.clone())));
                 continue;
             };
             for Listener { handler, aggregate } in listeners {
@@ -119,7 +119,7 @@ impl Receivers {
                     let targets = handler.action().targets();
                     events.extend(targets.iter().filter_map(|t| event.published_to((*t).into())));
                 } else {
-                    told.push(tell(Receiver::Handler(Arc::clone(handler))));
+                    sent.push(notify(Receiver::Handler(Arc::clone(handler))));
                 }
             }
         }

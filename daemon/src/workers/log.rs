@@ -5,7 +5,7 @@ pub(crate) fn log_line(
     master: &str,
     task: &str,
     node: &str,
-    level: engine::Level,
+    level: engine::LogLevel,
     prefix: &str,
     text: &str,
 ) {
@@ -26,9 +26,9 @@ pub(crate) fn log_line(
         };
     }
     match level {
-        engine::Level::Debug => line!(debug),
-        engine::Level::Info => line!(info),
-        engine::Level::Warn => line!(warn),
-        engine::Level::Error => line!(error),
+        engine::LogLevel::Debug => line!(debug),
+        engine::LogLevel::Info => line!(info),
+        engine::LogLevel::Warn => line!(warn),
+        engine::LogLevel::Error => line!(error),
     }
 }

@@ -19,7 +19,7 @@ struct Nobody {
 impl World for Nobody {}
 
 impl Host for Nobody {
-    fn request(&self, _: Asker, _: Request, _: Sender<Job>) {}
+    fn request(&self, _: Asker, _: NodeRequest, _: Sender<Job>) {}
 
     fn has_room(&self, task: &Running) -> bool {
         task.backlog.has_room()

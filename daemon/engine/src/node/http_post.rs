@@ -8,7 +8,7 @@ use model::{Batch, Duration, Group, Str, Value};
 use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
-use crate::effect::{Answer, HttpPost, Request};
+use crate::effect::{Answer, HttpPost, NodeRequest};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message, PointView, map_points};
@@ -105,7 +105,7 @@ impl HttpPostNode {
         let request = self.request(&data, row);
         self.pending = Some(data);
         match out.ok(request.map_err(|e| format!("failed to render the request: {e}"))) {
-            Some(request) => out.request(Request::HttpPost(Box::new(request))),
+            Some(request) => out.request(NodeRequest::HttpPost(Box::new(request))),
             None => self.release(0, out),
         }
     }

@@ -13,7 +13,7 @@ use tick::{Lambda, Signature};
 use super::{
     Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
-use crate::effect::{Answer, Request, Resource, Scale};
+use crate::effect::{Answer, NodeRequest, Resource, Scale};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::lambda::{Expected, Expression, FunctionState, LValue};
@@ -185,7 +185,7 @@ impl K8sAutoscaleNode {
         let (task, cluster) = (self.task.clone(), self.definition.cluster.clone());
         let scale = Scale { task, cluster, resource: request.resource.clone(), replicas };
         self.state.open = Some(request);
-        out.request(Request::Scale(Box::new(scale)));
+        out.request(NodeRequest::Scale(Box::new(scale)));
     }
 
     /// Evaluates the lambda, and requests a change if it is needed and the cooldown has passed.

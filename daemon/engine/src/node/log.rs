@@ -4,7 +4,7 @@ use model::{Batch, Str};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
-use crate::effect::Level;
+use crate::effect::LogLevel;
 use crate::graph::Out;
 use crate::message::{GroupedPoint, Message};
 
@@ -28,17 +28,17 @@ struct Log {
 impl NodeDefinition for Log {
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let level = match self.level.to_uppercase().as_str() {
-            "DEBUG" => Level::Debug,
-            "WARN" => Level::Warn,
-            "ERROR" => Level::Error,
-            _ => Level::Info,
+            "DEBUG" => LogLevel::Debug,
+            "WARN" => LogLevel::Warn,
+            "ERROR" => LogLevel::Error,
+            _ => LogLevel::Info,
         };
         Ok(Box::new(LogNode { level, prefix: self.prefix.clone() }))
     }
 }
 
 struct LogNode {
-    level: Level,
+    level: LogLevel,
     prefix: Str,
 }
 

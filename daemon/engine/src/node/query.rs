@@ -15,7 +15,7 @@ pub use self::past::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
 use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext};
-use crate::effect::{Answer, Request};
+use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
 use crate::task::Settings;
@@ -144,7 +144,7 @@ impl RunningNode for QueryNode {
             Next::Start => self.next = self.schedule.first(out.now()).map_or(Next::Never, Next::At),
             Next::At(tick) => {
                 self.next = Next::Answer { tick, sent: out.now() };
-                out.request(Request::Query(Box::new(self.statement.query(tick))));
+                out.request(NodeRequest::Query(Box::new(self.statement.query(tick))));
             }
             Next::Answer { .. } | Next::Never => {}
         }

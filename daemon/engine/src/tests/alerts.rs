@@ -517,11 +517,11 @@ fn an_alert_whose_template_fails_says_so_and_is_sent() {
         }
         let [body] = &bodies[..] else { panic!("{part}: {bodies:?}") };
         assert_eq!(&*body.id, "m:nil", "{part}");
-        let told = if part == "details" { body.details() } else { body.message.clone() };
+        let text = if part == "details" { body.details() } else { body.message.clone() };
         let mistake = if part == "id" { "can't evaluate field Nothing" } else { mistake };
         let mistake =
             if part == "details" { mistake.replace('\'', "&#39;") } else { mistake.into() };
-        assert!(told.contains(&mistake), "{part}: {told}");
+        assert!(text.contains(&mistake), "{part}: {text}");
         assert_eq!(bench.errors().values().copied().collect::<Vec<_>>(), [1], "{part}");
     }
 }

@@ -268,7 +268,7 @@ fn http_post_renders_its_url_and_the_endpoints_row_template() {
     let script = "stream|from()|httpPost().endpoint('e').header('X-A', 'b').timeout(3s)";
     let mut bench = super::Bench::start(script, &settings).unwrap();
     bench.task.handle_points(model::Time(0), &[super::point(line)], &super::Nowhere);
-    let Some(crate::Effect::Request { request: crate::Request::HttpPost(request), .. }) =
+    let Some(crate::Effect::Request { request: crate::NodeRequest::HttpPost(request), .. }) =
         bench.task.poll_effect()
     else {
         panic!("a request")

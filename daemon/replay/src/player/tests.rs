@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::{DeadmanTexts, Definition, Functions, NoSideloads, Request};
+use engine::{DeadmanTexts, Definition, Functions, NoSideloads, NodeRequest};
 use tick::TaskType;
 
 use super::*;
@@ -23,11 +23,11 @@ impl Host for Diary {
             Effect::Raise { body, .. } => format!("{} {}", body.id, body.level),
             Effect::Request { token, request } => {
                 let (text, answer) = match request {
-                    Request::Query(query) => (query.statement, Answer::Series(Vec::new())),
-                    Request::Scale(scale) => {
+                    NodeRequest::Query(query) => (query.statement, Answer::Series(Vec::new())),
+                    NodeRequest::Scale(scale) => {
                         (scale.resource.name.to_string(), Answer::Replicas(None))
                     }
-                    Request::HttpPost(post) => {
+                    NodeRequest::HttpPost(post) => {
                         (post.url, Answer::Http { status: 200, body: String::new() })
                     }
                 };

@@ -18,11 +18,11 @@ fn at(seconds: i64) -> Time {
     Time(seconds * 1_000_000_000)
 }
 
-fn shown(told: &[Told]) -> Vec<String> {
-    let line = |told: &Told| {
-        format!("{} {} {}", told.at.0 / 1_000_000_000, told.event.body.level, told.receiver)
+fn shown(sent: &[Notification]) -> Vec<String> {
+    let line = |sent: &Notification| {
+        format!("{} {} {}", sent.at.0 / 1_000_000_000, sent.event.body.level, sent.receiver)
     };
-    told.iter().map(line).collect()
+    sent.iter().map(line).collect()
 }
 
 const SLACK: &str = r##"{"id":"s","topic":"cpu","kind":"slack","options":{"channel":"#ops"},"match":"changed() == TRUE"}"##;
@@ -70,7 +70,7 @@ fn a_match_that_cannot_be_judged_is_told_as_a_mistake() {
 #[test]
 fn a_receiver_is_called_by_its_kind_and_where_it_sends() {
     let mut receivers = receivers(&[SLACK]);
-    let told = receivers.raise(at(5), event("cpu", Level::Critical, false));
+    let sent = receivers.raise(at(5), event("cpu", Level::Critical, false));
     for (name, expect) in [
         ("slack", true),
         ("slack:#ops", true),
@@ -78,7 +78,7 @@ fn a_receiver_is_called_by_its_kind_and_where_it_sends() {
         ("sla", false),
         ("log", false),
     ] {
-        assert_eq!(told[0].receiver.is_called(name), expect, "{name}");
+        assert_eq!(sent[0].receiver.is_called(name), expect, "{name}");
     }
 }
 
@@ -86,9 +86,9 @@ fn a_receiver_is_called_by_its_kind_and_where_it_sends() {
 fn a_kind_is_known_by_the_names_of_topic_handlers_and_of_scripts() {
     let mail = r#"{"id":"m","topic":"cpu","kind":"smtp","options":{"to":["a@b"]}}"#;
     let mut receivers = receivers(&[mail]);
-    let told = receivers.raise(at(5), event("cpu", Level::Critical, false));
+    let sent = receivers.raise(at(5), event("cpu", Level::Critical, false));
     for name in ["smtp", "email", "smtp:a@b", "email:a@b"] {
-        assert!(told[0].receiver.is_called(name), "{name}");
+        assert!(sent[0].receiver.is_called(name), "{name}");
     }
     for (name, expect) in [
         ("email:a@b", ""),

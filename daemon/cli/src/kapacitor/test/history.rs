@@ -195,7 +195,8 @@ impl Rule {
                 self.keys.insert((alert.at, body.id.clone(), body.level));
             }
         }
-        for logged in observed.log.into_iter().filter(|logged| logged.level == engine::Level::Error)
+        for logged in
+            observed.log.into_iter().filter(|logged| logged.level == engine::LogLevel::Error)
         {
             self.failures += 1;
             if self.errors.len() < MAX_SHOWN || self.errors.contains_key(&logged.text) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use engine::{Level, NodeStats, TaskStats};
+use engine::{LogLevel, NodeStats, TaskStats};
 use model::{Point, Str, nearest};
 use tick::TaskType;
 
@@ -141,7 +141,7 @@ fn errors(given: &InputSummary, log: &[LogLine], stats: &TaskStats) -> Vec<Strin
     let loggers: Vec<&Str> =
         stats.nodes.iter().filter(|node| node.kind == "log").map(|node| &node.name).collect();
     let is_error =
-        |logged: &&LogLine| logged.level == Level::Error && !loggers.contains(&&logged.node);
+        |logged: &&LogLine| logged.level == LogLevel::Error && !loggers.contains(&&logged.node);
     let mut errors: Vec<String> = Vec::new();
     for logged in log.iter().filter(is_error) {
         let error = match missing(&logged.text) {

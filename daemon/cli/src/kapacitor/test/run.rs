@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use alert::{Event, HandlerSpec};
 use engine::{
-    Answer, Destination, Effect, Level, Query, Request, Resource, TaskStats, Token, World, Write,
+    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, TaskStats, Token, World,
+    Write,
 };
 use model::line::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
-use replay::{Host, Player, Receiver, Receivers, Told};
+use replay::{Host, Notification, Player, Receiver, Receivers};
 
 use super::answers::Answers;
 use super::script::Script;
@@ -42,7 +43,7 @@ pub(super) struct LogLine {
     pub(super) at: Duration,
     /// Empty if the line is not from a node.
     pub(super) node: Str,
-    pub(super) level: Level,
+    pub(super) level: LogLevel,
     pub(super) text: String,
 }
 
@@ -143,7 +144,7 @@ impl Simulation {
         self.host.is_over = true;
         self.player.finish(&mut self.host);
         for mistake in self.host.receivers.take_mistakes() {
-            self.host.log(now.since(self.host.start), "", Level::Error, mistake);
+            self.host.log(now.since(self.host.start), "", LogLevel::Error, mistake);
         }
         (self.host.observed, stats)
     }
@@ -220,18 +221,18 @@ impl TestHost {
             Ok(points) => self.observed.written.extend(points),
             Err(errors) => {
                 let text = format!("{}: {errors}", write.node);
-                self.log(now.since(self.start), &write.node, Level::Error, text);
+                self.log(now.since(self.start), &write.node, LogLevel::Error, text);
             }
         }
     }
 
-    fn request(&mut self, at: Duration, token: Token, request: Request) -> Option<Answer> {
+    fn request(&mut self, at: Duration, token: Token, request: NodeRequest) -> Option<Answer> {
         match request {
-            Request::HttpPost(post) => {
-                self.log(at, "", Level::Info, format!("POST {}", post.url));
+            NodeRequest::HttpPost(post) => {
+                self.log(at, "", LogLevel::Info, format!("POST {}", post.url));
                 Some(Answer::Http { status: 200, body: String::new() })
             }
-            Request::Query(query) => {
+            NodeRequest::Query(query) => {
                 let Some(answers) = &self.answers else {
                     self.open.push_back((token, *query));
                     return None;
@@ -240,15 +241,15 @@ impl TestHost {
                 self.observed.has_answered |= !series.is_empty();
                 if series.is_empty() {
                     let text = format!("no result for {}", query.statement);
-                    self.log(at, "", Level::Info, text);
+                    self.log(at, "", LogLevel::Info, text);
                 }
                 Some(Answer::Series(series))
             }
-            Request::Scale(scale) => {
+            NodeRequest::Scale(scale) => {
                 let Resource { namespace, kind, name } = &scale.resource;
                 if let Some(replicas) = scale.replicas {
                     let text = format!("{kind} {namespace}/{name}: {replicas} replicas");
-                    self.log(at, "", Level::Info, text);
+                    self.log(at, "", LogLevel::Info, text);
                 }
                 let now = self.scaled.entry(scale.resource).or_insert(1);
                 *now = scale.replicas.unwrap_or(*now);
@@ -257,13 +258,13 @@ impl TestHost {
         }
     }
 
-    fn log(&mut self, at: Duration, node: &str, level: Level, text: String) {
+    fn log(&mut self, at: Duration, node: &str, level: LogLevel, text: String) {
         self.observed.log.push(LogLine { at, node: node.into(), level, text });
     }
 
     /// Records deliveries. An alert that goes to a topic and to handlers in the script counts as one alert.
-    fn record_deliveries(&mut self, told: Vec<Told>) {
-        for Told { at, event, receiver } in told {
+    fn record_deliveries(&mut self, told: Vec<Notification>) {
+        for Notification { at, event, receiver } in told {
             let at = at.since(self.start);
             let latest = self.observed.alerts.iter_mut().rev().take_while(|alert| alert.at == at);
             let mut same = latest.filter(|alert| Arc::ptr_eq(&alert.event.body, &event.body));

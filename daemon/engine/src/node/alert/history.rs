@@ -225,7 +225,7 @@ mod tests {
         let mut history = History::new(&RULES, Some((Level::Critical, Time(1))));
         assert!(!history.is_settled(), "it is critical");
         history.step(&RULES, Time(2), Level::Ok);
-        assert!(!history.is_settled(), "nobody knows that it is over");
+        assert!(!history.is_settled(), "the topics do not have the recovery");
         history.mark_published(false);
         assert!(!history.is_settled(), "the receivers do not know");
         history.mark_published(true);
