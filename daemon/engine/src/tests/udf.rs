@@ -51,7 +51,7 @@ fn calls_that_do_not_fit_their_function_are_refused() {
         ("@scale().factor(2)", "unexpected arg to factor, got INT expected DOUBLE"),
         ("@scale().factor(/x/)", "unexpected arg to factor, got regex expected DOUBLE"),
         ("@scale().label('x')", "unexpected number of args to label, got 1 expected 2"),
-        ("@scale(1.0)", "its options are set behind it, .option(value)"),
+        ("@scale(1.0)", "expected no arguments: set options with .option(value)"),
         ("@ghost()", r#"no method or property "ghost" on FromNode"#),
         ("@away()", r#"failed to load process info for "away": no such file"#),
         ("|scale()", "Use '@' operator instead: 'node@scale(..)'."),
