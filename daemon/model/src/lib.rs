@@ -27,7 +27,7 @@ pub use name::check_name;
 pub use nearest::{nearest, unknown_key};
 pub use point::Point;
 pub use time::Time;
-pub use value::{Value, ValueKind, ValueKind as Kind, format_float, parse_int};
+pub use value::{Value, ValueKind, format_float, parse_int};
 
 /// Shared immutable text: measurement, tag and field names and values.
 pub type Str = std::sync::Arc<str>;

@@ -17,7 +17,7 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use intern::Interner;
-pub use render::{LineParts, LineParts as Row, render, render_row};
+pub use render::{LineParts, render, render_row};
 pub use selection::{Measurement, Selection, Wanted};
 
 use serde::{Deserialize, Serialize};

@@ -15,8 +15,6 @@ mod tests;
 
 use serde::Deserialize;
 
-pub use VersionError as Unopened;
-
 /// The first byte of every packet, call, response, row and record. postcard is not self-describing,
 /// so any change to a type that members send or store needs a new version.
 pub const VERSION: u8 = 1;
@@ -35,7 +33,7 @@ pub enum VersionError {
     #[error(
         "it comes from a newer release: its version is {0}, but this release supports {VERSION}"
     )]
-    Version(u8),
+    Unsupported(u8),
 }
 
 /// Starts a message with the version. The caller appends the postcard encoding.
@@ -49,7 +47,7 @@ pub fn begin() -> Vec<u8> {
 pub fn open(bytes: &[u8]) -> Result<&[u8], VersionError> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => Ok(rest),
-        Some((&version, _)) => Err(VersionError::Version(version)),
+        Some((&version, _)) => Err(VersionError::Unsupported(version)),
         None => Err(VersionError::Empty),
     }
 }

@@ -1,6 +1,6 @@
 //! The wire format: a version byte followed by postcard, decoded within limits on size and memory.
 
-use model::wire::{Unopened, begin, open};
+use model::wire::{VersionError, begin, open};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -12,7 +12,7 @@ use crate::refusal::Refusal;
 pub enum WireError {
     /// The data is empty, or another release wrote it.
     #[error(transparent)]
-    Unopened(#[from] Unopened),
+    Version(#[from] VersionError),
     #[error("the data is damaged: {0}")]
     Malformed(String),
     #[error("{0} bytes follow the message")]
@@ -28,7 +28,7 @@ pub enum WireError {
 impl From<WireError> for Refusal {
     fn from(error: WireError) -> Self {
         match error {
-            WireError::Unopened(Unopened::Version(got)) => Self::Version { got },
+            WireError::Version(VersionError::Unsupported(got)) => Self::Version { got },
             other => Self::Malformed(other.to_string().into()),
         }
     }
@@ -69,7 +69,9 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
 pub fn decode_answer(call: Call, body: &[u8]) -> Result<Answer, WireError> {
     check_size(body, call.answer_limit())?;
     match decode(body, model::wire::FACTOR) {
-        Err(WireError::Unopened(Unopened::Version(got))) => Ok(Err(Refusal::Version { got })),
+        Err(WireError::Version(VersionError::Unsupported(got))) => {
+            Ok(Err(Refusal::Version { got }))
+        }
         decoded => decoded,
     }
 }

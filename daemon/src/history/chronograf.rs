@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 use alert::{AlertRecord, Body};
 use engine::{Destination, Write};
 use member::Raise;
-use model::line::{Precision, Row, render_row};
+use model::line::{LineParts, Precision, render_row};
 use model::{Str, Value};
 
 pub(crate) const DATABASE: &str = "chronograf";
@@ -51,6 +51,6 @@ fn render(body: &Body, lines: &mut String) -> bool {
         ("value", value.map_or(Value::Nil, Value::Float)),
     ];
     let fields = fields.into_iter().map(|(name, value)| (name.into(), value)).collect();
-    let row = Row { name: &"alerts".into(), tags: &tags, fields: &fields, time: body.time };
+    let row = LineParts { name: &"alerts".into(), tags: &tags, fields: &fields, time: body.time };
     render_row(&row, Precision::Nanos, lines)
 }

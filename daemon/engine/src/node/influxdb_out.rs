@@ -8,7 +8,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use model::line::{Precision, Row, render_row};
+use model::line::{LineParts, Precision, render_row};
 use model::{Batch, Duration, Str, Time};
 use tick::Signature;
 
@@ -150,7 +150,7 @@ impl InfluxDbOutNode {
         let (definition, buffer) = (&self.definition, &mut self.buffers[buffer]);
         let name = or(&definition.measurement, point.name);
         let tags = &with_tags(point.tags, &definition.tags);
-        let row = Row { name, tags, fields: point.fields, time: point.time };
+        let row = LineParts { name, tags, fields: point.fields, time: point.time };
         if !render_row(&row, Precision::from_param(&definition.precision), &mut buffer.lines) {
             return out.error("dropped a point: it has no field that InfluxDB can store");
         }

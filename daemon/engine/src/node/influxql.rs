@@ -12,7 +12,7 @@ mod simplex;
 
 use std::cmp::Ordering;
 
-use model::{Duration, Fields, Kind as ValueKind, Str, Value};
+use model::{Duration, Fields, Str, Value, ValueKind};
 use tick::{ArgType, Signature};
 
 use self::aggregate::AggregateNode;

@@ -1,6 +1,6 @@
 //! Merge laws, encoding and tombstones of the roster.
 
-use model::wire::Unopened;
+use model::wire::VersionError;
 use proptest::prelude::*;
 use uuid::Uuid;
 
@@ -106,8 +106,11 @@ fn wire_bytes_of_version_1_stay_as_they_are() {
 
 #[test]
 fn bytes_of_another_version_are_refused_by_name() {
-    assert_eq!(Roster::from_bytes(&[]), Err(DecodeError::Unopened(Unopened::Empty)));
-    assert_eq!(Roster::from_bytes(&[9, 0, 0]), Err(DecodeError::Unopened(Unopened::Version(9))));
+    assert_eq!(Roster::from_bytes(&[]), Err(DecodeError::Version(VersionError::Empty)));
+    assert_eq!(
+        Roster::from_bytes(&[9, 0, 0]),
+        Err(DecodeError::Version(VersionError::Unsupported(9)))
+    );
     let mut bytes = Roster::new().to_bytes();
     bytes.push(0);
     assert_eq!(Roster::from_bytes(&bytes), Err(DecodeError::Malformed));

@@ -1,7 +1,7 @@
 //! The encoding of the roster on disk and of all message bodies: a version byte, then postcard.
 
 use model::MemberId;
-use model::wire::{Unopened, begin, open};
+use model::wire::{VersionError, begin, open};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -11,7 +11,7 @@ use super::{Entry, Roster};
 pub enum DecodeError {
     /// The input is empty, or has another protocol version.
     #[error(transparent)]
-    Unopened(#[from] Unopened),
+    Version(#[from] VersionError),
     #[error("malformed")]
     Malformed,
 }

@@ -38,7 +38,7 @@ fn parts() -> impl Strategy<Value = Part> {
 fn only_the_current_version_is_opened() {
     assert_eq!(open(&[begin(), vec![7]].concat()), Ok(&[7][..]));
     assert_eq!(open(&[]), Err(VersionError::Empty));
-    assert_eq!(open(&[2, 7]), Err(VersionError::Version(2)));
+    assert_eq!(open(&[2, 7]), Err(VersionError::Unsupported(2)));
 }
 
 #[test]

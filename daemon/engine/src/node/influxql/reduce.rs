@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering::{Equal, Greater, Less};
 
-use model::{BatchPoint, Kind as ValueKind, Str, Tags, Time, Value};
+use model::{BatchPoint, Str, Tags, Time, Value, ValueKind};
 use rustc_hash::FxHashSet;
 
 use super::holt_winters::HoltWinters;

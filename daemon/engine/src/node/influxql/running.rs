@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use model::{Batch, BatchPoint, Duration, Kind as ValueKind, Time, Value};
+use model::{Batch, BatchPoint, Duration, Time, Value, ValueKind};
 
 use super::{Call, add, subtract};
 use crate::graph::Out;
