@@ -13,9 +13,9 @@ use crate::influxdb::turn::Outlet;
 use crate::influxdb::write::Writer;
 use crate::ingest::Ingest;
 use crate::keys::Keys;
+use crate::listener::ClosedConnections;
 use crate::listener::bodies::Bodies;
-use crate::listener::refused::Refused;
-use crate::listener::{ClosedConnections, ResponseCounts};
+use crate::listener::rejections::{Rejections, Tally};
 use crate::load::Loader;
 use crate::logging::Log;
 use crate::member_handle::MemberHandle;
@@ -50,13 +50,13 @@ pub(crate) struct App {
     pub(crate) host: HostRight,
     pub(crate) keys: Arc<Keys>,
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Refused>,
+    pub(crate) refused: Arc<Rejections>,
     /// At the HTTP API with `https-enabled`.
-    pub(crate) refused_http: Arc<Refused>,
+    pub(crate) refused_http: Arc<Rejections>,
     pub(crate) dialer: Dialer,
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) forwarder: Forwarder,
-    pub(crate) responses: ResponseCounts,
+    pub(crate) responses: Tally<u16>,
     pub(crate) origins: Origins,
     /// Connections of both ports.
     pub(crate) ended: Arc<ClosedConnections>,

@@ -1,8 +1,9 @@
-//! Links to resources of the HTTP API, as its responses contain them.
+//! The links to resources that responses of the HTTP API contain.
+
+use std::fmt::Display;
 
 use serde::Serialize;
 
-/// The `link` member of answers.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Link {
     rel: &'static str,
@@ -10,17 +11,16 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// A link of relation `self` to a path below `/kapacitor/v1`.
-    pub(crate) fn to(path: impl std::fmt::Display) -> Self {
-        Self { rel: "self", href: format!("/kapacitor/v1{path}") }
+    /// A `self` link to a path below `/kapacitor/v1`.
+    pub(crate) fn to(path: impl Display) -> Self {
+        Self::with_rel("self", path)
     }
 
-    /// A link with another relation.
-    pub(crate) fn with_rel(rel: &'static str, path: impl std::fmt::Display) -> Self {
+    pub(crate) fn with_rel(rel: &'static str, path: impl Display) -> Self {
         Self { rel, href: format!("/kapacitor/v1{path}") }
     }
 
-    /// A link of relation `self` to a URI as it was requested.
+    /// A `self` link to a URI as it was requested.
     pub(crate) fn verbatim(uri: impl Into<String>) -> Self {
         Self { rel: "self", href: uri.into() }
     }

@@ -1,284 +1,237 @@
-//! The listener: accepts connections within limits and gives requests to a router.
+//! Accepts connections within limits, and passes their requests to a router.
 //!
-//! Both the HTTP API and the RPC port are served by it. Slow clients and too many connections
-//! of one client do not affect others.
+//! It serves both the HTTP API and the RPC port. A slow client, or one with too many connections,
+//! does not affect the others.
 
 pub(crate) mod bodies;
 mod limiter;
-pub(crate) mod refused;
+pub(crate) mod rejections;
 mod timeouts;
 
-use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
-use axum::http::StatusCode;
+use futures::FutureExt as _;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use rustls_pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio_rustls::server::TlsStream;
+use tokio::time::timeout;
 use tower::ServiceExt as _;
 
+use self::limiter::Permit;
 pub(crate) use self::limiter::{ConnectionLimiter, network};
-use self::refused::Refused;
+use self::rejections::Rejections;
 use self::timeouts::TimedStream;
-use crate::tls::Acceptor;
+use crate::tls::{Acceptor, is_about_certificates};
 
-/// Bytes of a request's body, unpacked too. InfluxDB sends at most 25 MB at once.
+/// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
 pub(crate) const BODY_LIMIT: usize = 32 << 20;
 
-/// Counts of HTTP responses by status code.
-#[derive(Debug, Default)]
-pub(crate) struct ResponseCounts(Mutex<BTreeMap<u16, u64>>);
-
-impl ResponseCounts {
-    pub(crate) fn note(&self, status: StatusCode) {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *counts.entry(status.as_u16()).or_default() += 1;
-    }
-
-    pub(crate) fn counts(&self) -> BTreeMap<u16, u64> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-}
-
-/// Connections that a limit has ended.
+/// Counts the connections that were closed because of a limit.
 #[derive(Debug, Default)]
 pub(crate) struct ClosedConnections {
-    /// Their headers were too long, or too slow.
+    /// The headers were too long or too slow.
     pub(crate) headers: AtomicU64,
-    /// Their client said nothing, or took nothing, for too long.
+    /// The client sent nothing, or read nothing, for too long.
     pub(crate) timed_out: AtomicU64,
-    /// Another one needed the place; or there was none for them.
+    /// The connection had to make room for another one, or found no room itself.
     pub(crate) evicted: AtomicU64,
 }
 
 impl ClosedConnections {
-    /// A connection has ended with this error, or with one behind it.
-    fn note(&self, error: &(dyn std::error::Error + 'static)) {
-        let mut causes = std::iter::successors(Some(error), |error| error.source());
-        let headers = |error: &hyper::Error| error.is_timeout() || error.is_parse_too_large();
-        // The kernel's word: who says nothing is counted where it is noticed.
-        let deaf = |error: &std::io::Error| {
-            error.kind() == std::io::ErrorKind::TimedOut && error.raw_os_error().is_some()
-        };
-        let counter = causes.find_map(|error| {
-            if error.downcast_ref().is_some_and(headers) {
-                Some(&self.headers)
-            } else {
-                error.downcast_ref().is_some_and(deaf).then_some(&self.timed_out)
-            }
-        });
-        if let Some(counter) = counter {
-            counter.fetch_add(1, Ordering::Relaxed);
+    /// Counts the error that ended a connection, if a limit caused it.
+    fn count(&self, error: &(dyn std::error::Error + 'static)) {
+        let causes = || std::iter::successors(Some(error), |error| error.source());
+        let in_headers = |e: &hyper::Error| e.is_timeout() || e.is_parse_too_large();
+        // Only the kernel's timeouts: `TimedStream` counts the idle timeouts itself.
+        let in_write =
+            |e: &io::Error| e.kind() == ErrorKind::TimedOut && e.raw_os_error().is_some();
+        if causes().any(|cause| cause.downcast_ref().is_some_and(in_headers)) {
+            self.headers.fetch_add(1, Ordering::Relaxed);
+        } else if causes().any(|cause| cause.downcast_ref().is_some_and(in_write)) {
+            self.timed_out.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
 
-/// Limits of one listener.
 #[derive(Clone, Debug)]
-pub(crate) struct Limits {
-    /// Connections at once, see [`ConnectionLimiter`].
+pub(crate) struct ListenerLimits {
+    /// Concurrent connections; see [`ConnectionLimiter`].
     pub(crate) connections: usize,
-    /// From the first byte to the end of the headers; until the first byte of all, too.
+    /// Time from the first byte of a request to the end of its headers. A new connection must also
+    /// send its first byte within this time.
     pub(crate) header_time: Duration,
-    /// How long a client that has asked for something may say nothing at all.
+    /// Time that a connection may be idle after its first request.
     pub(crate) idle_time: Duration,
-    /// Bytes of headers.
     pub(crate) header_bytes: usize,
-    /// How long a client may take nothing of what is sent to it.
-    pub(crate) deaf_time: Duration,
-    /// Counts whom they concerned.
+    /// Time that a client may leave a response unread.
+    pub(crate) write_time: Duration,
     pub(crate) ended: Arc<ClosedConnections>,
 }
 
-impl Default for Limits {
+impl Default for ListenerLimits {
     fn default() -> Self {
         Self {
             connections: 4096,
             header_time: Duration::from_secs(10),
             idle_time: Duration::from_hours(1),
             header_bytes: 64 << 10,
-            deaf_time: Duration::from_mins(1),
+            write_time: Duration::from_mins(1),
             ended: Arc::default(),
         }
     }
 }
 
-/// A connection, for those who answer its requests.
+/// Describes a connection to the handlers of its requests.
 #[derive(Default)]
 pub(crate) struct ConnectionInfo {
-    end: OnceLock<Box<dyn FnOnce() + Send + Sync>>,
-    certificates: OnceLock<Vec<CertificateDer<'static>>>,
+    on_close: OnceLock<Box<dyn FnOnce() + Send + Sync>>,
+    certificates: Vec<CertificateDer<'static>>,
 }
 
 impl ConnectionInfo {
-    /// Has something done when the connection has ended; what was asked first counts.
-    pub(crate) fn at_end<F: FnOnce() + Send + Sync + 'static>(&self, end: impl FnOnce() -> F) {
-        self.end.get_or_init(|| Box::new(end()));
+    /// Registers a callback for the end of the connection. Only the first call has an effect.
+    pub(crate) fn at_end<F: FnOnce() + Send + Sync + 'static>(&self, make: impl FnOnce() -> F) {
+        self.on_close.get_or_init(|| Box::new(make()));
     }
 
-    /// The certificates that the client has shown.
+    /// Returns the certificates that the client presented.
     pub(crate) fn certificates(&self) -> &[CertificateDer<'static>] {
-        self.certificates.get().map_or(&[], Vec::as_slice)
+        &self.certificates
     }
 }
 
 impl Drop for ConnectionInfo {
     fn drop(&mut self) {
-        if let Some(end) = self.end.take() {
-            end();
+        if let Some(callback) = self.on_close.take() {
+            callback();
         }
     }
 }
 
-/// Serves until `stop` turns true, then lets requests in flight end for at most `grace`. `refused` hears of clients
-/// without TLS, and of certificates that were not accepted.
+/// Serves until `stop` becomes true, then waits up to `grace` for requests in flight. Failed TLS
+/// handshakes are counted in `rejections`.
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
-    limits: Limits,
+    limits: ListenerLimits,
     tls: Option<watch::Receiver<Acceptor>>,
-    refused: Arc<Refused>,
+    rejections: Arc<Rejections>,
     mut stop: watch::Receiver<bool>,
     grace: Duration,
 ) {
-    let places = ConnectionLimiter::new(limits.connections, limits.ended.clone());
-    loop {
-        let stream = tokio::select! {
-            accepted = listener.accept() => accepted,
-            _ = stop.wait_for(|stop| *stop) => break,
-        };
-        let (stream, peer) = match stream {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::warn!(service = "http", %error, "failed to accept a connection");
-                // Out of file descriptors: the kernel answers at once, so give others time to end.
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                continue;
-            }
-        };
-        let place = tokio::select! {
-            place = places.take(peer.ip()) => place,
-            _ = stop.wait_for(|stop| *stop) => break,
-        };
-        let Some(place) = place else { continue };
-        let (visit, activity) = (Arc::new(ConnectionInfo::default()), place.activity().clone());
-        let (router, visited) = (router.clone(), visit.clone());
-        let service = tower::service_fn(move |mut request: hyper::Request<Incoming>| {
-            request.extensions_mut().insert(ConnectInfo(peer));
-            request.extensions_mut().insert(visit.clone());
-            let asked = activity.request();
-            let answer = router.clone().oneshot(request.map(axum::body::Body::new));
-            async move {
-                let answer = answer.await;
-                drop(asked);
-                answer
-            }
-        });
-        let (tls, refused, stop) = (tls.clone(), refused.clone(), stop.clone());
-        let limits = limits.clone();
-        let serve = async move {
-            let _ = stream.set_nodelay(true);
-            // The kernel ends a connection whose other end is gone or reads no more.
-            let deaf_time = limits.deaf_time.as_millis() as u32;
-            let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, deaf_time);
-            match tls {
-                None => connection(stream, service, limits, stop).await,
-                Some(tls) => match handshake(&tls, stream, &limits).await {
-                    Ok((stream, certificates)) => {
-                        let _ = visited.certificates.set(certificates);
-                        connection(stream, service, limits, stop).await;
-                    }
-                    Err(error) => {
-                        tracing::debug!(service = "http", %peer, %error, "TLS handshake failed");
-                        let reason = match error.kind() {
-                            _ if crate::tls::is_about_certificates(&error) => Some("certificate"),
-                            std::io::ErrorKind::InvalidData => Some("no-tls"),
-                            // Somebody looked whether the port is open, and went.
-                            _ => None,
-                        };
-                        if let Some(reason) = reason {
-                            let detail = match reason {
-                                "no-tls" => {
-                                    "it speaks plain HTTP: give it an https:// address".to_owned()
-                                }
-                                _ => error.to_string(),
-                            };
-                            refused.note(reason, &peer, &detail);
-                        }
-                    }
-                },
-            }
-        };
-        tokio::spawn(async move {
-            tokio::select! {
-                () = serve => {}
-                () = place.lost() => {}
-            }
-        });
-    }
-    drop(listener);
-    let _ = tokio::time::timeout(grace, places.empty()).await;
-}
-
-async fn handshake(
-    tls: &watch::Receiver<Acceptor>,
-    stream: TcpStream,
-    limits: &Limits,
-) -> std::io::Result<(TlsStream<TcpStream>, Vec<CertificateDer<'static>>)> {
-    let acceptor = tls.borrow().clone();
-    tokio::time::timeout(limits.header_time, acceptor.accept(stream)).await?
-}
-
-async fn connection<I, S>(stream: I, service: S, limits: Limits, mut stop: watch::Receiver<bool>)
-where
-    I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    S: tower::Service<
-            hyper::Request<Incoming>,
-            Response = axum::response::Response,
-            Error = std::convert::Infallible,
-        > + Clone
-        + Send
-        + 'static,
-    S::Future: Send,
-{
-    let stream = TimedStream::new(stream, &limits);
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(stream.header_timer())
-        .header_read_timeout(limits.header_time)
-        .max_buf_size(limits.header_bytes)
-        .half_close(true);
-    builder
-        .http2()
-        .timer(TokioTimer::new())
-        .max_header_list_size(limits.header_bytes as u32)
-        .keep_alive_interval(Duration::from_secs(20))
-        .keep_alive_timeout(Duration::from_secs(20));
-    let connection =
-        builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
-    tokio::pin!(connection);
+    let limiter = ConnectionLimiter::new(limits.connections, limits.ended.clone());
+    let server = Arc::new(Server { router, limits, tls, rejections, stop: stop.clone() });
     tokio::select! {
-        ended = connection.as_mut() => {
-            if let Err(error) = ended {
-                limits.ended.note(&*error);
-            }
-            return;
-        }
+        () = server.accept(listener, &limiter) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
-    connection.as_mut().graceful_shutdown();
-    let _ = connection.await;
+    let _ = timeout(grace, limiter.until_empty()).await;
+}
+
+struct Server {
+    router: Router,
+    limits: ListenerLimits,
+    tls: Option<watch::Receiver<Acceptor>>,
+    rejections: Arc<Rejections>,
+    stop: watch::Receiver<bool>,
+}
+
+impl Server {
+    async fn accept(self: Arc<Self>, listener: TcpListener, limiter: &Arc<ConnectionLimiter>) {
+        loop {
+            let (stream, peer) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::warn!(service = "http", %error, "failed to accept a connection");
+                    // Without free file descriptors, `accept` fails at once: avoid a busy loop.
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                    continue;
+                }
+            };
+            let Some(permit) = limiter.take(peer.ip()).await else { continue };
+            let server = self.clone();
+            tokio::spawn(async move {
+                tokio::select! {
+                    () = server.connection(stream, peer, &permit) => {}
+                    () = permit.lost() => {}
+                }
+            });
+        }
+    }
+
+    async fn connection(&self, stream: TcpStream, peer: SocketAddr, permit: &Permit) {
+        let _ = stream.set_nodelay(true);
+        // Makes the kernel close the connection if the peer is gone or has stopped reading.
+        let write_time = self.limits.write_time.as_millis() as u32;
+        let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, write_time);
+        let Some(acceptor) = self.tls.as_ref().map(|tls| tls.borrow().clone()) else {
+            return self.requests(stream, peer, permit, Vec::new()).await;
+        };
+        let handshake = timeout(self.limits.header_time, acceptor.accept(stream)).await;
+        let error = match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok((stream, chain)) => return self.requests(stream, peer, permit, chain).await,
+            Err(error) => error,
+        };
+        tracing::debug!(service = "http", %peer, %error, "TLS handshake failed");
+        // Other errors come from clients that only check whether the port is open.
+        if is_about_certificates(&error) {
+            self.rejections.note("certificate", &peer, &error.to_string());
+        } else if error.kind() == ErrorKind::InvalidData {
+            self.rejections.note(
+                "no-tls",
+                &peer,
+                "it uses plain HTTP: give it an https:// address",
+            );
+        }
+    }
+
+    async fn requests(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        peer: SocketAddr,
+        permit: &Permit,
+        certificates: Vec<CertificateDer<'static>>,
+    ) {
+        let info = Arc::new(ConnectionInfo { on_close: OnceLock::new(), certificates });
+        let service = hyper::service::service_fn(|mut request: hyper::Request<Incoming>| {
+            request.extensions_mut().insert(ConnectInfo(peer));
+            request.extensions_mut().insert(info.clone());
+            let in_flight = permit.begin_request();
+            self.router.clone().oneshot(request).inspect(|_| drop(in_flight))
+        });
+        let stream = TimedStream::new(stream, &self.limits);
+        let mut builder = auto::Builder::new(TokioExecutor::new());
+        builder
+            .http1()
+            .timer(stream.header_timer())
+            .header_read_timeout(self.limits.header_time)
+            .max_buf_size(self.limits.header_bytes)
+            .half_close(true);
+        builder
+            .http2()
+            .timer(TokioTimer::new())
+            .max_header_list_size(self.limits.header_bytes as u32)
+            .keep_alive_interval(Duration::from_secs(20))
+            .keep_alive_timeout(Duration::from_secs(20));
+        let mut connection =
+            std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
+        let mut stop = self.stop.clone();
+        tokio::select! {
+            ended = connection.as_mut() => return ended.unwrap_or_else(|e| self.limits.ended.count(&*e)),
+            _ = stop.wait_for(|stop| *stop) => connection.as_mut().graceful_shutdown(),
+        }
+        let _ = connection.await;
+    }
 }
 
 #[cfg(test)]

@@ -1,304 +1,258 @@
-//! The load directory: templates, tasks and topic handlers as files, read at start, on SIGHUP, and with
-//! `watch` whenever a file in it has changed.
+//! The load directory: templates, tasks and topic handlers as files. It is read at start, on SIGHUP,
+//! and with `watch` whenever a file in it changes.
 //!
-//! `templates/*.tick`, `tasks/*.tick`, `tasks/*.yaml|yml|json` (made from templates),
-//! `handlers/*.yaml|yml|json`. What an earlier load made and has no file any more is deleted. A file
-//! with a mistake is named, and what it defined before goes on; all others are taken.
+//! The files are `templates/*.tick`, `tasks/*.tick`, `tasks/*.yaml|yml|json` (tasks from templates)
+//! and `handlers/*.yaml|yml|json`. A definition whose file has disappeared is deleted. An invalid
+//! file is reported, and its previous definition stays in effect; all other files are loaded.
 
 mod files;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use alert::HandlerSpec;
 use member::{Command, Done, SeenFile, SpecFile};
+use parking_lot::Mutex;
 use serde::Serialize;
 
+pub(crate) use self::files::fingerprint;
 use crate::auth::host::HostRight;
+use crate::config::Config;
 use crate::member_handle::MemberHandle;
 use crate::tasks::loaded::{LOADED, Loaded};
-use crate::tasks::{Refused, Tasks};
+use crate::tasks::{TaskResult, Tasks};
 
-pub(crate) use files::fingerprint;
+/// Maximum number of errors that are logged and shown.
+const MAX_SHOWN: usize = 100;
 
-/// Mistakes that are shown at most.
-const SHOWN: usize = 100;
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A file that was not taken.
+/// A file that failed to load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Mistake {
-    /// Its path.
+pub(crate) struct LoadError {
     pub(crate) file: String,
-    /// What is wrong with it.
     pub(crate) error: String,
 }
 
-/// Loads the directory, and keeps the mistakes that the last load found.
+/// Loads the directory, and keeps the errors of the last load.
 pub(crate) struct Loader {
     config: crate::config::Load,
     tasks: Arc<Tasks>,
     member: MemberHandle,
-    host: HostRight,
-    mistakes: Mutex<Vec<Mistake>>,
-    /// Held by the one load that runs: SIGHUP and a change may come together.
-    turn: tokio::sync::Mutex<()>,
+    right: HostRight,
+    errors: Mutex<Vec<LoadError>>,
+    /// Serializes loads: a SIGHUP and a change of a file may coincide.
+    loading: tokio::sync::Mutex<()>,
 }
 
 impl Loader {
-    pub(crate) fn new(
-        config: &crate::config::Config,
-        tasks: Arc<Tasks>,
-        member: MemberHandle,
-    ) -> Self {
-        let (mistakes, turn) = Default::default();
-        Self {
-            config: config.load.clone(),
-            tasks,
-            member,
-            host: HostRight::new(config),
-            mistakes,
-            turn,
-        }
+    pub(crate) fn new(config: &Config, tasks: Arc<Tasks>, member: MemberHandle) -> Self {
+        let (right, (errors, loading)) = (HostRight::new(config).full(), Default::default());
+        Self { config: config.load.clone(), tasks, member, right, errors, loading }
     }
 
-    /// How many files were not taken.
-    pub(crate) fn count(&self) -> usize {
-        self.mistakes.lock().unwrap_or_else(PoisonError::into_inner).len()
+    pub(crate) fn error_count(&self) -> usize {
+        self.errors.lock().len()
     }
 
-    /// The first of them.
-    pub(crate) fn mistakes(&self) -> Vec<Mistake> {
-        let all = self.mistakes.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().take(SHOWN).cloned().collect()
+    /// Returns the first [`MAX_SHOWN`] errors.
+    pub(crate) fn errors(&self) -> Vec<LoadError> {
+        self.errors.lock().iter().take(MAX_SHOWN).cloned().collect()
     }
 }
 
-/// Between two looks at the files of a watched directory.
-const LOOK: Duration = Duration::from_secs(2);
-
-/// Watches the directory for ever, if that is configured. `seen` is its fingerprint from before the
-/// first load.
+/// Reloads the directory whenever it changes, if `watch` is set. `seen` is its fingerprint from before
+/// the first load.
 pub(crate) async fn watch(loader: Arc<Loader>, mut seen: u64) {
-    if !loader.config.watch || loader.config.dir.is_none() {
+    if !loader.config.watch {
         return;
     }
-    let mut looks = tokio::time::interval(LOOK);
-    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        looks.tick().await;
         let now = tokio::task::block_in_place(|| fingerprint(&loader.config));
-        if now != seen {
-            seen = now;
+        if std::mem::replace(&mut seen, now) != now {
             tracing::info!(service = "load", "the load directory has changed");
             reload(&loader).await;
         }
+        tokio::time::sleep(WATCH_INTERVAL).await;
     }
 }
 
-/// Reads the directory again. Tasks and templates that have a file no more may be shared ones.
+/// Loads the directory again. A shared definition may then replace one whose file has disappeared.
 pub(crate) async fn reload(loader: &Loader) {
     load(loader).await;
     loader.tasks.compare_with_shared(None).await;
 }
 
-/// Reads the directory, if one is configured. What is wrong is logged, shown, and stops nothing.
+/// Loads the directory, if one is configured. Errors are logged and shown, but are not fatal.
 pub(crate) async fn load(loader: &Loader) {
     let Some(dir) = &loader.config.dir else { return };
-    let _turn = loader.turn.lock().await;
-    let mut load = Load { loader, dir, mistakes: Vec::new() };
-    if let Err(error) = load.run().await {
-        load.wrong(dir, &format!("{error:#}"));
+    let _loading = loader.loading.lock().await;
+    let mut load = Load { loader, dir, errors: Vec::new() };
+    let result = load.run().await;
+    load.check(dir, result);
+    for LoadError { file, error } in load.errors.iter().take(MAX_SHOWN) {
+        tracing::error!(
+            service = "load",
+            file,
+            error,
+            "failed to load; keeping the previous definition"
+        );
     }
-    for Mistake { file, error } in load.mistakes.iter().take(SHOWN) {
-        tracing::error!(service = "load", file, error, "failed to load; what was known stays");
-    }
-    *loader.mistakes.lock().unwrap_or_else(PoisonError::into_inner) = load.mistakes;
+    *loader.errors.lock() = load.errors;
 }
 
-/// One load.
+/// One pass over the directory.
 struct Load<'a> {
     loader: &'a Loader,
     dir: &'a Path,
-    mistakes: Vec<Mistake>,
+    errors: Vec<LoadError>,
 }
 
-/// The files of a folder by what they define.
+/// The files of a folder, by the id that they define.
 struct Folder<K, V> {
     files: BTreeMap<K, (PathBuf, V)>,
-    /// Of each file it is known what it defines: what has none may be deleted.
+    /// True if all files were readable. Only then can a definition without a file be deleted.
     complete: bool,
 }
 
 impl Load<'_> {
     async fn run(&mut self) -> anyhow::Result<()> {
-        let store = self.loader.tasks.store();
-        let before = store.get(LOADED, "")?.unwrap_or_default();
+        let Loader { tasks, right, .. } = self.loader;
+        let before = tasks.store().get(LOADED, "")?.unwrap_or_default();
         match std::fs::read_dir(self.dir) {
-            // The original's packages name a directory in kapacitor.conf, and do not make it.
+            // The original's packages name a directory in kapacitor.conf, but do not create it.
             Err(error) if error.kind() == ErrorKind::NotFound && before == Loaded::default() => {
-                let dir = self.dir.display();
-                tracing::info!(service = "load", %dir, "there is no load directory");
+                tracing::info!(service = "load", dir = %self.dir.display(), "there is no load directory");
                 return Ok(());
             }
-            // A volume that is not there yet says nothing of what was in it.
-            looked => drop(looked?),
+            // A volume that is not mounted yet must not cause any deletion.
+            result => drop(result?),
         }
-        let mut loaded = Loaded {
-            templates: self.templates(&before).await,
-            tasks: self.tasks(&before).await,
-            handlers: BTreeMap::new(),
-        };
-        self.followers(&loaded).await;
-        self.handlers(&before, &mut loaded).await;
+        let mut loaded = before.clone();
+        let folder = self.read("templates", files::template);
+        for (id, (file, script)) in &folder.files {
+            self.check(file, tasks.put_template(id, script, right).await);
+        }
+        self.prune(&mut loaded.templates, folder, Tasks::delete_template).await;
+        let folder = self.read("tasks", files::task);
+        for (file, request) in folder.files.values() {
+            self.check(file, tasks.put(request.clone(), right).await);
+        }
+        self.prune(&mut loaded.tasks, folder, Tasks::delete).await;
+        self.update_api_tasks(&loaded).await;
+        self.handlers(&mut loaded).await;
         if before != loaded {
-            tokio::task::block_in_place(|| store.put(LOADED, "", &loaded))?;
+            tokio::task::block_in_place(|| tasks.store().put(LOADED, "", &loaded))?;
         }
         Ok(())
     }
 
-    fn wrong(&mut self, file: &Path, error: &str) {
-        let (file, error) = (file.display().to_string(), error.to_owned());
-        self.mistakes.push(Mistake { file, error });
+    /// Records the error of a result, if it has one.
+    fn check<T>(&mut self, file: &Path, result: Result<T, impl Display>) -> Option<T> {
+        let error =
+            |error| LoadError { file: file.display().to_string(), error: format!("{error:#}") };
+        result.map_err(|e| self.errors.push(error(e))).ok()
     }
 
-    /// Reads a folder. Of two files that define the same the first one holds.
+    /// Reads a folder. If two files define the same id, the first one wins.
     fn read<K: Ord, V>(
         &mut self,
-        folder: &str,
+        name: &str,
         read: fn(&Path) -> anyhow::Result<(K, V)>,
     ) -> Folder<K, V> {
-        let mut found = Folder { files: BTreeMap::new(), complete: true };
-        let files = files::files(self.dir, folder).unwrap_or_else(|error| {
-            self.wrong(&self.dir.join(folder), &error.to_string());
-            found.complete = false;
-            Vec::new()
-        });
-        for file in files {
-            match read(&file) {
-                Err(error) => {
-                    self.wrong(&file, &format!("{error:#}"));
-                    found.complete = false;
-                }
-                Ok((key, _)) if found.files.contains_key(&key) => {
-                    let first = found.files[&key].0.display();
-                    self.wrong(&file, &format!("{first} defines the same: remove one of them"));
-                }
-                Ok((key, value)) => drop(found.files.insert(key, (file, value))),
-            }
-        }
-        found
-    }
-
-    async fn templates(&mut self, before: &Loaded) -> BTreeSet<String> {
-        let (loader, folder) = (self.loader, self.read("templates", files::template));
-        for (id, (file, script)) in &folder.files {
-            if let Err(refused) = loader.tasks.put_template(id, script).await {
-                self.wrong(file, refused.text());
-            }
-        }
-        let delete = async |tasks: &Tasks, id: &str| tasks.delete_template(id).await;
-        self.forget(&before.templates, folder, delete).await
-    }
-
-    async fn tasks(&mut self, before: &Loaded) -> BTreeSet<String> {
-        let (loader, folder) = (self.loader, self.read("tasks", files::task));
-        for (file, request) in folder.files.values() {
-            if let Err(refused) = loader.tasks.put(request.clone(), &loader.host.full()).await {
-                self.wrong(file, refused.text());
-            }
-        }
-        let delete = async |tasks: &Tasks, id: &str| tasks.delete(id).await;
-        self.forget(&before.tasks, folder, delete).await
-    }
-
-    /// Deletes what the load before made and has no file any more; what is left has one, or had.
-    async fn forget<V>(
-        &mut self,
-        before: &BTreeSet<String>,
-        folder: Folder<String, V>,
-        delete: impl AsyncFn(&Tasks, &str) -> Result<(), Refused>,
-    ) -> BTreeSet<String> {
-        let mut left: BTreeSet<String> = folder.files.into_keys().collect();
-        for id in before {
-            if left.contains(id) {
-                continue;
-            }
-            if !folder.complete {
-                left.insert(id.clone());
-            } else if let Err(refused) = delete(&self.loader.tasks, id).await {
-                self.wrong(self.dir, &format!("failed to delete {id}: {}", refused.text()));
-                left.insert(id.clone());
-            }
-        }
-        left
-    }
-
-    /// Tasks that were made over the API from a template of the directory go with it.
-    async fn followers(&mut self, loaded: &Loaded) {
-        let loader = self.loader;
-        for (task, _) in loader.tasks.tasks() {
-            let by_hand =
-                loaded.templates.contains(&task.template_id) && !loaded.tasks.contains(&task.id);
-            let template = loader.tasks.template(&task.template_id).filter(|_| by_hand);
-            let Some(template) = template.filter(|template| template.script != task.script) else {
+        let paths = self.check(&self.dir.join(name), files::list(self.dir, name));
+        let mut folder: Folder<K, V> = Folder { files: BTreeMap::new(), complete: paths.is_some() };
+        for file in paths.unwrap_or_default() {
+            let Some((key, value)) = self.check(&file, read(&file)) else {
+                folder.complete = false;
                 continue;
             };
-            let right = loader.host.full();
-            if let Err(refused) = loader.tasks.follow(&task, &template, &right).await {
+            if let Some((first, _)) = folder.files.get(&key) {
+                let text = format!("{} defines the same ID: remove one of them", first.display());
+                self.check::<()>(&file, Err(text));
+            } else {
+                folder.files.insert(key, (file, value));
+            }
+        }
+        folder
+    }
+
+    /// Deletes the `loaded` definitions that have no file any more, and adds those of the folder.
+    async fn prune<V>(
+        &mut self,
+        loaded: &mut BTreeSet<String>,
+        folder: Folder<String, V>,
+        delete: impl AsyncFn(&Tasks, &str) -> TaskResult,
+    ) {
+        for id in loaded.clone() {
+            if folder.complete && !folder.files.contains_key(&id) {
+                let result = delete(&self.loader.tasks, &id).await;
+                let result = result.map_err(|error| format!("failed to delete {id}: {error}"));
+                self.check(self.dir, result.map(|()| loaded.remove(&id)));
+            }
+        }
+        loaded.extend(folder.files.into_keys());
+    }
+
+    /// Updates tasks that were created over the API from a template of the directory.
+    async fn update_api_tasks(&mut self, loaded: &Loaded) {
+        let Loader { tasks, right, .. } = self.loader;
+        for (task, _) in tasks.tasks() {
+            if loaded.templates.contains(&task.template_id)
+                && !loaded.tasks.contains(&task.id)
+                && let Some(template) = tasks.template(&task.template_id)
+                && template.script != task.script
+            {
+                let result = tasks.follow(&task, &template, right).await;
                 let file = self.dir.join("templates").join(template.id + ".tick");
-                let text = format!("task {} stays as it was: {}", task.id, refused.text());
-                self.wrong(&file, &text);
+                self.check(
+                    &file,
+                    result.map_err(|e| format!("task {} is unchanged: {e}", task.id)),
+                );
             }
         }
     }
 
-    async fn handlers(&mut self, before: &Loaded, loaded: &mut Loaded) {
+    async fn handlers(&mut self, loaded: &mut Loaded) {
         let folder = self.read("handlers", files::handler);
-        for ((topic, id), (file, (spec, hash))) in folder.files {
-            let known = before.handler(&topic, &id);
-            let put = self.put_handler(spec, SpecFile { hash, before: known }, &file).await;
-            if let Err(error) = &put {
-                self.wrong(&file, &format!("{error:#}"));
-            }
-            if let Some(seen) = put.ok().map_or(known, |()| Some(SeenFile::Content(hash))) {
-                loaded.set_handler(&topic, &id, seen);
+        for ((topic, id), (file, (spec, hash))) in &folder.files {
+            let before = loaded.handlers.get(topic).and_then(|ids| ids.get(id)).copied();
+            let put = self.put_handler(spec, SpecFile { hash: *hash, before }, file).await;
+            if self.check(file, put).is_some() {
+                let ids = loaded.handlers.entry(topic.clone()).or_default();
+                ids.insert(id.clone(), SeenFile::Content(*hash));
             }
         }
-        for (topic, ids) in &before.handlers {
-            for (id, file) in ids {
-                if loaded.handler(topic, id).is_some() {
-                    continue;
-                }
-                let mut seen = *file;
-                if folder.complete && seen != SeenFile::Gone {
+        for (topic, ids) in &mut loaded.handlers {
+            for (id, seen) in ids {
+                let has_file = folder.files.contains_key(&(topic.clone(), id.clone()));
+                if folder.complete && !has_file && *seen != SeenFile::Gone {
                     let (topic, id) = (topic.as_str().into(), id.as_str().into());
-                    match self.loader.member.command(Command::DeleteHandler { topic, id }).await {
-                        Ok(_) => seen = SeenFile::Gone,
-                        Err(error) => self.wrong(self.dir, &error.to_string()),
-                    }
+                    let deleted =
+                        self.loader.member.command(Command::DeleteHandler { topic, id }).await;
+                    self.check(self.dir, deleted.map(|_| *seen = SeenFile::Gone));
                 }
-                loaded.set_handler(topic, id, seen);
             }
         }
     }
 
     async fn put_handler(
         &self,
-        mut spec: HandlerSpec,
+        spec: &HandlerSpec,
         from: SpecFile,
         file: &Path,
     ) -> anyhow::Result<()> {
-        spec.privileged = true;
+        let spec = Arc::new(HandlerSpec { privileged: true, ..spec.clone() });
         spec.validate()?;
-        let spec = Arc::new(spec);
         alert::Handler::compile(spec.clone())?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };
         if self.loader.member.command(put).await? == Done::FileReplaced {
             let (topic, handler) = (&spec.topic, &spec.id);
-            tracing::info!(service = "load", topic, handler, file = %file.display(), "a later edit holds");
+            tracing::info!(service = "load", topic, handler, file = %file.display(), "a later edit overrides the file");
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::outputs::Notice;
 use crate::store::Store;
 use crate::store::files::write_whole;
 use crate::subscribe::{Subscriptions, warn_of_mode};
-use crate::tasks::{Cluster, Tasks, shared};
+use crate::tasks::{ClusterInfo, Tasks, shared};
 
 /// The parts it turns to.
 #[derive(Clone)]
@@ -83,7 +83,7 @@ impl MemberNotices {
         server.cluster_id = cluster.to_string().into();
         let align_windows = state == ClusterState::Initialized && self.config.cluster.align_windows;
         let aligned_before = self.tasks.runner.cluster().align_windows;
-        self.tasks.runner.set_cluster(Cluster { server: Arc::new(server), align_windows });
+        self.tasks.runner.set_cluster(ClusterInfo { server: Arc::new(server), align_windows });
         if aligned_before != align_windows {
             // Windows must count as those of the other members do.
             self.tasks.restart_running().await;

@@ -1,232 +1,170 @@
-//! Replays: a task is given recorded data, apart from the task that may run live.
+//! Replays: runs a separate copy of a task over recorded data.
 //!
-//! What it does is real: alerts are sent, points are written. What it knows is its own, and goes with it. It has a thread of
-//! its own, which runs it in virtual time (see the crate `replay`), or at the pace of the recording.
+//! Its effects are real: alerts are sent, and points are written. Its state is separate from that of
+//! the live task, and is discarded at the end. Each replay has a thread, which runs the task in virtual
+//! time (see the crate `replay`), or at the pace of the recording.
 
 mod host;
 mod play;
-mod tape;
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use engine::{Query, Task};
 use member::Input;
 use model::{Str, Time};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 use tokio::sync::oneshot;
 
-use crate::recordings::query::Asker;
-use crate::recordings::runs::{Progress, Run, Runs, Status};
-use crate::recordings::{Kind, Recordings};
+use self::play::{Command, Job};
+use crate::recordings::runs::{BackgroundRun, RunResult, RunStatus, Runs};
+use crate::recordings::{Recordings, TEMPORARY};
 use crate::store::{Store, StoreError, Table};
 use crate::task_host::TaskHost;
-use crate::tasks::definition::Definition;
-use crate::tasks::{Refused, Tasks};
-use play::{Command, Play};
+use crate::tasks::definition::TaskKind;
+use crate::tasks::{TaskError, TaskResult, Tasks};
 
-const REPLAYS: Table<Run<Replayed>> = Table::new("replays");
+pub(crate) type Replay = BackgroundRun<ReplayInfo>;
 
-/// At which pace data are given.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+const REPLAYS: Table<Replay> = Table::new("replays");
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Clock {
-    /// As fast as the task takes them.
-    #[default]
+pub(crate) enum ReplayClock {
+    /// As fast as the task can process the data.
     Fast,
-    /// With the pauses that they had.
+    /// With the pauses of the recording.
     Real,
 }
 
-/// What is particular to a replay.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Replayed {
+pub(crate) struct ReplayInfo {
     pub(crate) task: String,
-    /// Empty: InfluxDB was asked.
+    /// Empty if the data came directly from InfluxDB.
     pub(crate) recording: String,
-    /// Data keep their times; else the first one is now.
+    /// True if the data keeps its times. Otherwise it is shifted so that it begins now.
     pub(crate) recording_time: bool,
-    pub(crate) clock: Clock,
-    /// Of the task at its end.
+    pub(crate) clock: ReplayClock,
+    /// The statistics of the task at the end.
     pub(crate) stats: Json,
 }
 
-/// Where the data come from.
-pub(crate) enum Data {
-    /// A recording.
-    Recording(String),
-    /// What the task's own queries find from one time to another.
-    Past(Time, Time),
-    /// What a query finds, at the InfluxDB of this name.
-    Query(String, String),
+pub(crate) enum ReplaySource {
+    /// The recording that [`ReplayInfo`] names.
+    Recording,
+    /// The results of the task's queries over a time range.
+    Past((Time, Time)),
+    Query(Query),
 }
 
-/// A replay that runs, for those who look at its task.
-struct Open {
-    task: String,
-    commands: Sender<Command>,
-}
-
-/// All replays of this member.
+#[derive(Clone)]
 pub(crate) struct Replays {
-    pub(crate) runs: Arc<Runs<Replayed>>,
+    pub(crate) runs: Arc<Runs<ReplayInfo>>,
     tasks: Arc<Tasks>,
     recordings: Arc<Recordings>,
     task_host: Arc<TaskHost>,
-    open: Arc<Mutex<AllOpen>>,
-}
-
-type AllOpen = BTreeMap<String, Open>;
-
-fn lock(open: &Mutex<AllOpen>) -> MutexGuard<'_, AllOpen> {
-    open.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The threads of running replays, by id.
+    commands: Arc<Mutex<BTreeMap<String, Sender<Command>>>>,
 }
 
 impl Replays {
-    /// Reads the list. What replays have left behind that a crash ended is forgotten.
+    /// Reads the list, and removes the handlers of replays that a crash interrupted.
     pub(crate) fn open(
         store: Arc<Store>,
         tasks: Arc<Tasks>,
         recordings: Arc<Recordings>,
         task_host: Arc<TaskHost>,
     ) -> Result<Self, StoreError> {
-        let was_running = |(id, run): (String, Run<Replayed>)| {
-            (run.status == Status::Running).then(|| name_of(&id, &run.of.task))
-        };
-        for id in store.list(REPLAYS)?.into_iter().filter_map(was_running) {
-            task_host.tell(Input::TaskStopped { id, deleted: true });
+        for (id, run) in store.list(REPLAYS)? {
+            if run.status == RunStatus::Running {
+                task_host
+                    .tell(Input::TaskStopped { id: name_of(&id, &run.info.task), deleted: true });
+            }
         }
         let runs = Arc::new(Runs::open(store, REPLAYS)?);
-        Ok(Self { runs, tasks, recordings, task_host, open: Arc::default() })
+        Ok(Self { runs, tasks, recordings, task_host, commands: Arc::default() })
     }
 
-    /// Begins to replay data to a task.
     pub(crate) fn start(
         &self,
         id: &str,
-        task: &str,
-        data: Data,
-        clock: Clock,
-        recording_time: bool,
-    ) -> Result<Run<Replayed>, Refused> {
-        let missing = || Refused::Missing("task load: no task exists".to_owned());
-        let (task, _) = self.tasks.task(task).ok_or_else(missing)?;
-        let recording = self.check(&task, &data)?;
-        let (commands, inbox) = channel();
-        let asker = self.recordings.asker();
-        let play = Play {
-            name: name_of(id, &task.id),
-            replay: id.into(),
-            task: task.clone(),
-            tasks: Arc::clone(&self.tasks),
-            task_host: Arc::clone(&self.task_host),
-            is_over: Arc::clone(&asker.is_stopped),
-            commands: inbox,
-            wake: commands.clone(),
-            runtime: asker.runtime.clone(),
-            clock,
-            recording_time,
-        };
-        let (stops, tell) = (asker.stops(), commands.clone());
-        let stop = Box::new(move || {
-            stops();
-            let _ = tell.send(Command::Stop);
-        });
-        let stats = Json::Object(Map::new());
-        let of = Replayed { task: task.id.clone(), recording, recording_time, clock, stats };
-        let (recordings, tasks) = (Arc::clone(&self.recordings), Arc::clone(&self.tasks));
-        let (own, open, mut ended) = (id.to_owned(), Arc::clone(&self.open), of.clone());
-        self.runs.begin(id, of, stop, move |progress| {
-            lock(&open).insert(own.clone(), Open { task: task.id.clone(), commands });
-            let kind = Kind::of(&task);
-            let result = if let Data::Recording(recording) = &data {
-                play.run(&recordings.path(recording, kind), progress)
-            } else {
-                let path = recordings.live_path(&own, kind);
-                let asked = ask(data, &asker, &tasks, &task, &path, progress);
-                let result = asked.and_then(|()| play.run(&path, progress));
-                let _ = fs::remove_file(&path);
-                result
-            };
-            lock(&open).remove(&own);
-            let result = result.map(|stats| ended.stats = stats);
-            (ended, result)
+        info: ReplayInfo,
+        source: ReplaySource,
+    ) -> TaskResult<Replay> {
+        let missing = |text: &str| TaskError::NotFound(text.to_owned());
+        let (task, _) = self.tasks.task(&info.task).ok_or(missing("task load: no task exists"))?;
+        match source {
+            ReplaySource::Recording => {
+                let found = self.recordings.runs.get(&info.recording);
+                let kind = found.ok_or(missing("recording not found: no recording exists"))?.info;
+                if kind != task.kind {
+                    return Err(TaskError::Invalid(format!(
+                        "{} is a recording for {kind:?} tasks, but {} is a {:?} task: record data for it",
+                        info.recording, task.id, task.kind
+                    )));
+                }
+            }
+            ReplaySource::Past(_) if task.kind == TaskKind::Stream => {
+                let text = format!("cannot replay batch against stream task: {}", task.id);
+                return Err(TaskError::Invalid(text));
+            }
+            ReplaySource::Past(_) | ReplaySource::Query(_) => {}
+        }
+        let (this, replay) = (self.clone(), id.to_owned());
+        self.runs.begin(id, info, move |info, control| {
+            let (sender, commands) = channel();
+            this.commands.lock().insert(replay.clone(), sender.clone());
+            let stats =
+                this.run(&Job { id: &replay, task, info, control, sender, commands }, source);
+            this.commands.lock().remove(&replay);
+            stats.map(|stats| info.stats = stats)
         })
     }
 
-    /// Whether the data are for the task; the id of the recording, or an empty one.
-    fn check(&self, task: &Definition, data: &Data) -> Result<String, Refused> {
-        match data {
-            Data::Recording(id) => {
-                let missing =
-                    || Refused::Missing("recording not found: no recording exists".to_owned());
-                let recording = self.recordings.runs.get(id).ok_or_else(missing)?;
-                if recording.of.kind != Kind::of(task) {
-                    let text = format!(
-                        "{id} is a recording for {:?} tasks, and {} is another one: record data for it",
-                        recording.of.kind, task.id
-                    );
-                    return Err(Refused::Request(text));
-                }
-                Ok(id.clone())
+    /// Plays a recording, or data from InfluxDB by way of a temporary file.
+    fn run(&self, job: &Job, source: ReplaySource) -> RunResult<Json> {
+        let (recordings, kind) = (&self.recordings, job.task.kind);
+        let path = recordings.path(&format!("{TEMPORARY}{}", job.id), kind);
+        let saved = match source {
+            ReplaySource::Recording => {
+                return self.play(job, &recordings.path(&job.info.recording, kind));
             }
-            Data::Past(..) if Kind::of(task) == Kind::Stream => Err(Refused::Request(format!(
-                "cannot replay batch against stream task: {}",
-                task.id
-            ))),
-            Data::Past(..) | Data::Query(..) => Ok(String::new()),
-        }
+            ReplaySource::Past(range) => recordings.save_past(
+                &path,
+                recordings.past_queries(&job.task, range)?,
+                range,
+                job.control,
+            ),
+            ReplaySource::Query(query) => recordings.save_query(&path, kind, query, job.control),
+        };
+        let stats = saved.and_then(|()| self.play(job, &path));
+        let _ = std::fs::remove_file(&path);
+        stats
     }
 
-    /// Looks at a task inside of a running replay.
-    pub(crate) async fn look<T: Send + 'static>(
+    /// Inspects the task of a running replay.
+    pub(crate) async fn inspect<T: Send + 'static>(
         &self,
-        replay: &str,
+        id: &str,
         task: &str,
-        look: impl FnOnce(&Task, Time) -> T + Send + 'static,
-    ) -> Result<T, Refused> {
-        let none = || Refused::Request(format!("no running replay with ID: {replay}"));
-        let (answer, answered) = oneshot::channel();
-        {
-            let open = lock(&self.open);
-            let replayed = open.get(replay).ok_or_else(none)?;
-            if replayed.task != task {
-                return Err(Refused::Request(format!("replay {replay} is not for task: {task}")));
-            }
-            let look = Box::new(move |task: &Task, now: Time| drop(answer.send(look(task, now))));
-            let _ = replayed.commands.send(Command::Look(look));
+        inspect: impl FnOnce(&Task, Time) -> T + Send + 'static,
+    ) -> TaskResult<T> {
+        let none = || TaskError::Invalid(format!("no running replay with ID: {id}"));
+        let commands = self.commands.lock().get(id).cloned().ok_or_else(none)?;
+        if self.runs.get(id).ok_or_else(none)?.info.task != task {
+            return Err(TaskError::Invalid(format!("replay {id} is not for task: {task}")));
         }
-        answered.await.map_err(|_| none())
+        let (sender, result) = oneshot::channel();
+        let inspect = Box::new(move |task: &Task, now| drop(sender.send(inspect(task, now))));
+        let _ = commands.send(Command::Inspect(inspect));
+        result.await.map_err(|_| none())
     }
 }
 
-/// Writes what an InfluxDB has for the task into a file.
-fn ask(
-    data: Data,
-    asker: &Asker,
-    tasks: &Tasks,
-    task: &Definition,
-    path: &Path,
-    progress: &Progress,
-) -> Result<(), String> {
-    match data {
-        Data::Recording(_) => Ok(()),
-        Data::Past(start, stop) => {
-            let past = tasks.runner.past_queries(task, start, stop)?;
-            asker.record_past(path, past, (start, stop), progress).map(drop)
-        }
-        Data::Query(statement, influxdb) => {
-            let query = Query { influxdb: influxdb.into(), statement };
-            asker.record_query(path, Kind::of(task), query).map(drop)
-        }
-    }
-}
-
-/// What the member and InfluxDB writes know a replayed task by. No id of a task has this form.
+/// Names a replayed task for the member and for writes to InfluxDB. No task id contains a slash.
 fn name_of(replay: &str, task: &str) -> Str {
     format!("{replay}/{task}").into()
 }

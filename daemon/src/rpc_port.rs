@@ -21,7 +21,7 @@ use crate::http::write::take;
 use crate::ingest::Ingest;
 use crate::listener::ConnectionInfo;
 use crate::listener::bodies::{self, Bodies};
-use crate::listener::refused::Refused;
+use crate::listener::rejections::Rejections;
 use crate::member_handle::MemberHandle;
 use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
@@ -33,7 +33,7 @@ use crate::problems::{PROBLEMS, Problems};
 pub(crate) struct Port {
     pub(crate) member: MemberHandle,
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Refused>,
+    pub(crate) refused: Arc<Rejections>,
     /// Writes count here as those of the HTTP API do.
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) ingest: Arc<Ingest>,
@@ -175,7 +175,7 @@ impl Port {
 /// What a body says that was let in.
 fn read(
     member: &MemberHandle,
-    refused: &Refused,
+    refused: &Rejections,
     call: Call,
     caller: &Caller,
     body: Bytes,
@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn while_the_disk_is_far_behind_peers_keep_what_they_have_to_say() {
         let (member, _mailbox) = MemberHandle::mailbox();
-        let refused = Arc::new(Refused::new("rpc"));
+        let refused = Arc::new(Rejections::new("rpc"));
         let address = SocketAddr::from(([127, 0, 0, 1], 9));
         let caller = Caller { address, visit: Arc::default() };
         for (bytes, behind) in [(0, false), (1 << 30, true)] {

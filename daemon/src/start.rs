@@ -6,7 +6,7 @@
 mod sockets;
 
 use std::net::SocketAddr;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alert::ServerInfo;
@@ -42,8 +42,8 @@ use crate::influxdb::{InfluxDbs, outage};
 use crate::ingest::Ingest;
 use crate::keys::{self, Keys, new_cluster};
 use crate::listener::bodies::Bodies;
-use crate::listener::refused::Refused;
-use crate::listener::{Limits, serve};
+use crate::listener::rejections::{Rejections, Tally};
+use crate::listener::{ListenerLimits, serve};
 use crate::load::Loader;
 use crate::logging::Log;
 use crate::member_handle::{self, Disk, MemberHandle};
@@ -61,7 +61,7 @@ use crate::sideload::Sideloads;
 use crate::store::Store;
 use crate::subscribe::{Here, Names, SubscriptionSyncs, Subscriptions, Tokens, warn_of_mode};
 use crate::task_host::TaskHost;
-use crate::tasks::{Cluster, Common, Runner, Tasks, shared};
+use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks, shared};
 use crate::tls;
 use crate::udf::Functions;
 use crate::udp::{Listener, Packets};
@@ -166,8 +166,8 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let udp = Arc::new(sockets.udp);
     let configured = keys::configured(&config.cluster);
     let credentials = Arc::new(Credentials::new(configured, key.clone())?);
-    let refused = Arc::new(Refused::new("rpc"));
-    let refused_http = Arc::new(Refused::new("http"));
+    let refused = Arc::new(Rejections::new("rpc"));
+    let refused_http = Arc::new(Rejections::new("http"));
     let dialer = net::probe::Dialer {
         caller: net::call::Caller { credentials: credentials.clone(), refused: refused.clone() },
         api: net::probe::api_client()?,
@@ -213,11 +213,11 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         workers,
         ingest.clone(),
         handle.clone(),
-        Cluster {
+        ClusterInfo {
             server: server(cluster),
             align_windows: in_cluster && config.cluster.align_windows,
         },
-        Common {
+        TaskContext {
             services: services.clone(),
             influxdbs: influxdbs.clone(),
             disabled_handlers: disabled.map(|kind| Str::from(kind.as_str())).collect(),
@@ -235,7 +235,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let names = Names { cluster, member: identity.member, in_cluster, joining };
     warn_of_mode(&config, state);
     let auth = Arc::new(Auth::open(&config, &store)?);
-    let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.asks };
+    let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
     let packets = Packets::new(ingest.clone());
     let subscriptions = Arc::new(Subscriptions::new(names));
     let here = Here {
@@ -265,12 +265,12 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let permission = Arc::new(AdminAccess {
         token: store.identity().admin_token()?,
         token_file: config.data_dir.join("admin.token"),
-        admin_keys: RwLock::new(config.cluster.admin_keys.clone()),
+        admin_keys: config.cluster.admin_keys.clone().into(),
         open: config.cluster.allow_unauthenticated_changes,
     });
     let keys = Keys::new(&config, handle.clone(), credentials.clone(), permission.clone());
     let keys = Arc::new(keys);
-    let limits = Limits::default();
+    let limits = ListenerLimits::default();
     let bodies = Arc::<Bodies>::default();
     let forwarder = Forwarder::new(handle.clone(), dialer.caller.clone());
     let app = Arc::new(App {
@@ -298,7 +298,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         bodies: bodies.clone(),
         forwarder,
         ended: limits.ended.clone(),
-        responses: crate::listener::ResponseCounts::default(),
+        responses: Tally::default(),
         origins: Origins::new(&config),
         log,
         disk: disk_health,

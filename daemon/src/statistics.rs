@@ -1,16 +1,16 @@
-//! `[stats]`: the statistics of `/debug/vars` as points for the tasks that want them.
+//! `[stats]`: feeds the statistics of `/debug/vars` to tasks as points.
 
 pub(crate) mod sets;
 
 use std::sync::Arc;
 
-use model::{Fields, Point, Str, Tags, Time, Value};
+use model::{Fields, Point, Str, Time, Value};
 use serde_json::Value as Json;
 
 use crate::app::App;
 use crate::clock;
 
-/// Gives all statistics to the tasks of their database, once in each interval.
+/// Sends all statistics to the tasks of their database, once per interval.
 pub(crate) async fn feed(app: Arc<App>) {
     let stats = app.config.stats.clone();
     if !stats.enabled {
@@ -21,40 +21,31 @@ pub(crate) async fn feed(app: Arc<App>) {
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         interval.tick().await;
-        if !app.ingest.is_wanted(&database, &policy) {
-            continue;
+        if app.ingest.is_wanted(&database, &policy) {
+            let Ok(statistics) = sets::collect(&app).await else { return };
+            let now = clock::now();
+            let points =
+                statistics.sets.iter().filter_map(|set| point(set, &database, &policy, now));
+            app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;
         }
-        let Ok(sets) = sets::sets(&app).await else { return };
-        let now = clock::now();
-        let points = sets.all.values().filter_map(|set| point(set, &database, &policy, now));
-        app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;
     }
 }
 
-/// A set of statistics as a point; none without a value.
+/// Converts a set of statistics to a point. All values are integers or strings.
 fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> {
+    let field = |v: &Json| v.as_i64().map(Value::Int).or_else(|| v.as_str().map(Value::from));
     let tags = set["tags"].as_object()?.iter();
-    let tags = tags.filter_map(|(key, value)| Some((key.as_str().into(), value.as_str()?.into())));
+    let tags = tags.filter_map(|(key, tag)| Some((key.as_str().into(), tag.as_str()?.into())));
     let fields = set["values"].as_object()?.iter();
-    let fields = fields.filter_map(|(key, value)| Some((key.as_str().into(), field(value)?)));
-    let (tags, fields): (Tags, Fields) = (tags.collect(), fields.collect());
-    (!fields.is_empty()).then(|| Point {
+    let fields: Fields =
+        fields.filter_map(|(key, v)| Some((key.as_str().into(), field(v)?))).collect();
+    let (name, tags) = (set["name"].as_str()?.into(), tags.collect());
+    Some(Point {
         database: database.clone(),
         retention_policy: policy.clone(),
-        name: set["name"].as_str().unwrap_or_default().into(),
+        name,
         tags,
         fields,
         time,
     })
-}
-
-fn field(value: &Json) -> Option<Value> {
-    match value {
-        Json::Number(number) => {
-            number.as_i64().map(Value::Int).or_else(|| number.as_f64().map(Value::Float))
-        }
-        Json::String(text) => Some(Value::Str(text.as_str().into())),
-        Json::Bool(on) => Some(Value::Bool(*on)),
-        _ => None,
-    }
 }

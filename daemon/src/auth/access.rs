@@ -1,4 +1,4 @@
-//! The permissions that a request needs: one table of paths, one of permissions.
+//! Maps paths to resources, and decides which callers may access each resource.
 
 use std::sync::Arc;
 
@@ -7,28 +7,27 @@ use influx::subscription::SUBSCRIBER;
 use super::subscribers::Grant;
 use crate::config::user::{Kind, Permission, User};
 
-/// Parts of the API that permissions tell apart.
+/// The parts of the API that have separate permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resource {
-    /// `/live`: open to everybody.
+    /// `/live`: needs no login.
     Live,
-    /// `/ready`: open to everybody, but for its warnings.
+    /// `/ready`: needs no login, except for its warnings.
     Ready,
     Ping,
     Write,
     Config,
-    /// Looking is `Api`; who may change them could make himself an admin.
+    /// Reading is the same as `Api`. Only admins may make changes, as they could create an admin.
     Users,
-    /// Likewise: members of the cluster.
+    /// The members of the cluster, with the same rule as `Users`.
     Members,
-    /// A copy of all that a member keeps, keys and passwords included.
+    /// A copy of all data of the member, including keys and passwords.
     Backup,
-    /// Everything else, unknown paths too.
+    /// Everything else, including unknown paths.
     Api,
 }
 
 impl Resource {
-    /// What lies at a path of the HTTP API.
     pub(crate) fn at(path: &str) -> Self {
         let below = path.strip_prefix("/kapacitor/v1").unwrap_or(path);
         let mut parts = below.split('/').filter(|part| !part.is_empty());
@@ -47,7 +46,6 @@ impl Resource {
     }
 }
 
-/// What a request does with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Privilege {
     Read,
@@ -56,7 +54,6 @@ pub(crate) enum Privilege {
 }
 
 impl Privilege {
-    /// As the API names it.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -66,22 +63,20 @@ impl Privilege {
     }
 }
 
-/// Who makes a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Caller {
-    /// Nobody is asked for a login.
+    /// Logins are disabled.
     Anyone,
-    /// Has not logged in, and is at a place that is open to everybody.
+    /// Has not logged in, and requests a path that needs no login.
     Stranger,
-    /// Holds the token of the data directory or an admin key.
+    /// Holds `admin.token` or an admin key.
     Admin,
     User(Arc<User>),
-    /// An InfluxDB with a token.
+    /// An InfluxDB with the token of a subscription.
     Subscriber(Arc<Grant>),
 }
 
 impl Caller {
-    /// As messages say it.
     pub(crate) fn name(&self) -> &str {
         match self {
             Self::Anyone | Self::Stranger => "",
@@ -91,7 +86,6 @@ impl Caller {
         }
     }
 
-    /// Whether that is permitted there.
     pub(crate) fn may(&self, privilege: Privilege, resource: Resource) -> bool {
         match self {
             _ if matches!(resource, Resource::Live | Resource::Ready) => true,
@@ -108,7 +102,7 @@ impl Caller {
         }
     }
 
-    /// Whether the login is one that may define handlers which run programs.
+    /// True if the login has the permission `exec`.
     pub(crate) fn may_run_programs(&self) -> bool {
         match self {
             Self::Admin => true,
@@ -119,11 +113,10 @@ impl Caller {
         }
     }
 
-    /// Whether points may be written to a database.
     pub(crate) fn may_write_to(&self, database: &str) -> bool {
         match self {
             Self::Subscriber(grant) => grant.database == database,
-            // Who may write may write everywhere.
+            // The permission to write covers all databases.
             _ => true,
         }
     }
@@ -131,7 +124,7 @@ impl Caller {
 
 fn opens(permission: Permission, resource: Resource) -> bool {
     match permission {
-        // What handlers may do is no part of the API: see `host.rs`.
+        // `exec` limits handlers, not paths: see `host.rs`.
         Permission::None | Permission::Exec => false,
         Permission::Api => !matches!(resource, Resource::Write | Resource::Config),
         Permission::ConfigApi => matches!(resource, Resource::Ping | Resource::Config),
@@ -170,7 +163,7 @@ mod tests {
             subscriber,
         ];
         let (read, write, delete) = (Privilege::Read, Privilege::Write, Privilege::Delete);
-        // A letter for each who may: none, api, config_api, write_points, all, Admin, subscriber.
+        // A letter for each permitted caller: none, api, config_api, write_points, all, Admin, subscriber.
         for (privilege, path, who) in [
             (read, "/kapacitor/v1/ping", "-acwoAs"),
             (write, "/kapacitor/v1/write", "---woAs"),

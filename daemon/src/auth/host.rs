@@ -1,8 +1,8 @@
 //! The permission `exec`: to run programs on this host as the daemon's user, and to read and write any file.
 //!
 //! It comes from a login, from `admin.token`, or from `[alert] allow-exec`, which gives it to everybody. Each task and
-//! topic handler keeps whether its authors had it. What stands in the configuration and in the load directory has it,
-//! and members of a cluster believe one another.
+//! topic handler stores whether its authors had it. Definitions in the configuration and in the load directory have it,
+//! and the members of a cluster trust each other.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,22 +12,22 @@ use alert::handler::Action;
 use super::access::Caller;
 use crate::config::Config;
 
-/// What a definition may do on this host.
+/// The permissions of a definition on this host.
 #[derive(Clone, Debug)]
 pub(crate) struct HostRight {
-    /// Everything. Without it handlers append to log files only: see [`is_log_file`].
+    /// True with the permission `exec`. Without it, handlers can only append to log files: see [`is_log_file`].
     pub(crate) is_full: bool,
-    /// How to get more; nothing for who knows it.
+    /// Explains how to get the permission. Empty if the request declined it.
     remedy: &'static str,
     data_dir: Arc<Path>,
 }
 
 const REMEDY: &str = "log in as a user who has it, run kapacitor on the member's host as a user who can read admin.token in \
                       its data directory, or set allow-exec = true in [alert] of this member's configuration";
-const REMEDY_FOR_PART: &str = "its author did not have it, so define it again as a whole";
+const REMEDY_FOR_PART: &str = "its author did not have it, so redefine it completely";
 
 impl HostRight {
-    /// That of everybody.
+    /// The right that every caller has.
     pub(crate) fn new(config: &Config) -> Self {
         let data_dir = config.data_dir.as_path().into();
         Self { is_full: config.alert.allow_exec, remedy: REMEDY, data_dir }
@@ -50,7 +50,7 @@ impl HostRight {
         Self { is_full: self.is_full && was_privileged, remedy, ..self.clone() }
     }
 
-    /// What a handler does that needs the permission.
+    /// Describes the action of a handler, if it needs the permission.
     pub(crate) fn needed_by(&self, Action { kind, options }: &Action) -> Option<String> {
         let path = options.text("path");
         match kind.name {
@@ -59,13 +59,13 @@ impl HostRight {
                 Some(format!("runs {words:?}"))
             }
             "log" if !is_log_file(Path::new(path), &self.data_dir) => Some(format!(
-                "writes to {path:?}, which does not end in .log or lies in the data directory"
+                "writes to {path:?}, which does not end in .log or is in the data directory"
             )),
             _ => None,
         }
     }
 
-    /// Refuses a definition that needs the permission for all this and has not got it.
+    /// Rejects a definition that lacks the permission. `needs` describes the actions that need it.
     pub(crate) fn check(&self, needs: impl IntoIterator<Item = String>) -> Result<(), String> {
         let needs: Vec<String> = needs.into_iter().filter(|_| !self.is_full).collect();
         if needs.is_empty() {
@@ -76,7 +76,7 @@ impl HostRight {
     }
 }
 
-/// Whether handlers may append to it without the permission.
+/// True if handlers may append to the file without the permission.
 pub(crate) fn is_log_file(path: &Path, data_dir: &Path) -> bool {
     path.extension().is_some_and(|ending| ending == "log") && !path.starts_with(data_dir)
 }

@@ -1,69 +1,48 @@
-//! Bearer tokens: the form of a JWT, and those that `[http] shared-secret` signs for a user.
+//! Parses JSON Web Tokens, and verifies those that `[http] shared-secret` signs for users. The errors
+//! are those of the original where it has one.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use model::Time;
 use ring::hmac;
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json};
 
 use crate::logging::Secret;
 
-/// A token taken apart; nothing about it is proven.
+const MALFORMED: &str = "invalid token: token is malformed";
+
+/// A parsed token that has not been verified.
 pub(crate) struct Jwt<'a> {
-    /// How it says it is signed: `EdDSA`, `HS256`, ….
+    /// The algorithm that its header claims: `EdDSA`, `HS256`, ….
     pub(crate) algorithm: String,
-    /// What the signature is over.
+    /// The text that the signature covers.
     pub(crate) signed: &'a str,
     pub(crate) signature: Vec<u8>,
     claims: &'a str,
 }
 
-#[derive(Deserialize)]
-struct Head {
-    alg: String,
-}
-
-/// Why a token makes nobody a user: the words of the original.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Invalid {
-    #[error("invalid token: {0}")]
-    Token(String),
-    #[error("token expiration required")]
-    NoExpiration,
-    #[error("username in token must be a string")]
-    NoName,
-    #[error("token must contain a username")]
-    EmptyName,
-}
-
 impl<'a> Jwt<'a> {
-    /// Reads its three parts.
-    pub(crate) fn parse(text: &'a str) -> Result<Self, Invalid> {
-        let invalid = |why: &str| Invalid::Token(why.to_owned());
-        let parts: Vec<&str> = text.splitn(4, '.').collect();
-        let [head, claims, signature] = parts[..] else {
-            return Err(invalid("token contains an invalid number of segments"));
+    pub(crate) fn parse(text: &'a str) -> Result<Self, String> {
+        let [head, claims, signature] = text.splitn(4, '.').collect::<Vec<_>>()[..] else {
+            return Err("invalid token: token contains an invalid number of segments".into());
         };
-        let unreadable = || invalid("its parts are unreadable");
-        let decode = |part| URL_SAFE_NO_PAD.decode(part).map_err(|_| unreadable());
-        let head: Head = serde_json::from_slice(&decode(head)?).map_err(|_| unreadable())?;
+        let head: Json = decode(head).ok_or(MALFORMED)?;
         Ok(Self {
-            algorithm: head.alg,
+            algorithm: head["alg"].as_str().ok_or(MALFORMED)?.to_owned(),
             signed: &text[..text.len() - signature.len() - 1],
-            signature: decode(signature)?,
+            signature: URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?,
             claims,
         })
     }
 
-    /// What it says, if it has the form `T`.
-    pub(crate) fn claims<T: serde::de::DeserializeOwned>(&self) -> Option<T> {
-        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(self.claims).ok()?).ok()
+    pub(crate) fn claims<T: DeserializeOwned>(&self) -> Option<T> {
+        decode(self.claims)
     }
 
-    /// The user it was made for by somebody who has the shared secret.
-    pub(crate) fn user(&self, secret: &Secret, now: Time) -> Result<String, Invalid> {
-        let invalid = |why: &str| Err(Invalid::Token(why.to_owned()));
+    /// Verifies the token with the shared secret, and returns the name of its user.
+    pub(crate) fn user(&self, secret: &Secret, now: Time) -> Result<String, String> {
+        let invalid = |why: &str| Err(format!("invalid token: {why}"));
         let algorithm = match &*self.algorithm {
             "HS256" => hmac::HMAC_SHA256,
             "HS384" => hmac::HMAC_SHA384,
@@ -77,25 +56,25 @@ impl<'a> Jwt<'a> {
         if hmac::verify(&key, self.signed.as_bytes(), &self.signature).is_err() {
             return invalid("signature is invalid");
         }
-        let Some(claims) = self.claims::<Map<String, Json>>() else {
-            return invalid("its parts are unreadable");
-        };
+        let claims: Map<String, Json> = self.claims().ok_or(MALFORMED)?;
         let seconds = |name: &str| claims.get(name).and_then(Json::as_f64);
         let now = now.0 as f64 / 1e9;
-        match seconds("exp") {
-            Some(exp) if exp > 0.0 && exp <= now => return invalid("token is expired"),
-            Some(exp) if exp > 0.0 => {}
-            _ => return Err(Invalid::NoExpiration),
+        if seconds("exp").filter(|exp| *exp > 0.0).ok_or("token expiration required")? <= now {
+            return invalid("token is expired");
         }
         if seconds("nbf").is_some_and(|from| from > now) {
             return invalid("token is not valid yet");
         }
-        match claims.get("username") {
-            Some(Json::String(name)) if name.is_empty() => Err(Invalid::EmptyName),
-            Some(Json::String(name)) => Ok(name.clone()),
-            _ => Err(Invalid::NoName),
+        match claims.get("username").and_then(Json::as_str) {
+            None => Err("username in token must be a string".into()),
+            Some("") => Err("token must contain a username".into()),
+            Some(name) => Ok(name.to_owned()),
         }
     }
+}
+
+fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }
 
 #[cfg(test)]
@@ -141,11 +120,11 @@ mod tests {
             ),
             ("abc".to_owned(), "s", Err("token contains an invalid number of segments")),
             ("a.b.c.d".to_owned(), "s", Err("token contains an invalid number of segments")),
-            ("a.b.c".to_owned(), "s", Err("unreadable")),
+            ("a.b.c".to_owned(), "s", Err("malformed")),
         ] {
             let now = Time(10_000_000_000);
             let got = Jwt::parse(&token).and_then(|jwt| jwt.user(&Secret::new(secret), now));
-            match (got.map_err(|e| e.to_string()), expect) {
+            match (got, expect) {
                 (Ok(name), Ok(expect)) => assert_eq!(name, expect),
                 (Err(text), Err(part)) => assert!(text.contains(part), "{text}"),
                 (got, expect) => panic!("{token}: {got:?}, not {expect:?}"),
@@ -155,7 +134,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_a_stranger_makes_up_names_nobody(
+        fn forged_tokens_name_no_user(
             text in any::<String>(), parts in prop::collection::vec(any::<Vec<u8>>(), 3), claims in any::<String>()
         ) {
             let encoded: Vec<_> = parts.iter().map(|part| URL_SAFE_NO_PAD.encode(part)).collect();

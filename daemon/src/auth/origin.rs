@@ -1,8 +1,8 @@
-//! Pages in browsers. A browser sends what any page asks for to whatever it reaches, and says with `Origin` whose page
-//! it is. Programs send no `Origin` and are not concerned.
+//! Protects against requests from web pages. Any page can make a browser send requests to a member, and
+//! the browser names the page in `Origin`. Programs send no `Origin`, and are not affected.
 //!
-//! A page of the member's own address may do everything. That address must be one that only the member has: a
-//! stranger's name may lead here for a while (DNS rebinding), and his page then has the same address.
+//! A page from the member's own address may do everything. The address must be an IP address or a name
+//! of the member: an attacker can point another name here for a while (DNS rebinding).
 
 use std::net::IpAddr;
 
@@ -11,7 +11,6 @@ use axum::http::{HeaderValue, Method};
 
 use crate::config::Config;
 
-/// Whose pages may use the API.
 pub(crate) struct Origins {
     /// `[http] allowed-origins`
     allowed: Vec<String>,
@@ -25,14 +24,14 @@ impl Origins {
         Self { allowed: config.http.allowed_origins.clone(), names: names.collect() }
     }
 
-    /// Whether the configuration names it.
+    /// True if the origin is in `allowed-origins`.
     pub(crate) fn allows(&self, origin: &HeaderValue) -> bool {
         self.allowed
             .iter()
             .any(|allowed| allowed.as_bytes().eq_ignore_ascii_case(origin.as_bytes()))
     }
 
-    /// Whether the page may ask for this at `host`, which is what the request calls the member.
+    /// True if the page may send this request. `host` is the request's `Host` header.
     pub(crate) fn may(&self, origin: &HeaderValue, method: &Method, host: &str) -> bool {
         let changes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let of = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
@@ -76,7 +75,7 @@ mod tests {
             assert_eq!(origins.may(&value, &Method::POST, host), may, "{origin} at {host}");
             assert!(
                 origins.may(&value, &Method::GET, host),
-                "browsers keep the answer to themselves"
+                "browsers hide the response from the page"
             );
         }
     }

@@ -1,36 +1,33 @@
-//! Checking and hashing passwords. Both are slow on purpose, so they happen one at a time and on a thread
-//! that has no other work: a flood of wrong passwords keeps one core busy, and delays only logins.
+//! Checks and hashes passwords. bcrypt is slow on purpose, so it runs for one password at a time, on
+//! a blocking thread: a flood of wrong passwords occupies one core, and delays only other logins.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use ring::digest;
-use tokio::sync::Semaphore;
+use parking_lot::Mutex;
+use ring::hmac;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::config::user::{Password, User};
 use crate::listener::network;
 use crate::logging::Secret;
 
-/// Passwords that are looked at at once.
-const AT_ONCE: usize = 1;
-/// Logins that wait for it or are being looked at, one of each address; one more is refused.
-const WAITING: usize = 64;
+/// Logins that may wait for bcrypt, at most one per address. Further ones are refused.
+const MAX_WAITING: usize = 64;
 
-/// Logins of one address, which are looked at one after the other. A wrong password keeps its place for [`PAUSE`].
-const OF_ONE_ADDRESS: usize = 16;
-/// So an address may try less than two passwords a second, however many it sends.
-const PAUSE: Duration = Duration::from_secs(10);
+/// Pending logins of one address. A wrong password counts as pending for [`PENALTY`].
+const MAX_PER_ADDRESS: usize = 16;
+/// With this, an address can try fewer than two passwords per second, however many it sends.
+const PENALTY: Duration = Duration::from_secs(10);
 
-/// More logins than can be checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many logins are being checked; try again")]
 pub(crate) struct Busy;
 
-/// Why there is no hash of a new password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NoHash {
+pub(crate) enum HashError {
     #[error("password is longer than 71 bytes")]
     TooLong,
     #[error(transparent)]
@@ -39,180 +36,136 @@ pub(crate) enum NoHash {
     Entropy,
 }
 
-/// Checks passwords and remembers for a while which were right.
+/// Checks passwords, and caches successful logins.
 pub(crate) struct Passwords {
     cost: u32,
-    believed_for: Duration,
-    /// What the passwords of users are compared with who do not exist.
-    nobody: Secret,
-    places: Semaphore,
-    addresses: Addresses,
-    turn: Arc<Semaphore>,
-    /// By user name. Holds right ones alone, so that it is no larger than the number of users.
-    believed: Mutex<BTreeMap<String, CachedLogin>>,
+    cache_ttl: Duration,
+    /// A hash that no password matches, to compare with when a user does not exist.
+    dummy_hash: Secret,
+    waiting: Semaphore,
+    /// A queue for each address. Each pending login holds one strong reference to it.
+    addresses: Mutex<BTreeMap<IpAddr, Weak<Semaphore>>>,
+    bcrypt: Arc<Semaphore>,
+    /// By user name. It holds only successful logins, so the number of users bounds its size.
+    cache: Mutex<BTreeMap<String, CachedLogin>>,
+    cache_key: hmac::Key,
 }
 
-/// A password that was right.
 struct CachedLogin {
-    /// For what it was right: another password of the user ends it.
-    of: Password,
-    salt: [u8; 16],
-    digest: digest::Digest,
-    until: Instant,
+    /// The user's password at the time. Changing it invalidates the entry.
+    stored: Password,
+    given: hmac::Tag,
+    expires: Instant,
 }
 
 impl Passwords {
-    /// `cost` is that of new hashes.
-    pub(crate) fn new(cost: u32, believed_for: Duration) -> Self {
+    /// `cost` is the bcrypt cost of new hashes.
+    pub(crate) fn new(cost: u32, cache_ttl: Duration) -> Self {
+        let key = hmac::Key::generate(hmac::HMAC_SHA256, &ring::rand::SystemRandom::new());
         Self {
             cost,
-            believed_for,
-            // Salt and hash are zeros: nobody knows what gives that.
-            nobody: Secret::new(format!("$2b${cost:02}${}", ".".repeat(53))),
-            places: Semaphore::new(WAITING),
-            addresses: Arc::default(),
-            turn: Arc::new(Semaphore::new(AT_ONCE)),
-            believed: Mutex::default(),
+            cache_ttl,
+            dummy_hash: Secret::new(format!("$2b${cost:02}${}", ".".repeat(53))),
+            waiting: Semaphore::new(MAX_WAITING),
+            addresses: Mutex::default(),
+            bcrypt: Arc::new(Semaphore::new(1)),
+            cache: Mutex::default(),
+            cache_key: key.expect("the system provides random bytes"),
         }
     }
 
-    /// Whether a password is that of `user`. For nobody it takes as long and is always wrong.
+    /// True if the password is that of `user`. Without a user it takes just as long, and is false.
     pub(crate) async fn check(
         &self,
         user: Option<&User>,
         password: Secret,
         from: IpAddr,
     ) -> Result<bool, Busy> {
-        let believed = || user.is_some_and(|user| self.believes(user, &password));
-        if believed() {
+        let is_cached = || user.is_some_and(|user| self.is_cached(user, &password));
+        if is_cached() {
             return Ok(true);
         }
-        let of_address = OfAddress::take(&self.addresses, from).ok_or(Busy)?;
-        // Whoever sends many waits for them alone: others have at most one login of that address before them.
-        let _next = of_address.turn.clone().acquire_owned().await.expect("never closed");
-        let _place = self.places.try_acquire().map_err(|_| Busy)?;
-        let turn = self.turn.clone().acquire_owned().await.expect("never closed");
-        // Whoever waited in front may have brought the same one.
-        if believed() {
+        // An address that sends many logins delays other addresses by at most one.
+        let queue = self.queue_of(from)?;
+        let first_in_queue = queue.acquire().await.expect("never closed");
+        let turn = self.wait_for_bcrypt().await?;
+        // An earlier login in the queue may have had the same password.
+        if is_cached() {
             return Ok(true);
         }
-        let known = user.map(|user| user.password.clone());
-        let (given, nobody) = (password.clone(), self.nobody.clone());
-        let look = move || {
-            // Held to the end, also when the one who asked has gone away.
+        let stored = user.map(|user| user.password.clone());
+        let (given, dummy_hash) = (password.clone(), self.dummy_hash.clone());
+        let compare = move || {
+            // Held until bcrypt has finished, even if the client disconnects.
             let _turn = turn;
-            fits(known.as_ref(), &given, &nobody)
+            matches(stored.as_ref(), &given, &dummy_hash)
         };
-        let right = tokio::task::spawn_blocking(look).await.unwrap_or(false);
-        if let Some(user) = user.filter(|_| right) {
-            self.believe(user, &password);
-        }
-        if !right {
+        let is_correct = tokio::task::spawn_blocking(compare).await.unwrap_or(false);
+        drop(first_in_queue);
+        if let Some(user) = user.filter(|_| is_correct) {
+            self.remember(user, &password);
+        } else {
             tokio::spawn(async move {
-                tokio::time::sleep(PAUSE).await;
-                drop(of_address);
+                tokio::time::sleep(PENALTY).await;
+                drop(queue);
             });
         }
-        Ok(right)
+        Ok(is_correct)
     }
 
-    /// What to keep of a new password.
-    pub(crate) async fn hash(&self, password: Secret) -> Result<Password, NoHash> {
-        let _place = self.places.try_acquire().map_err(|_| Busy)?;
-        let turn = self.turn.clone().acquire_owned().await.expect("never closed");
-        let cost = self.cost;
+    pub(crate) async fn hash(&self, password: Secret) -> Result<Password, HashError> {
+        let (turn, cost) = (self.wait_for_bcrypt().await?, self.cost);
         let hash = move || {
             let _turn = turn;
             bcrypt::non_truncating_hash(password.expose(), cost)
         };
         match tokio::task::spawn_blocking(hash).await {
             Ok(Ok(hash)) => Ok(Password::Hash(Secret::new(hash))),
-            Ok(Err(bcrypt::BcryptError::Truncation(_))) => Err(NoHash::TooLong),
-            _ => Err(NoHash::Entropy),
+            Ok(Err(bcrypt::BcryptError::Truncation(_))) => Err(HashError::TooLong),
+            _ => Err(HashError::Entropy),
         }
     }
 
-    fn believes(&self, user: &User, password: &Secret) -> bool {
-        let believed = self.believed();
-        believed.get(&user.name).is_some_and(|login| {
-            login.of == user.password
-                && login.until > Instant::now()
-                && login.digest.as_ref() == salted(&login.salt, password).as_ref()
+    fn queue_of(&self, from: IpAddr) -> Result<Arc<Semaphore>, Busy> {
+        let mut addresses = self.addresses.lock();
+        addresses.retain(|_, queue| queue.strong_count() > 0);
+        let known = addresses.entry(network(from)).or_default();
+        let queue = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(1)));
+        *known = Arc::downgrade(&queue);
+        if known.strong_count() > MAX_PER_ADDRESS { Err(Busy) } else { Ok(queue) }
+    }
+
+    async fn wait_for_bcrypt(&self) -> Result<OwnedSemaphorePermit, Busy> {
+        let _waiting = self.waiting.try_acquire().map_err(|_| Busy)?;
+        Ok(self.bcrypt.clone().acquire_owned().await.expect("never closed"))
+    }
+
+    fn is_cached(&self, user: &User, password: &Secret) -> bool {
+        self.cache.lock().get(&user.name).is_some_and(|login| {
+            let given = password.expose().as_bytes();
+            (login.stored == user.password && login.expires > Instant::now())
+                && hmac::verify(&self.cache_key, given, login.given.as_ref()).is_ok()
         })
     }
 
-    fn believe(&self, user: &User, password: &Secret) {
-        let mut salt = [0; 16];
-        if getrandom::fill(&mut salt).is_err() {
-            return;
-        }
-        let now = Instant::now();
-        let login = CachedLogin {
-            of: user.password.clone(),
-            salt,
-            digest: salted(&salt, password),
-            until: now + self.believed_for,
-        };
-        let mut believed = self.believed();
-        believed.retain(|_, login| login.until > now);
-        believed.insert(user.name.clone(), login);
-    }
-
-    fn believed(&self) -> MutexGuard<'_, BTreeMap<String, CachedLogin>> {
-        self.believed.lock().unwrap_or_else(PoisonError::into_inner)
+    fn remember(&self, user: &User, password: &Secret) {
+        let (mut cache, now) = (self.cache.lock(), Instant::now());
+        let given = hmac::sign(&self.cache_key, password.expose().as_bytes());
+        let (stored, expires) = (user.password.clone(), now + self.cache_ttl);
+        cache.retain(|_, login| login.expires > now);
+        cache.insert(user.name.clone(), CachedLogin { stored, given, expires });
     }
 }
 
-/// Logins by address: how many there are, and whose turn it is.
-type Addresses = Arc<Mutex<BTreeMap<IpAddr, (usize, Arc<Semaphore>)>>>;
-
-/// One of the places of an address.
-struct OfAddress {
-    all: Addresses,
-    address: IpAddr,
-    turn: Arc<Semaphore>,
-}
-
-impl OfAddress {
-    fn take(all: &Addresses, from: IpAddr) -> Option<Self> {
-        let address = network(from);
-        let mut places = all.lock().unwrap_or_else(PoisonError::into_inner);
-        let (taken, turn) = places.entry(address).or_insert((0, Arc::new(Semaphore::new(AT_ONCE))));
-        if *taken >= OF_ONE_ADDRESS {
-            return None;
-        }
-        *taken += 1;
-        Some(Self { all: all.clone(), address, turn: turn.clone() })
-    }
-}
-
-impl Drop for OfAddress {
-    fn drop(&mut self) {
-        let mut places = self.all.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some((taken, _)) = places.get_mut(&self.address) else { return };
-        *taken -= 1;
-        if *taken == 0 {
-            places.remove(&self.address);
-        }
-    }
-}
-
-/// One bcrypt in every case: time tells nothing about who exists.
-fn fits(known: Option<&Password>, given: &Secret, nobody: &Secret) -> bool {
-    let (hash, plain) = match known {
+/// Runs bcrypt once in every case, so that the timing does not reveal which users exist.
+fn matches(stored: Option<&Password>, given: &Secret, dummy_hash: &Secret) -> bool {
+    let (hash, plain) = match stored {
         Some(Password::Hash(hash)) => (hash, None),
-        Some(Password::Plain(plain)) => (nobody, Some(plain)),
-        None => (nobody, None),
+        Some(Password::Plain(plain)) => (dummy_hash, Some(plain)),
+        None => (dummy_hash, None),
     };
     let hashed = bcrypt::verify(given.expose(), hash.expose()).unwrap_or(false);
     plain.map_or(hashed, |plain| plain.is(given.expose()))
-}
-
-fn salted(salt: &[u8], password: &Secret) -> digest::Digest {
-    let mut context = digest::Context::new(&digest::SHA256);
-    context.update(salt);
-    context.update(password.expose().as_bytes());
-    context.finish()
 }
 
 #[cfg(test)]
@@ -222,7 +175,7 @@ mod tests {
 
     const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
-    /// The cheapest there is.
+    /// The lowest cost that bcrypt accepts.
     const COST: u32 = 4;
 
     fn user(password: Password) -> User {
@@ -230,8 +183,8 @@ mod tests {
         User { name: "ann".into(), kind: Kind::Normal, permissions, password }
     }
 
-    fn passwords(believed_for: Duration) -> Passwords {
-        Passwords::new(COST, believed_for)
+    fn passwords(cache_ttl: Duration) -> Passwords {
+        Passwords::new(COST, cache_ttl)
     }
 
     #[tokio::test]
@@ -250,19 +203,19 @@ mod tests {
         }
         assert_eq!(passwords.check(None, Secret::new("sesame"), HERE).await, Ok(false));
         let long = passwords.hash(Secret::new("x".repeat(72))).await;
-        assert_eq!(long, Err(NoHash::TooLong));
+        assert_eq!(long, Err(HashError::TooLong));
     }
 
     #[tokio::test]
-    async fn a_right_password_is_believed_until_it_changes() {
+    async fn a_right_password_is_cached_until_it_changes() {
         let passwords = passwords(Duration::from_mins(1));
         let mut user = user(Password::Plain(Secret::new("old")));
         assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(true));
-        // Nobody else gets a turn, so whatever is answered now was believed.
-        let turn = passwords.turn.clone().acquire_owned().await.expect("open");
+        // bcrypt is blocked, so only the cache can succeed now.
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(true));
         user.password = Password::Plain(Secret::new("new"));
-        assert!(!passwords.believes(&user, &Secret::new("old")));
+        assert!(!passwords.is_cached(&user, &Secret::new("old")));
         drop(turn);
         assert_eq!(passwords.check(Some(&user), Secret::new("old"), HERE).await, Ok(false));
     }
@@ -272,8 +225,8 @@ mod tests {
         let passwords = Arc::new(passwords(Duration::from_mins(1)));
         let user = user(Password::Plain(Secret::new("sesame")));
         assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
-        let turn = passwords.turn.clone().acquire_owned().await.expect("open");
-        let flood: Vec<_> = (0..WAITING)
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
+        let flood: Vec<_> = (0..MAX_WAITING)
             .map(|n| {
                 let passwords = passwords.clone();
                 let from = IpAddr::from([10, 0, 0, n as u8]);
@@ -281,7 +234,7 @@ mod tests {
                 tokio::spawn(async move { passwords.check(None, password, from).await })
             })
             .collect();
-        while passwords.places.available_permits() > 0 {
+        while passwords.waiting.available_permits() > 0 {
             tokio::task::yield_now().await;
         }
         assert_eq!(passwords.check(Some(&user), Secret::new("wrong"), HERE).await, Err(Busy));
@@ -295,9 +248,9 @@ mod tests {
     #[tokio::test]
     async fn many_logins_of_an_address_stand_before_others_as_one() {
         let passwords = Arc::new(passwords(Duration::ZERO));
-        let turn = passwords.turn.clone().acquire_owned().await.expect("open");
+        let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         let guesses = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        for n in 0..4 * OF_ONE_ADDRESS {
+        for n in 0..4 * MAX_PER_ADDRESS {
             let (passwords, guesses) = (passwords.clone(), guesses.clone());
             let from = IpAddr::from([10, 0, 0, n as u8 % 4]);
             tokio::spawn(async move {
@@ -305,7 +258,7 @@ mod tests {
                 guesses.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             });
         }
-        while passwords.places.available_permits() > WAITING - 4 {
+        while passwords.waiting.available_permits() > MAX_WAITING - 4 {
             tokio::task::yield_now().await;
         }
         let user = user(Password::Plain(Secret::new("sesame")));
@@ -319,7 +272,7 @@ mod tests {
     async fn who_guesses_passwords_waits_and_others_do_not() {
         let passwords = passwords(Duration::ZERO);
         let user = user(Password::Plain(Secret::new("sesame")));
-        for _ in 0..OF_ONE_ADDRESS {
+        for _ in 0..MAX_PER_ADDRESS {
             let guess = passwords.check(Some(&user), Secret::new("guess"), HERE).await;
             assert_eq!(guess, Ok(false));
         }
@@ -332,7 +285,7 @@ mod tests {
     #[tokio::test]
     async fn a_name_that_does_not_exist_costs_a_real_comparison() {
         let passwords = passwords(Duration::ZERO);
-        let parts: bcrypt::HashParts = passwords.nobody.expose().parse().expect("a hash");
+        let parts: bcrypt::HashParts = passwords.dummy_hash.expose().parse().expect("a hash");
         assert_eq!(parts.get_cost(), COST);
     }
 }

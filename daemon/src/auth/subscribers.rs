@@ -1,25 +1,26 @@
-//! Tokens that InfluxDB posts points with: each for the database of one subscription, and for `/ping`.
-//! They outlive a restart, as subscriptions do. Only their digests are kept.
+//! Tokens that InfluxDB uses to write the points of a subscription. Each is valid for one database,
+//! and for `/ping`. Like subscriptions, they survive a restart. Only their digests are stored.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use influx::subscription::Source;
+use parking_lot::RwLock;
 use ring::digest;
 use serde::{Deserialize, Serialize};
 
 use crate::logging::Secret;
 use crate::store::{Change, Store, StoreError, Table};
 
-/// By digest.
-const GRANTS: Table<Grant> = Table::new("subscribers");
+/// By the digest of the token.
+const GRANTS: Table<Arc<Grant>> = Table::new("subscribers");
 
-/// Random bytes of a token.
+/// Random bytes in a token.
 const TOKEN_BYTES: usize = 64;
 
-/// What a token is for.
+/// The subscription that a token belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Grant {
     /// Name of the `[[influxdb]]`.
@@ -35,7 +36,6 @@ impl Grant {
     }
 }
 
-/// All tokens of this member.
 pub(crate) struct Subscribers {
     store: Arc<Store>,
     grants: RwLock<BTreeMap<String, Arc<Grant>>>,
@@ -43,54 +43,43 @@ pub(crate) struct Subscribers {
 
 impl Subscribers {
     pub(crate) fn open(store: Arc<Store>) -> Result<Self, StoreError> {
-        let stored = store.list(GRANTS)?;
-        let grants = stored.into_iter().map(|(digest, grant)| (digest, Arc::new(grant))).collect();
-        Ok(Self { store, grants: RwLock::new(grants) })
+        Ok(Self { grants: RwLock::new(store.list(GRANTS)?.into_iter().collect()), store })
     }
 
-    /// What a token is for; `None`: it is none of ours.
     pub(crate) fn find(&self, token: &str) -> Option<Arc<Grant>> {
-        let grants = self.grants.read().unwrap_or_else(PoisonError::into_inner);
-        grants.get(&digest(token)).cloned()
+        self.grants.read().get(&digest(token)).cloned()
     }
 
-    /// Makes a token for a subscription; it is on disk when it is returned.
+    /// Creates and stores a token for a subscription.
     pub(crate) fn issue(&self, influxdb: &str, source: &Source) -> Result<Secret, StoreError> {
-        let mut bytes = format!("{influxdb};").into_bytes();
-        let name = bytes.len();
-        bytes.resize(name + TOKEN_BYTES, 0);
-        getrandom::fill(&mut bytes[name..]).expect("the system gives random bytes while it runs");
-        let token = URL_SAFE_NO_PAD.encode(bytes);
-        let (digest, grant) = (digest(&token), Grant::new(influxdb, source));
-        self.store.put(GRANTS, &digest, &grant)?;
-        let mut grants = self.grants.write().unwrap_or_else(PoisonError::into_inner);
-        grants.insert(digest, Arc::new(grant));
+        let mut random = [0; TOKEN_BYTES];
+        getrandom::fill(&mut random).expect("the system provides random bytes");
+        let token = URL_SAFE_NO_PAD.encode([influxdb.as_bytes(), b";", &random].concat());
+        let grant = Arc::new(Grant::new(influxdb, source));
+        self.store.put(GRANTS, &digest(&token), &grant)?;
+        self.grants.write().insert(digest(&token), grant);
         Ok(Secret::new(token))
     }
 
-    /// Revokes the tokens of an InfluxDB that none of its subscriptions carries any more.
+    /// Revokes the tokens of an InfluxDB that none of its subscriptions uses any more.
     pub(crate) fn retain(&self, influxdb: &str, used: &BTreeSet<&str>) -> Result<(), StoreError> {
         let used: BTreeSet<String> = used.iter().map(|token| digest(token)).collect();
         self.revoke(|digest, grant| grant.influxdb == influxdb && !used.contains(digest))
     }
 
-    /// Revokes the tokens of every InfluxDB but these.
+    /// Revokes the tokens of every InfluxDB except these.
     pub(crate) fn forget_others(&self, influxdbs: &BTreeSet<&str>) -> Result<(), StoreError> {
         self.revoke(|_, grant| !influxdbs.contains(&*grant.influxdb))
     }
 
     fn revoke(&self, which: impl Fn(&str, &Grant) -> bool) -> Result<(), StoreError> {
-        let grants = self.grants.read().unwrap_or_else(PoisonError::into_inner);
-        let gone = grants.iter().filter(|(digest, grant)| which(digest, grant));
-        let gone: BTreeSet<String> = gone.map(|(digest, _)| digest.clone()).collect();
-        drop(grants);
-        if gone.is_empty() {
-            return Ok(());
+        let mut revoked = self.grants.read().clone();
+        revoked.retain(|digest, grant| which(digest, grant));
+        if !revoked.is_empty() {
+            let changes: Vec<_> = revoked.keys().map(|key| Change::delete(GRANTS, key)).collect();
+            self.store.write(&changes)?;
+            self.grants.write().retain(|digest, _| !revoked.contains_key(digest));
         }
-        let changes: Vec<Change> = gone.iter().map(|d| Change::delete(GRANTS, d)).collect();
-        self.store.write(&changes)?;
-        let mut grants = self.grants.write().unwrap_or_else(PoisonError::into_inner);
-        grants.retain(|digest, _| !gone.contains(digest));
         Ok(())
     }
 }
@@ -109,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_outlive_a_restart_until_nobody_uses_them() {
+    fn tokens_outlive_a_restart_until_they_are_unused() {
         let dir = tempfile::tempdir().expect("a directory");
         let source = |database: &str| Source { database: database.into(), policy: "r".into() };
         let tokens = open(dir.path());

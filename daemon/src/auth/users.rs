@@ -1,170 +1,136 @@
-//! The users of this member: those of its own store, and those of `[auth] users-file`, which win where a
-//! name stands in both.
+//! The users of this member: those in its store, and those in `[auth] users-file`. If a name is in
+//! both, the file wins.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::config::user::{Kind, Password, Permissions, User};
 use crate::logging::Secret;
 use crate::store::{Store, StoreError, Table};
 
-const USERS: Table<Row> = Table::new("users");
+const USERS: Table<StoredUser> = Table::new("users");
 
-/// A user on disk, by name.
 #[derive(Serialize, Deserialize)]
-struct Row {
-    #[serde(rename = "type")]
+struct StoredUser {
     kind: Kind,
     permissions: Permissions,
     /// bcrypt.
     hash: String,
 }
 
-/// What is to change of a user; `None` stays as it is.
+/// Changes to a user. `None` keeps the current value.
 #[derive(Debug, Default)]
-pub(crate) struct Change {
+pub(crate) struct UserChange {
     pub(crate) kind: Option<Kind>,
     pub(crate) permissions: Option<Permissions>,
     pub(crate) password: Option<Password>,
 }
 
-/// Why a user cannot be changed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refused {
+pub(crate) enum UserError {
     #[error("user already exists")]
     Exists,
     #[error("no user exists")]
     Missing,
-    #[error("user {0:?} stands in [auth] users-file: change the file, every member reads it again")]
-    OfFile(String),
+    #[error(
+        "user {0:?} is defined in [auth] users-file: edit the file, and members will reload it"
+    )]
+    InFile(String),
     #[error(transparent)]
     Disk(#[from] StoreError),
 }
 
-/// All users.
+/// All users. Changes block on the disk.
 pub(crate) struct Users {
     store: Arc<Store>,
-    /// One change at a time, so that none is lost between looking and writing.
-    turn: Mutex<()>,
-    sets: RwLock<Sets>,
+    /// Serializes changes, so that none is lost between reading and writing a user.
+    changing: Mutex<()>,
+    stored: RwLock<ByName>,
+    file: RwLock<ByName>,
 }
 
-type Set = BTreeMap<String, Arc<User>>;
-
-struct Sets {
-    stored: Set,
-    file: Set,
-}
+type ByName = BTreeMap<String, Arc<User>>;
 
 impl Users {
     pub(crate) fn open(store: Arc<Store>, file: &[User]) -> Result<Self, StoreError> {
-        let rows = store.list(USERS)?.into_iter();
-        let stored = rows.map(|(name, row)| (name.clone(), Arc::new(row.user(name)))).collect();
-        let sets = RwLock::new(Sets { stored, file: by_name(file) });
-        Ok(Self { store, turn: Mutex::default(), sets })
+        let user = |(name, StoredUser { kind, permissions, hash })| {
+            let password = Password::Hash(Secret::new(hash));
+            User { name, kind, permissions, password }
+        };
+        let stored = by_name(store.list(USERS)?.into_iter().map(user)).into();
+        Ok(Self { store, changing: Mutex::default(), stored, file: by_name(file.to_vec()).into() })
     }
 
-    /// The user of that name.
     pub(crate) fn find(&self, name: &str) -> Option<Arc<User>> {
-        let sets = self.sets();
-        sets.file.get(name).or_else(|| sets.stored.get(name)).cloned()
+        let in_file = self.file.read().get(name).cloned();
+        in_file.or_else(|| self.stored.read().get(name).cloned())
     }
 
-    /// Every user once, by name.
+    /// Returns all users, sorted by name.
     pub(crate) fn all(&self) -> Vec<Arc<User>> {
-        let sets = self.sets();
-        let mut all = sets.stored.clone();
-        all.extend(sets.file.clone());
+        let mut all = self.stored.read().clone();
+        all.extend(self.file.read().clone());
         all.into_values().collect()
     }
 
-    /// Whether the file held these before.
-    pub(crate) fn is_file(&self, users: &[User]) -> bool {
-        self.sets().file == by_name(users)
+    /// Replaces the users from the file. Returns true if they have changed.
+    pub(crate) fn set_file(&self, users: &[User]) -> bool {
+        let mut file = self.file.write();
+        std::mem::replace(&mut *file, by_name(users.to_vec())) != *file
     }
 
-    /// Takes what the file holds now.
-    pub(crate) fn set_file(&self, users: &[User]) {
-        self.sets.write().unwrap_or_else(PoisonError::into_inner).file = by_name(users);
+    pub(crate) fn create(&self, user: User) -> Result<Arc<User>, UserError> {
+        let _changing = self.begin_change(&user.name)?;
+        if self.find(&user.name).is_some() { Err(UserError::Exists) } else { self.put(user) }
     }
 
-    /// Makes a user. Blocks on the disk, as all changes do.
-    pub(crate) fn create(&self, user: User) -> Result<Arc<User>, Refused> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        self.refuse_of_file(&user.name)?;
-        if self.find(&user.name).is_some() {
-            return Err(Refused::Exists);
-        }
-        self.put(user)
+    pub(crate) fn change(&self, name: &str, change: UserChange) -> Result<Arc<User>, UserError> {
+        let _changing = self.begin_change(name)?;
+        let old = Arc::unwrap_or_clone(self.find(name).ok_or(UserError::Missing)?);
+        let permissions = match change.kind {
+            // Admins need none, and old ones must not return if the user is demoted.
+            Some(Kind::Admin) => Permissions::default(),
+            _ => change.permissions.unwrap_or(old.permissions),
+        };
+        let password = change.password.unwrap_or(old.password);
+        self.put(User {
+            name: old.name,
+            kind: change.kind.unwrap_or(old.kind),
+            permissions,
+            password,
+        })
     }
 
-    /// Changes a user.
-    pub(crate) fn change(&self, name: &str, change: Change) -> Result<Arc<User>, Refused> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        self.refuse_of_file(name)?;
-        let mut user = (*self.find(name).ok_or(Refused::Missing)?).clone();
-        if let Some(permissions) = change.permissions {
-            user.permissions = permissions;
-        }
-        if let Some(kind) = change.kind {
-            user.kind = kind;
-            if kind == Kind::Admin {
-                // None are needed now, and none shall come back when this ends.
-                user.permissions = Permissions::default();
-            }
-        }
-        if let Some(password) = change.password {
-            user.password = password;
-        }
-        self.put(user)
-    }
-
-    /// Deletes a user; one that does not exist is deleted already.
-    pub(crate) fn delete(&self, name: &str) -> Result<(), Refused> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        self.refuse_of_file(name)?;
+    /// Succeeds even if the user does not exist.
+    pub(crate) fn delete(&self, name: &str) -> Result<(), UserError> {
+        let _changing = self.begin_change(name)?;
         self.store.delete(USERS, name)?;
-        self.sets.write().unwrap_or_else(PoisonError::into_inner).stored.remove(name);
+        self.stored.write().remove(name);
         Ok(())
     }
 
-    fn put(&self, user: User) -> Result<Arc<User>, Refused> {
-        let Password::Hash(hash) = &user.password else {
-            unreachable!("passwords that are stored were hashed")
-        };
-        let row = Row {
-            kind: user.kind,
-            permissions: user.permissions.clone(),
-            hash: hash.expose().to_owned(),
-        };
-        self.store.put(USERS, &user.name, &row)?;
+    fn begin_change(&self, name: &str) -> Result<MutexGuard<'_, ()>, UserError> {
+        let in_file = self.file.read().contains_key(name);
+        if in_file { Err(UserError::InFile(name.to_owned())) } else { Ok(self.changing.lock()) }
+    }
+
+    fn put(&self, user: User) -> Result<Arc<User>, UserError> {
         let user = Arc::new(user);
-        let mut sets = self.sets.write().unwrap_or_else(PoisonError::into_inner);
-        sets.stored.insert(user.name.clone(), user.clone());
+        let Password::Hash(hash) = &user.password else {
+            unreachable!("passwords are hashed before they are stored")
+        };
+        let (permissions, hash) = (user.permissions.clone(), hash.expose().to_owned());
+        self.store.put(USERS, &user.name, &StoredUser { kind: user.kind, permissions, hash })?;
+        self.stored.write().insert(user.name.clone(), user.clone());
         Ok(user)
     }
-
-    fn refuse_of_file(&self, name: &str) -> Result<(), Refused> {
-        let of_file = self.sets().file.contains_key(name);
-        if of_file { Err(Refused::OfFile(name.to_owned())) } else { Ok(()) }
-    }
-
-    fn sets(&self) -> RwLockReadGuard<'_, Sets> {
-        self.sets.read().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-impl Row {
-    fn user(self, name: String) -> User {
-        let password = Password::Hash(Secret::new(self.hash));
-        User { name, kind: self.kind, permissions: self.permissions, password }
-    }
-}
-
-fn by_name(users: &[User]) -> Set {
-    users.iter().map(|user| (user.name.clone(), Arc::new(user.clone()))).collect()
+fn by_name(users: impl IntoIterator<Item = User>) -> ByName {
+    users.into_iter().map(|user| (user.name.clone(), Arc::new(user))).collect()
 }
 
 #[cfg(test)]
@@ -193,7 +159,7 @@ mod tests {
         for name in ["bob", "ann"] {
             users.create(user(name, "stored")).expect("made");
         }
-        assert!(matches!(users.create(user("ann", "x")), Err(Refused::Exists)));
+        assert!(matches!(users.create(user("ann", "x")), Err(UserError::Exists)));
         users.set_file(&[user("ann", "file"), user("cy", "file")]);
         let shown = |users: &Users| -> Vec<(String, bool)> {
             let all = users.all().into_iter();
@@ -201,9 +167,9 @@ mod tests {
         };
         let expect = [("ann", true), ("bob", false), ("cy", true)].map(|(n, f)| (n.to_owned(), f));
         assert_eq!(shown(&users), expect);
-        assert!(matches!(users.change("ann", Change::default()), Err(Refused::OfFile(_))));
-        assert!(matches!(users.delete("cy"), Err(Refused::OfFile(_))));
-        assert!(matches!(users.change("dan", Change::default()), Err(Refused::Missing)));
+        assert!(matches!(users.change("ann", UserChange::default()), Err(UserError::InFile(_))));
+        assert!(matches!(users.delete("cy"), Err(UserError::InFile(_))));
+        assert!(matches!(users.change("dan", UserChange::default()), Err(UserError::Missing)));
         users.set_file(&[]);
         assert_eq!(users.find("ann").expect("there").password, hashed("stored"), "back again");
         users.delete("ann").expect("deleted");
@@ -218,10 +184,10 @@ mod tests {
         let store = Store::open(dir.path(), &dir.path().join("kapacitor.redb"), &mut |_, _, _| {});
         let users = Users::open(Arc::new(store.expect("a store")), &[]).expect("readable");
         users.create(user("ann", "old")).expect("made");
-        let password = Change { password: Some(hashed("new")), ..Change::default() };
+        let password = UserChange { password: Some(hashed("new")), ..UserChange::default() };
         let changed = users.change("ann", password).expect("changed");
         assert_eq!(*changed, user("ann", "new"));
-        let kind = |kind| Change { kind: Some(kind), ..Change::default() };
+        let kind = |kind| UserChange { kind: Some(kind), ..UserChange::default() };
         users.change("ann", kind(Kind::Admin)).expect("changed");
         let changed = users.change("ann", kind(Kind::Normal)).expect("changed");
         assert_eq!(changed.permissions, Permissions::default());

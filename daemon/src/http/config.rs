@@ -11,7 +11,7 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
-use super::answer::{Refusal, Reply, compact, no_content};
+use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::app::App;
 use crate::config::overrides::Update;
 use crate::config::schema::{self, api_name, is_overridable};
@@ -19,7 +19,7 @@ use crate::config::values::{is_empty, show_duration};
 use crate::link::Link;
 use crate::overrides::OverrideError;
 
-impl From<OverrideError> for Refusal {
+impl From<OverrideError> for ApiError {
     fn from(error: OverrideError) -> Self {
         match error {
             OverrideError::Request(text) => Self::bad(text),
@@ -29,7 +29,7 @@ impl From<OverrideError> for Refusal {
 }
 
 /// `GET /config`
-pub(crate) async fn sections(State(app): State<Arc<App>>) -> Reply {
+pub(crate) async fn sections(State(app): State<Arc<App>>) -> ApiResult {
     check_enabled(&app)?;
     let sections = overridable().map(|section| (section.name, show_section(&app, section)));
     let sections: Json = sections.collect();
@@ -37,21 +37,21 @@ pub(crate) async fn sections(State(app): State<Arc<App>>) -> Reply {
 }
 
 /// `GET /config/SECTION` and `GET /config/SECTION/ELEMENT`
-pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String>) -> Reply {
+pub(crate) async fn section(State(app): State<Arc<App>>, Path(path): Path<String>) -> ApiResult {
     check_enabled(&app)?;
     let find = |name: &str| overridable().find(|section| section.name == name);
     let Some((name, id)) = path.split_once('/') else {
-        let unknown = || Refusal::missing(format!("unknown section: {path}"));
+        let unknown = || ApiError::missing(format!("unknown section: {path}"));
         return Ok(compact(&show_section(&app, find(&path).ok_or_else(unknown)?)));
     };
     let elements = find(name).map(|section| elements(&app, section)).unwrap_or_default();
-    let unknown = || Refusal::missing(format!("unknown section/element: {path}"));
+    let unknown = || ApiError::missing(format!("unknown section/element: {path}"));
     Ok(compact(&elements.into_iter().find(|(it, _)| it == id).ok_or_else(unknown)?.1))
 }
 
 /// `/config/`
 pub(crate) async fn without_section() -> Response {
-    Refusal::bad("section not specified, do you have an extra trailing '/'?").into_response()
+    ApiError::bad("section not specified, do you have an extra trailing '/'?").into_response()
 }
 
 /// `POST /config/SECTION` and `POST /config/SECTION/ELEMENT`
@@ -59,11 +59,11 @@ pub(crate) async fn update(
     State(app): State<Arc<App>>,
     Path(path): Path<String>,
     body: Bytes,
-) -> Reply {
+) -> ApiResult {
     check_enabled(&app)?;
     let undecoded = |error: serde_json::Error| {
         let why = if error.is_eof() { "unexpected EOF".to_owned() } else { error.to_string() };
-        Refusal::bad(format!("failed to decode JSON:{why}"))
+        ApiError::bad(format!("failed to decode JSON:{why}"))
     };
     // Parse a map first, because serde would also accept a list for a struct.
     let update: Map<String, Json> = serde_json::from_slice(&body).map_err(undecoded)?;
@@ -72,15 +72,15 @@ pub(crate) async fn update(
     let change = tokio::spawn(async move {
         app.overrides.change(&app.member, &app.subscription_syncs, &path, update).await
     });
-    change.await.map_err(|e| Refusal::failed(e.to_string()))??;
+    change.await.map_err(|e| ApiError::failed(e.to_string()))??;
     Ok(no_content())
 }
 
-fn check_enabled(app: &App) -> Result<(), Refusal> {
+fn check_enabled(app: &App) -> Result<(), ApiError> {
     if app.config.config_override {
         return Ok(());
     }
-    Err(Refusal::new(StatusCode::FORBIDDEN, "config override service is not enabled"))
+    Err(ApiError::new(StatusCode::FORBIDDEN, "config override service is not enabled"))
 }
 
 fn overridable() -> impl Iterator<Item = &'static ConfigSection> {

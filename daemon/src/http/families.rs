@@ -1,110 +1,83 @@
-//! Families of metrics in Prometheus' text format. They are written once and read once, a hundred thousand series with
-//! many tasks: collectors in a registry would cost many times as much.
+//! Writes metric families in Prometheus' text format.
+//!
+//! There is no registry: most values are counted in crates without I/O and read at each scrape, and
+//! collectors for the 100 000 series of a member with many tasks would cost many times as much.
 
+use num_traits::AsPrimitive;
 use prometheus::TextEncoder;
 use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 
-/// The text of all families.
+/// The text of all families so far.
 #[derive(Default)]
-pub(crate) struct Families(String);
+pub(super) struct Families(pub(super) String);
 
-/// What a series may have as its value.
-pub(crate) trait Value {
-    fn value(self) -> f64;
+/// A family that is written as soon as it gets its series.
+#[must_use = "give the family its series"]
+pub(super) struct Family<'a> {
+    family: MetricFamily,
+    out: &'a mut String,
 }
-
-macro_rules! values {
-    ($($number:ty)*) => {
-        $(impl Value for $number {
-            fn value(self) -> f64 {
-                self as f64
-            }
-        })*
-    };
-}
-
-values!(u8 i32 u64 usize f64);
 
 impl Families {
-    /// A counter without labels.
-    pub(crate) fn counter(&mut self, name: &str, help: &str, value: impl Value) {
-        self.counters(name, help, [], [([""; 0], value)]);
+    pub(super) fn counter(&mut self, name: &str, help: &str) -> Family<'_> {
+        self.family(MetricType::COUNTER, name, help)
     }
 
-    /// A gauge without labels.
-    pub(crate) fn gauge(&mut self, name: &str, help: &str, value: impl Value) {
-        self.gauges(name, help, [], [([""; 0], value)]);
+    pub(super) fn gauge(&mut self, name: &str, help: &str) -> Family<'_> {
+        self.family(MetricType::GAUGE, name, help)
     }
 
-    /// A counter with names of labels, and for each series their values and its own.
-    pub(crate) fn counters<const N: usize>(
-        &mut self,
-        name: &str,
-        help: &str,
-        labels: [&str; N],
-        series: impl IntoIterator<Item = ([impl AsRef<str>; N], impl Value)>,
-    ) {
-        self.add(MetricType::COUNTER, name, help, labels, series);
-    }
-
-    /// A gauge, likewise.
-    pub(crate) fn gauges<const N: usize>(
-        &mut self,
-        name: &str,
-        help: &str,
-        labels: [&str; N],
-        series: impl IntoIterator<Item = ([impl AsRef<str>; N], impl Value)>,
-    ) {
-        self.add(MetricType::GAUGE, name, help, labels, series);
-    }
-
-    /// A family without series is left out.
-    fn add<const N: usize>(
-        &mut self,
-        kind: MetricType,
-        name: &str,
-        help: &str,
-        labels: [&str; N],
-        series: impl IntoIterator<Item = ([impl AsRef<str>; N], impl Value)>,
-    ) {
-        let mut metrics = Vec::new();
-        for (values, value) in series {
-            let pairs = labels.iter().zip(&values).map(|(name, value)| pair(name, value.as_ref()));
-            let mut metric = Metric::from_label(pairs.collect());
-            if kind == MetricType::COUNTER {
-                let mut counter = Counter::default();
-                counter.set_value(value.value());
-                metric.set_counter(counter);
-            } else {
-                let mut gauge = Gauge::default();
-                gauge.set_value(value.value());
-                metric.set_gauge(gauge);
-            }
-            metrics.push(metric);
-        }
-        if metrics.is_empty() {
-            return;
-        }
+    fn family(&mut self, kind: MetricType, name: &str, help: &str) -> Family<'_> {
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());
         family.set_field_type(kind);
-        family.set_metric(metrics);
-        let written = TextEncoder::new().encode_utf8(&[family], &mut self.0);
-        written.expect("it has a name and series, and memory takes writes");
-    }
-
-    /// What Prometheus reads.
-    pub(crate) fn encode(self) -> String {
-        self.0
+        Family { family, out: &mut self.0 }
     }
 }
 
-fn pair(label: &str, value: &str) -> LabelPair {
-    let mut pair = LabelPair::default();
-    pair.set_name(label.to_owned());
-    pair.set_value(value.to_owned());
-    pair
+impl Family<'_> {
+    /// Writes a single series without labels.
+    pub(super) fn value(self, value: impl AsPrimitive<f64>) {
+        self.series([], [([""; 0], value)]);
+    }
+
+    /// Writes a series for each value of one label.
+    pub(super) fn by(
+        self,
+        label: &str,
+        series: impl IntoIterator<Item = (impl ToString, impl AsPrimitive<f64>)>,
+    ) {
+        self.series([label], series.into_iter().map(|(key, value)| ([key], value)));
+    }
+
+    /// Writes series with several labels. A family without series is left out.
+    pub(super) fn series<const N: usize>(
+        mut self,
+        labels: [&str; N],
+        series: impl IntoIterator<Item = ([impl ToString; N], impl AsPrimitive<f64>)>,
+    ) {
+        for (keys, value) in series {
+            let pairs = labels.iter().zip(&keys).map(|(name, key)| {
+                let mut pair = LabelPair::default();
+                pair.set_name((*name).to_owned());
+                pair.set_value(key.to_string());
+                pair
+            });
+            let mut metric = Metric::from_label(pairs.collect());
+            // The encoder reads the one that matches the type of the family.
+            let (mut counter, mut gauge) = (Counter::default(), Gauge::default());
+            counter.set_value(value.as_());
+            gauge.set_value(value.as_());
+            metric.set_counter(counter);
+            metric.set_gauge(gauge);
+            self.family.mut_metric().push(metric);
+        }
+        if !self.family.get_metric().is_empty() {
+            let written = TextEncoder::new().encode_utf8(&[self.family], self.out);
+            written.expect("the family has a name and series");
+        }
+    }
 }
 
 #[cfg(test)]
@@ -114,12 +87,12 @@ mod tests {
     #[test]
     fn families_come_with_their_series_and_empty_ones_not_at_all() {
         let mut families = Families::default();
-        families.gauge("b", "First.", 0.5);
-        families.gauges("c", "Nothing.", ["x"], [([""; 1], 0); 0]);
+        families.gauge("b", "First.").value(0.5);
+        families.gauge("c", "Nothing.").by("x", [("", 0); 0]);
         let series = [(["a", "s"], 0), (["z\n", "\\\"t\""], 2)];
-        families.counters("a_total", "Second.", ["handler", "topic"], series);
+        families.counter("a_total", "Second.").series(["handler", "topic"], series);
         assert_eq!(
-            families.encode(),
+            families.0,
             "# HELP b First.\n# TYPE b gauge\nb 0.5\n\
              # HELP a_total Second.\n# TYPE a_total counter\n\
              a_total{handler=\"a\",topic=\"s\"} 0\n\

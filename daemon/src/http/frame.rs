@@ -1,28 +1,25 @@
-//! What every answer has in common: headers, CORS, and the rewriting of the preview path.
+//! The parts that all responses share: headers, CORS, the shape of errors, and the access log.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
+use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 
-use super::answer::{AsIs, Refusal, plain};
-use super::page;
-use crate::app::App;
+use super::response::{ApiError, ApiResult, raw};
+use super::{AppState, page};
 use crate::clock;
 use crate::listener::BODY_LIMIT;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
-/// The type of axum's own texts.
+/// The content type of axum's rejections.
 const PLAIN: &str = "text/plain; charset=utf-8";
-/// What is asked every few seconds whether anybody looks or not.
+/// Paths that monitoring requests every few seconds.
 const PROBED: [&str; 4] =
     ["/kapacitor/v1/live", "/kapacitor/v1/ping", "/kapacitor/v1/ready", "/metrics"];
-/// Longest text of axum's that is passed on.
+/// Maximum length of a rejection that is passed on to the client.
 const REJECTION_BYTES: usize = 64 << 10;
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, OPTIONS, POST, PATCH");
 const HEADERS: HeaderValue = HeaderValue::from_static(
@@ -30,136 +27,90 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
      X-HTTP-Method-Override",
 );
 
-/// Adds the headers of every answer, counts it, and answers `OPTIONS`.
-pub(crate) async fn frame(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+/// Checks the origin and the announced size of a request, then completes, counts and logs the
+/// response.
+pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Response {
     let started = clock::elapsed();
-    let method = request.method().clone();
-    let uri = request.uri().clone();
+    let (method, uri) = (request.method().clone(), request.uri().clone());
     let origin = request.headers().get(header::ORIGIN).cloned();
-    let may = |origin| app.origins.may(origin, &method, host(&request));
+    let headers = request.headers();
+    let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let host = text_of(header::HOST).or(uri.authority().map(Authority::as_str)).unwrap_or("");
+    let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
     let mut response = if method == Method::OPTIONS && origin.is_some() {
         StatusCode::OK.into_response()
-    } else if !origin.as_ref().is_none_or(may) {
-        let text = "a web page of another address may not change anything here: if it should, add its address to \
+    } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host)) {
+        let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
                     allowed-origins in [http] of this member's configuration";
-        refused(&uri, StatusCode::FORBIDDEN, text)
-    } else if announces_too_much(request.headers()) {
+        error_for(&uri, ApiError::new(StatusCode::FORBIDDEN, text))
+    } else if length > Some(BODY_LIMIT as u64) {
         let text = format!("the body is larger than {BODY_LIMIT} bytes; send less at once");
-        refused(&uri, StatusCode::PAYLOAD_TOO_LARGE, &text)
+        error_for(&uri, ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
     } else {
-        in_shape(&uri, next.run(request).await).await
+        reshape_rejection(&uri, next.run(request).await).await
     };
-    let is_typed = response.extensions().get::<AsIs>().is_some();
     let headers = response.headers_mut();
-    if !is_typed && (!headers.contains_key(header::CONTENT_TYPE) || is_plain_default(headers)) {
-        headers.insert(header::CONTENT_TYPE, JSON);
-    }
-    let version = HeaderName::from_static("x-kapacitor-version");
-    headers.insert(version, HeaderValue::from_static(crate::API_VERSION));
-    headers.insert(HeaderName::from_static("request-id"), request_id());
+    headers.entry(header::CONTENT_TYPE).or_insert(JSON);
+    headers.insert("x-kapacitor-version", HeaderValue::from_static(crate::API_VERSION));
+    let id = uuid::Uuid::new_v4().to_string();
+    headers.insert("request-id", id.try_into().expect("a UUID is ASCII"));
     if let Some(origin) = origin.filter(|origin| app.origins.allows(origin)) {
         headers.append(header::VARY, HeaderValue::from_static("origin"));
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
         headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
     }
-    app.responses.note(response.status());
+    app.responses.add(response.status().as_u16());
     if app.config.http.log_enabled {
-        log(&method, &uri, response.status(), clock::elapsed().saturating_sub(started));
+        log(&method, &uri, response.status().as_u16(), clock::elapsed().saturating_sub(started));
     }
     response
 }
 
-/// What the request calls this member.
-fn host(request: &Request) -> &str {
-    let header = request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
-    header.or(request.uri().authority().map(Authority::as_str)).unwrap_or_default()
-}
-
-/// A line of the access log. What asks every second whether we live is for developers.
-fn log(method: &Method, uri: &Uri, status: StatusCode, duration: Duration) {
-    macro_rules! line {
-        ($level:ident) => {
-            tracing::$level!(
-                service = "http",
-                %method,
-                uri = without_password(uri),
-                status = status.as_u16(),
-                ?duration,
-                "http request"
-            )
-        };
-    }
-    if PROBED.contains(&uri.path()) || page::is_at(uri.path()) {
-        line!(debug);
+/// Writes a line of the access log. Probes and the status page are logged at debug level.
+fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
+    let is_periodic = PROBED.contains(&uri.path()) || page::is_at(uri.path());
+    let uri = without_password(uri);
+    if is_periodic {
+        tracing::debug!(service = "http", %method, uri, status, ?duration, "http request");
     } else {
-        line!(info);
+        tracing::info!(service = "http", %method, uri, status, ?duration, "http request");
     }
 }
 
-/// A body that is too large by its own account is refused before it is sent.
-fn announces_too_much(headers: &HeaderMap) -> bool {
-    let length = headers.get(header::CONTENT_LENGTH).and_then(|v| v.to_str().ok());
-    length.and_then(|v| v.parse::<u64>().ok()).is_some_and(|n| n > BODY_LIMIT as u64)
-}
-
-/// What axum refuses by itself (a path that is no UTF-8, a body that is too large) is plain text;
-/// it gets the shape of the API's errors.
-async fn in_shape(uri: &Uri, response: Response) -> Response {
-    let is_error = response.status().is_client_error() || response.status().is_server_error();
-    if !is_error || response.headers().get(header::CONTENT_TYPE).is_none_or(|v| v != PLAIN) {
+/// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
+async fn reshape_rejection(uri: &Uri, response: Response) -> Response {
+    let (status, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
+    if status < StatusCode::BAD_REQUEST || content_type.is_none_or(|value| value != PLAIN) {
         return response;
     }
-    let status = response.status();
     let text = axum::body::to_bytes(response.into_body(), REJECTION_BYTES).await;
-    let text = String::from_utf8_lossy(&text.unwrap_or_default()).into_owned();
-    refused(uri, status, text.trim_end())
+    let text = text.unwrap_or_default();
+    error_for(uri, ApiError::new(status, String::from_utf8_lossy(&text).trim_end()))
 }
 
-/// A refusal in the form of the route. Telegraf repeats a write for ever if its refusal is no JSON, but the original's
-/// `/write` answers text.
-pub(super) fn refused(uri: &Uri, status: StatusCode, text: &str) -> Response {
+/// Renders an error in the format of the route. Telegraf retries a write forever unless the error
+/// is JSON, but the original's `/write` returns text.
+pub(super) fn error_for(uri: &Uri, error: ApiError) -> Response {
     if matches!(uri.path(), "/write" | "/kapacitor/v1/write") {
-        return plain(status, text);
+        return raw(error.status, error.text + "\n");
     }
-    Refusal::new(status, text).into_response()
+    error.into_response()
 }
 
-/// Bodies made from bytes or text carry axum's default type; all of ours are JSON unless said.
-fn is_plain_default(headers: &HeaderMap) -> bool {
-    headers.get(header::CONTENT_TYPE).is_some_and(|v| v == "application/octet-stream" || v == PLAIN)
-}
-
-/// The URI with the value of `p` replaced, for the log.
+/// Returns the URI with the value of `p` redacted.
 fn without_password(uri: &Uri) -> String {
     let Some(query) = uri.query() else { return uri.path().to_owned() };
-    let shown: Vec<&str> = query
-        .split('&')
-        .map(|part| match part.split_once('=') {
-            // An escaped name may be `p`, too.
-            Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
-            _ => part,
-        })
-        .collect();
-    format!("{}?{}", uri.path(), shown.join("&"))
-}
-
-/// A UUID that counts up from the time the process started: unique, cheap, sorted by time.
-fn request_id() -> HeaderValue {
-    static COUNT: AtomicU64 = AtomicU64::new(0);
-    let n = COUNT.fetch_add(1, Ordering::Relaxed);
-    let now = clock::now().0 as u64;
-    let id = uuid::Builder::from_custom_bytes({
-        let mut bytes = [0; 16];
-        bytes[..8].copy_from_slice(&now.to_be_bytes());
-        bytes[8..].copy_from_slice(&n.to_be_bytes());
-        bytes
+    let parts = query.split('&').map(|part| match part.split_once('=') {
+        // An escaped name may be `p`, too.
+        Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
+        _ => part,
     });
-    HeaderValue::from_str(&id.into_uuid().to_string()).expect("a UUID is ASCII")
+    format!("{}?{}", uri.path(), parts.collect::<Vec<_>>().join("&"))
 }
 
 /// Serves `/kapacitor/v1preview/X` as `/kapacitor/v1/X`.
-pub(crate) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::http::Request<B> {
+pub(super) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::http::Request<B> {
     let path_and_query = request.uri().path_and_query().map_or("", |p| p.as_str());
     if let Some(rest) = path_and_query.strip_prefix("/kapacitor/v1preview/")
         && let Ok(uri) = format!("/kapacitor/v1/{rest}").parse()
@@ -169,17 +120,9 @@ pub(crate) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::h
     request
 }
 
-/// A path nobody knows.
-pub(crate) async fn not_found() -> Response {
-    Refusal::missing("Not Found").into_response()
-}
-
-/// A path that is known only to other methods: as unknown to the original as any other.
-pub(crate) async fn other_method(method: Method) -> Response {
-    if method == Method::OPTIONS {
-        return StatusCode::OK.into_response();
-    }
-    not_found().await
+/// A known path with an unsupported method gets 404, as in the original.
+pub(super) async fn other_method(method: Method) -> ApiResult<StatusCode> {
+    if method == Method::OPTIONS { Ok(StatusCode::OK) } else { Err(ApiError::no_route()) }
 }
 
 #[cfg(test)]

@@ -1,34 +1,29 @@
-//! `GET /history`: what became of alerts, as all members know it together.
+//! `GET /history`: the history of alerts, merged from all members.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{History, HistoryQuery};
-use axum::extract::State;
-use axum::http::Uri;
 use member::Member;
 use model::{Str, Time};
 use rpc::Question;
 
-use super::answer::{Refusal, Reply, ok};
-use super::lists::query_of;
-use crate::app::App;
+use super::AppState;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, ok};
 use crate::clock;
 use crate::net::ask::{HISTORY, ask_others};
 
-/// How long the others have to answer.
+/// Time that other members have to respond.
 const DEADLINE: Duration = Duration::from_secs(4);
 
-/// How far back it looks unless told.
-const SINCE: model::Duration = model::Duration::from_secs(24 * 3600);
-
-/// Alerts that are shown unless told, and at most.
-const LIMITS: (usize, usize) = (1_000, 5_000);
+const DEFAULT_SINCE: model::Duration = model::Duration::from_secs(24 * 3600);
+const DEFAULT_LIMIT: usize = 1_000;
+const MAX_LIMIT: usize = 5_000;
 
 /// `GET /history?since=24h&until=…&topic=…&task=…&alert=…&tag=host=web1&level=CRITICAL&limit=…`
-pub(crate) async fn get(State(app): State<Arc<App>>, uri: Uri) -> Reply {
-    let query = parse(&query_of(&uri), clock::now()).map_err(Refusal::bad)?;
+pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
+    let query = parse(&params.0, clock::now()).map_err(ApiError::bad)?;
     let json = serde_json::to_string(&query).expect("plain data").into();
     let question = Question { about: HISTORY.into(), json };
     let me = app.member_id.to_string();
@@ -36,37 +31,31 @@ pub(crate) async fn get(State(app): State<Arc<App>>, uri: Uri) -> Reply {
         app.services.history.read(query.clone(), &me),
         ask_others(&app.member, &app.dialer.caller, question, DEADLINE)
     );
-    let mut answers = BTreeMap::from([(me, own)]);
-    for (member, answer) in others {
-        let history =
-            answer.and_then(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
-        match history {
-            Ok(history) => drop(answers.insert(member.to_string(), history)),
-            Err(error) => {
-                tracing::warn!(service = "http", %member, error, "no answer about alerts");
-            }
+    let mut responses = BTreeMap::from([(me, own)]);
+    for (member, json) in others {
+        match json.and_then(|json| serde_json::from_str(&json).map_err(|e| e.to_string())) {
+            Ok(history) => drop(responses.insert(member.to_string(), history)),
+            Err(error) => tracing::warn!(service = "http", %member, error, "failed to get history"),
         }
     }
-    let members = |member: &Member| -> BTreeMap<Str, Str> {
-        let members = member.cluster_view().members.into_iter();
-        members.map(|member| (member.id.to_string().into(), member.addresses.api)).collect()
-    };
-    Ok(ok(&merge(&query, answers, &app.member.look(members).await?)))
+    let members = app.member.look(Member::cluster_view).await?.members.into_iter();
+    let addresses = members.map(|m| (m.id.to_string().into(), m.addresses.api)).collect();
+    Ok(ok(&merge(&query, responses, &addresses)))
 }
 
-/// Puts the answers of all members together, and calls members by their addresses.
+/// Merges the responses of all members, and replaces member ids with addresses.
 fn merge(
     query: &HistoryQuery,
-    answers: BTreeMap<String, History>,
-    members: &BTreeMap<Str, Str>,
+    responses: BTreeMap<String, History>,
+    addresses: &BTreeMap<Str, Str>,
 ) -> History {
-    let unanswered = members.iter().filter(|(id, _)| !answers.contains_key(&***id));
+    let unanswered = addresses.iter().filter(|(id, _)| !responses.contains_key(&***id));
     let unanswered = unanswered.map(|(_, address)| address.to_string()).collect();
-    let more = answers.values().any(|answer| answer.more);
-    let records = answers.into_values().flat_map(|answer| answer.history);
+    let more = responses.values().any(|response| response.more);
+    let records = responses.into_values().flat_map(|response| response.history);
     let mut merged = History::collect(query, records);
     for delivery in merged.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
-        if let Some(address) = members.get(&delivery.member) {
+        if let Some(address) = addresses.get(&delivery.member) {
             delivery.member = address.clone();
         }
     }
@@ -74,48 +63,45 @@ fn merge(
 }
 
 fn parse(parameters: &[(String, String)], now: Time) -> Result<HistoryQuery, String> {
-    let (since, limit) = (now.minus(SINCE), LIMITS.0);
+    let (since, limit) = (now.minus(DEFAULT_SINCE), DEFAULT_LIMIT);
     let mut query = HistoryQuery { since, until: now, limit, ..HistoryQuery::default() };
     for (name, value) in parameters {
+        let invalid =
+            |noun, expected: &str| format!("invalid {noun} {value:?}: expected {expected}");
+        let time = || {
+            let expected = "a duration such as 24h, or a time such as 2026-01-31T03:00:00Z";
+            parse_time(value, now).ok_or_else(|| invalid("time", expected))
+        };
         match name.as_str() {
-            "since" => query.since = moment(value, now)?,
-            "until" => query.until = moment(value, now)?,
+            "since" => query.since = time()?,
+            "until" => query.until = time()?,
             "topic" => query.topic.clone_from(value),
             "task" => query.task.clone_from(value),
             "alert" => query.alert.clone_from(value),
             "tag" => {
-                let tag = value.split_once('=');
-                let (tag, pattern) =
-                    tag.ok_or_else(|| format!("invalid tag {value:?}: write NAME=PATTERN"))?;
+                let (tag, pattern) = value.split_once('=').ok_or(invalid("tag", "NAME=PATTERN"))?;
                 query.tags.insert(tag.to_owned(), pattern.to_owned());
             }
-            "level" => {
-                query.level = Some(value.parse().map_err(|e: alert::InvalidLevel| e.to_string())?);
-            }
+            "level" => query.level = Some(value.parse().map_err(|e| format!("{e}"))?),
             "limit" => {
-                let limit = value.parse().ok().filter(|limit| (1..=LIMITS.1).contains(limit));
-                query.limit = limit
-                    .ok_or_else(|| format!("invalid limit {value:?}: write 1 to {}", LIMITS.1))?;
+                let limit = value.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
+                query.limit = limit.ok_or(invalid("limit", &format!("1 to {MAX_LIMIT}")))?;
             }
-            // Those are a login.
+            // These belong to the login.
             "u" | "p" => {}
             _ => {
-                return Err(format!(
-                    "unknown parameter {name:?}: there are since, until, topic, task, alert, tag, level and limit"
-                ));
+                let known = "since, until, topic, task, alert, tag, level or limit";
+                return Err(format!("unknown parameter {name:?}: expected {known}"));
             }
         }
     }
     Ok(query)
 }
 
-/// A time, or how long ago it was.
-fn moment(text: &str, now: Time) -> Result<Time, String> {
+/// Parses a time, or a duration before `now`.
+fn parse_time(text: &str, now: Time) -> Option<Time> {
     let ago = model::Duration::parse_influx(text).or_else(|| model::Duration::parse_go(text));
-    let time = ago.filter(|ago| ago.0 >= 0).map(|ago| now.minus(ago)).or_else(|| text.parse().ok());
-    time.ok_or_else(|| {
-        format!("invalid time {text:?}: write how long ago, such as 24h, or 2026-01-31T03:00:00Z")
-    })
+    ago.filter(|ago| ago.0 >= 0).map(|ago| now.minus(ago)).or_else(|| text.parse().ok())
 }
 
 #[cfg(test)]
@@ -129,9 +115,9 @@ mod tests {
         for (name, value, expect) in [
             ("since", "yesterday", "invalid time \"yesterday\""),
             ("until", "-1h", "invalid time"),
-            ("tag", "host", "write NAME=PATTERN"),
+            ("tag", "host", "expected NAME=PATTERN"),
             ("level", "bad", "unknown alert level 'bad'"),
-            ("limit", "0", "write 1 to 5000"),
+            ("limit", "0", "expected 1 to 5000"),
             ("host", "a", "unknown parameter \"host\""),
         ] {
             let error = parse(name, value).expect_err(value);

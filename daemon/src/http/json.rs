@@ -1,47 +1,40 @@
-//! JSON as the original writes it: indented by four spaces without a final newline, or compact,
-//! with `<`, `>`, `&`, U+2028 and U+2029 escaped and floats in Go's spelling (`1`, not `1.0`).
+//! Writes JSON as the original does: `<`, `>`, `&`, U+2028 and U+2029 are escaped, and floats are
+//! spelled as in Go (`1`, not `1.0`).
 
 use std::io::{self, Write};
 
 use serde::Serialize;
-use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
+use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter, Serializer};
 
-/// Indented by four spaces, no final newline: the form of nearly every answer.
-pub(crate) fn indented<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut out = Vec::with_capacity(512);
-    let pretty = Go { inner: PrettyFormatter::with_indent(b"    ") };
-    value
-        .serialize(&mut Serializer::with_formatter(&mut out, pretty))
-        .expect("answers have text keys and are written to memory");
-    out
+/// Indents by four spaces, without a final newline. Nearly all responses use this.
+pub(super) fn indented(value: &impl Serialize) -> Vec<u8> {
+    write(value, PrettyFormatter::with_indent(b"    "))
 }
 
-/// On one line, with a final newline: `/config` and `/service-tests`.
-pub(crate) fn compact<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut out = Vec::with_capacity(512);
-    let plain = Go { inner: serde_json::ser::CompactFormatter };
-    value
-        .serialize(&mut Serializer::with_formatter(&mut out, plain))
-        .expect("answers have text keys and are written to memory");
-    out.push(b'\n');
-    out
+/// Writes one line with a final newline, as in `/config` and `/service-tests`.
+pub(super) fn compact(value: &impl Serialize) -> Vec<u8> {
+    [write(value, CompactFormatter), vec![b'\n']].concat()
 }
 
-/// Wraps a layout and replaces what Go's encoder spells differently.
-struct Go<F> {
-    inner: F,
+fn write(value: &impl Serialize, layout: impl Formatter) -> Vec<u8> {
+    let mut serializer = Serializer::with_formatter(Vec::new(), Go(layout));
+    value.serialize(&mut serializer).expect("responses have only string keys");
+    serializer.into_inner()
 }
 
-macro_rules! pass_on {
+/// Wraps a layout, and changes the spelling where Go's encoder differs.
+struct Go<F>(F);
+
+macro_rules! delegate {
     ($($name:ident ( $($arg:ident : $ty:ty),* );)*) => {
         $(fn $name<W: ?Sized + Write>(&mut self, w: &mut W $(, $arg: $ty)*) -> io::Result<()> {
-            self.inner.$name(w $(, $arg)*)
+            self.0.$name(w $(, $arg)*)
         })*
     };
 }
 
 impl<F: Formatter> Formatter for Go<F> {
-    pass_on! {
+    delegate! {
         begin_array();
         end_array();
         begin_array_value(first: bool);
@@ -58,22 +51,20 @@ impl<F: Formatter> Formatter for Go<F> {
         if value == value.trunc() && value.abs() < 1e15 {
             return write!(w, "{value:.0}");
         }
-        self.inner.write_f64(w, value)
+        self.0.write_f64(w, value)
     }
 
     fn write_string_fragment<W: ?Sized + Write>(
         &mut self,
         w: &mut W,
-        text: &str,
+        mut s: &str,
     ) -> io::Result<()> {
-        let mut rest = text;
-        while let Some(at) = rest.find(['<', '>', '&', '\u{2028}', '\u{2029}']) {
-            w.write_all(&rest.as_bytes()[..at])?;
-            let c = rest[at..].chars().next().expect("found above");
-            write!(w, "\\u{:04x}", c as u32)?;
-            rest = &rest[at + c.len_utf8()..];
+        while let Some(at) = s.find(['<', '>', '&', '\u{2028}', '\u{2029}']) {
+            let c = s[at..].chars().next().expect("found above");
+            write!(w, "{}\\u{:04x}", &s[..at], c as u32)?;
+            s = &s[at + c.len_utf8()..];
         }
-        w.write_all(rest.as_bytes())
+        w.write_all(s.as_bytes())
     }
 }
 

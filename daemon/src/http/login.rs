@@ -1,10 +1,12 @@
-//! Authentication and authorization: every request passes here before a route is chosen, so that unknown paths
-//! reveal nothing without a login. With `[http] auth-enabled = false` no login is needed; an admin may log in.
+//! Authentication and authorization. Every request passes here, so unknown paths reveal nothing
+//! without a login.
+//!
+//! With `[http] auth-enabled = false`, only membership changes and backups need a login: an admin's.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{ConnectInfo, Request};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::Response;
@@ -12,57 +14,50 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use influx::subscription::SUBSCRIBER;
 
-use super::answer::Refusal;
-use super::lists::query_of;
-use super::page;
+use super::request::Params;
+use super::response::ApiError;
+use super::{AppState, page};
 use crate::app::App;
 use crate::auth::access::{Caller, Privilege, Resource};
 use crate::auth::jwt::Jwt;
 use crate::clock;
 use crate::logging::Secret;
 
-/// What a request brings to show who asks.
 #[derive(Debug, PartialEq, Eq)]
 enum Credentials {
     Bearer(Secret),
     Password(String, Secret),
-    /// InfluxDB's token.
+    /// The token of an InfluxDB subscription.
     Subscriber(Secret),
 }
 
-/// With this header a definition gets no permission `exec`, whoever asks: `kapacitor import` sends it.
+/// With this header, a definition never gets the permission `exec`. `kapacitor import` sends it.
 const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
 
-/// How admin keys sign.
+/// The signature algorithm of admin keys.
 const ADMIN_ALGORITHM: &str = "EdDSA";
 
-/// Why a request is refused, and under which reason it is counted.
-struct Denied(&'static str, Refusal);
+/// A refused request: the reason under which it is counted, and the response.
+struct Denied(&'static str, ApiError);
 
-impl Denied {
-    fn unknown(reason: &'static str, text: impl Into<String>) -> Self {
-        Self(reason, Refusal::new(StatusCode::UNAUTHORIZED, text))
-    }
+fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
+    Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
 }
 
-/// Gives the request its [`Caller`], or refuses it.
-pub(crate) async fn ask(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
-    let (method, uri) = (request.method(), request.uri());
-    let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
-    let from = from.map_or(Ipv6Addr::UNSPECIFIED.into(), |ConnectInfo(from)| from.ip());
-    match admit(&app, method, uri, request.headers(), from).await {
+/// Attaches the [`Caller`] and its rights to the request, or refuses it.
+pub(super) async fn authorize(app: AppState, request: Request, next: Next) -> Response {
+    let (mut head, body) = request.into_parts();
+    match admit(&app, &head).await {
         Ok(caller) => {
-            let declines = request.headers().contains_key(DECLINES_EXEC);
-            request.extensions_mut().insert(app.host.of(&caller, declines));
-            request.extensions_mut().insert(caller);
-            next.run(request).await
+            head.extensions.insert(app.host.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
+            head.extensions.insert(caller);
+            next.run(Request::from_parts(head, body)).await
         }
-        Err(Denied(reason, refusal)) => {
-            app.auth.note_refusal(reason);
-            let asks_again = refusal.status == StatusCode::UNAUTHORIZED && page::is_at(uri.path());
-            let mut response = refusal.compact();
-            if asks_again {
-                // Then a browser lets its user log in. The original never does so for its API.
+        Err(Denied(reason, error)) => {
+            app.auth.refusals.add(reason);
+            let mut response = error.compact();
+            if response.status() == StatusCode::UNAUTHORIZED && page::is_at(head.uri.path()) {
+                // Makes browsers show a login dialog. The original never sends this for its API.
                 let basic = HeaderValue::from_static("Basic realm=\"Kapacitor\"");
                 response.headers_mut().insert(header::WWW_AUTHENTICATE, basic);
             }
@@ -71,113 +66,131 @@ pub(crate) async fn ask(State(app): State<Arc<App>>, mut request: Request, next:
     }
 }
 
-async fn admit(
-    app: &App,
-    method: &Method,
-    uri: &Uri,
-    headers: &HeaderMap,
-    from: IpAddr,
-) -> Result<Caller, Denied> {
-    if !app.auth.asks {
-        let shown = match Credentials::of(headers, uri) {
-            Some(Credentials::Bearer(token)) => {
-                bearer(app, token.expose(), privilege(method, uri)).await.ok()
-            }
-            _ => None,
-        };
-        return Ok(shown.filter(|by| matches!(by, Caller::Admin)).unwrap_or(Caller::Anyone));
-    }
-    let resource = match Resource::at(uri.path()) {
-        // Whoever may use the API may change the cluster then.
+async fn admit(app: &App, head: &Parts) -> Result<Caller, Denied> {
+    let (path, credentials) = (head.uri.path(), Credentials::of(&head.headers, &head.uri));
+    let resource = match Resource::at(path) {
         Resource::Members if app.permission.open => Resource::Api,
         resource => resource,
     };
-    // Browsers ask for permission to log in without logging in.
-    if method == Method::OPTIONS || resource == Resource::Live {
+    // Browsers send CORS preflight requests without credentials.
+    if head.method == Method::OPTIONS || resource == Resource::Live {
         return Ok(Caller::Stranger);
     }
-    let privilege = privilege(method, uri);
-    let caller = match identify(app, uri, headers, from, privilege).await {
-        Err(Denied(reason, _)) if resource == Resource::Ready => {
-            // Counted all the same: a right password can be told by the answer.
-            if reason != "none" {
-                app.auth.note_refusal(reason);
-            }
-            return Ok(Caller::Stranger);
-        }
-        caller => caller?,
+    let privilege = match head.method {
+        // A backup contains the cluster key, which permits every change.
+        _ if resource == Resource::Backup => Privilege::Write,
+        Method::GET | Method::HEAD => Privilege::Read,
+        Method::DELETE => Privilege::Delete,
+        _ => Privilege::Write,
     };
-    if caller.may(privilege, resource) {
-        return Ok(caller);
+    if !app.auth.required {
+        return admit_without_logins(app, credentials, privilege, resource).await;
+    }
+    let from = head.extensions.get::<ConnectInfo<SocketAddr>>();
+    let from = from.map_or(Ipv6Addr::UNSPECIFIED.into(), |from| from.ip());
+    match identify(app, credentials, from, privilege).await {
+        Ok(caller) if caller.may(privilege, resource) => Ok(caller),
+        Ok(caller) => {
+            let (user, needed) = (caller.name(), privilege.as_str());
+            let text =
+                format!("user {user} does not have {needed:?} privilege for API endpoint {path:?}");
+            Err(Denied("permission", ApiError::new(StatusCode::FORBIDDEN, text)))
+        }
+        Err(Denied(reason, _)) if resource == Resource::Ready => {
+            // Still counted, because the response reveals whether a password is correct.
+            if reason != "none" {
+                app.auth.refusals.add(reason);
+            }
+            Ok(Caller::Stranger)
+        }
+        Err(denied) => Err(denied),
+    }
+}
+
+async fn admit_without_logins(
+    app: &App,
+    credentials: Option<Credentials>,
+    privilege: Privilege,
+    resource: Resource,
+) -> Result<Caller, Denied> {
+    let admin = match credentials {
+        Some(Credentials::Bearer(token)) => check_admin(app, token.expose(), privilege).await,
+        _ => Err("no permission"),
+    };
+    let Err(why) = admin else { return Ok(Caller::Admin) };
+    let is_guarded = matches!(resource, Resource::Members | Resource::Backup);
+    if !is_guarded || privilege == Privilege::Read || app.permission.open {
+        return Ok(Caller::Anyone);
     }
     let text = format!(
-        "user {} does not have {:?} privilege for API endpoint {:?}",
-        caller.name(),
-        privilege.as_str(),
-        uri.path()
+        "{why}: this needs the token in {} on this member, or a token signed by one of [cluster] admin-keys. \
+         kapacitor and kapacitorctl find the file on the same host; elsewhere, set KAPACITOR_ADMIN_TOKEN",
+        app.permission.token_file.display()
     );
-    Err(Denied("permission", Refusal::new(StatusCode::FORBIDDEN, text)))
+    Err(unauthorized("token", text))
 }
 
 async fn identify(
     app: &App,
-    uri: &Uri,
-    headers: &HeaderMap,
+    credentials: Option<Credentials>,
     from: IpAddr,
     privilege: Privilege,
 ) -> Result<Caller, Denied> {
-    let credentials = Credentials::of(headers, uri)
-        .ok_or_else(|| Denied::unknown("none", "unable to parse authentication credentials"))?;
-    let failed = |reason| Denied::unknown(reason, "authorization failed");
+    let failed = |reason| unauthorized(reason, "authorization failed");
     match credentials {
-        Credentials::Password(name, _) if name.is_empty() => {
-            Err(Denied::unknown("none", "username required"))
+        None => Err(unauthorized("none", "unable to parse authentication credentials")),
+        Some(Credentials::Password(name, _)) if name.is_empty() => {
+            Err(unauthorized("none", "username required"))
         }
-        Credentials::Password(name, password) => match app.auth.log_in(&name, password, from).await
-        {
-            Ok(user) => user.map(Caller::User).ok_or_else(|| failed("password")),
-            Err(busy) => {
-                let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, busy.to_string());
-                Err(Denied("busy", refusal))
-            }
-        },
-        Credentials::Subscriber(token) => {
+        Some(Credentials::Password(name, password)) => {
+            let user = app.auth.log_in(&name, password, from).await;
+            let user = user.map_err(|busy| Denied("busy", ApiError::unavailable(busy)))?;
+            user.map(Caller::User).ok_or_else(|| failed("password"))
+        }
+        Some(Credentials::Subscriber(token)) => {
             let grant = app.auth.subscribers.find(token.expose());
             grant.map(Caller::Subscriber).ok_or_else(|| failed("token"))
         }
-        Credentials::Bearer(token) => bearer(app, token.expose(), privilege).await,
+        Some(Credentials::Bearer(token)) => {
+            let admin = check_admin(app, token.expose(), privilege).await;
+            let Err(why) = admin else { return Ok(Caller::Admin) };
+            let name = Jwt::parse(token.expose()).and_then(|jwt| match &*jwt.algorithm {
+                ADMIN_ALGORITHM => Err(format!("invalid token: {why}")),
+                _ => jwt.user(&app.auth.shared_secret, clock::now()),
+            });
+            let name = name.map_err(|error| unauthorized("token", error))?;
+            app.auth.user(&name).map(Caller::User).ok_or_else(|| failed("token"))
+        }
     }
 }
 
-/// The holder of the member's own token, of an admin key, or of a token that the shared secret signed.
-async fn bearer(app: &App, token: &str, privilege: Privilege) -> Result<Caller, Denied> {
-    if app.permission.is_own(token) {
-        return Ok(Caller::Admin);
+/// Accepts `admin.token`, and tokens that an admin key has signed for this cluster.
+async fn check_admin(app: &App, token: &str, privilege: Privilege) -> Result<(), &'static str> {
+    if app.permission.token.is(token) {
+        return Ok(());
     }
-    let invalid = |text: String| Denied::unknown("token", text);
-    let jwt = Jwt::parse(token).map_err(|e| invalid(e.to_string()))?;
-    if jwt.algorithm == ADMIN_ALGORITHM {
-        let refuse = |why| invalid(format!("invalid token: {why}"));
-        let signed = app.permission.signed(&jwt, clock::now()).map_err(refuse)?;
-        // Who looks may not know yet which cluster it is: that is what `GET /cluster` tells.
-        if privilege != Privilege::Read {
-            let cluster = app.member.look(member::Member::cluster).await;
-            let cluster = cluster.map_err(|gone| Denied("busy", gone.into()))?;
-            signed.check(cluster).map_err(refuse)?;
-        }
-        return Ok(Caller::Admin);
+    let audience = app.permission.verify(token, clock::now())?;
+    // A reader may not know the cluster id yet: it comes from `GET /cluster`.
+    if privilege == Privilege::Read {
+        return Ok(());
     }
-    let name = jwt.user(&app.auth.shared_secret, clock::now());
-    let name = name.map_err(|e| invalid(e.to_string()))?;
-    let user = app.auth.user(&name);
-    user.map(Caller::User).ok_or_else(|| invalid("authorization failed".to_owned()))
+    match app.member.look(member::Member::cluster).await {
+        Ok(cluster) if audience.contains(&cluster.to_string()) => Ok(()),
+        Ok(_) => Err("the token is for another cluster"),
+        Err(_) => Err("this member is shutting down"),
+    }
 }
 
 impl Credentials {
-    /// The first that is there: a header, then `u` and `p` of the query.
+    /// Reads the `Authorization` header, or else the query parameters `u` and `p`.
     fn of(headers: &HeaderMap, uri: &Uri) -> Option<Self> {
         let header = headers.get(header::AUTHORIZATION).and_then(|v| v.to_str().ok());
-        header.and_then(Self::of_header).or_else(|| Self::of_query(uri))
+        header.and_then(Self::of_header).or_else(|| {
+            let params = Params::of(uri);
+            let (user, password) = (params.get("u"), params.get("p"));
+            let is_given = !user.is_empty() && !password.is_empty();
+            is_given.then(|| Self::Password(user.to_owned(), Secret::new(password)))
+        })
     }
 
     fn of_header(header: &str) -> Option<Self> {
@@ -185,40 +198,20 @@ impl Credentials {
         match scheme {
             "Bearer" if !rest.contains(' ') => Some(Self::Bearer(Secret::new(rest))),
             _ if scheme.eq_ignore_ascii_case("basic") => {
-                let text = String::from_utf8(STANDARD.decode(rest).ok()?).ok()?;
-                Self::of_login(&text)
+                Self::of_login(&String::from_utf8(STANDARD.decode(rest).ok()?).ok()?)
             }
-            // How clients of InfluxDB 2 log in.
+            // Clients of InfluxDB 2 use this scheme.
             "Token" => Self::of_login(rest).or_else(|| Some(Self::Bearer(Secret::new(rest)))),
             _ => None,
         }
     }
 
-    /// `USER:PASSWORD`
+    /// Parses `USER:PASSWORD`.
     fn of_login(text: &str) -> Option<Self> {
-        let (user, password) = text.split_once(':')?;
-        let password = Secret::new(password);
-        Some(match user {
-            SUBSCRIBER => Self::Subscriber(password),
-            user => Self::Password(user.to_owned(), password),
+        Some(match text.split_once(':')? {
+            (SUBSCRIBER, token) => Self::Subscriber(Secret::new(token)),
+            (user, password) => Self::Password(user.to_owned(), Secret::new(password)),
         })
-    }
-
-    fn of_query(uri: &Uri) -> Option<Self> {
-        let query = query_of(uri);
-        let first = |name| query.iter().find(|(k, v)| k == name && !v.is_empty()).map(|(_, v)| v);
-        Some(Self::Password(first("u")?.clone(), Secret::new(first("p")?)))
-    }
-}
-
-/// What a request needs. Who has a backup has the cluster's key, and can change all.
-fn privilege(method: &Method, uri: &Uri) -> Privilege {
-    match *method {
-        _ if Resource::at(uri.path()) == Resource::Backup => Privilege::Write,
-        // Its length tells what an answer says.
-        Method::GET | Method::HEAD => Privilege::Read,
-        Method::DELETE => Privilege::Delete,
-        _ => Privilege::Write,
     }
 }
 

@@ -1,53 +1,34 @@
-//! `GET /logs`: lines of the log as they are written, until the client leaves.
+//! `GET /logs`: streams log lines until the client disconnects.
 
-use std::io;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::collections::BTreeSet;
 
-use axum::body::Bytes;
-use axum::extract::State;
-use axum::http::{HeaderMap, Uri, header};
-use hyper::body::{Body, Frame};
-use tokio::sync::mpsc;
+use axum::Extension;
+use axum::body::Body;
+use axum::http::{HeaderMap, header};
+use axum::response::IntoResponse as _;
+use futures::{StreamExt as _, stream};
 
-use super::answer::{Refusal, Reply, stream};
-use super::lists::query_of;
-use crate::app::App;
+use super::AppState;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, Streamed, text};
 use crate::logging::{Filter, Format};
 
 /// `GET /logs?FIELD=VALUE…`
-pub(crate) async fn follow(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Reply {
-    let query = query_of(&uri);
-    let is_repeated = |(n, (name, _)): (usize, &(String, String))| {
-        query[..n].iter().any(|(before, _)| before == name)
-    };
-    if query.iter().enumerate().any(is_repeated) {
-        return Err(Refusal::bad("query params cannot contain duplicate params"));
+pub(super) async fn follow(
+    app: AppState,
+    headers: HeaderMap,
+    Params(mut fields): Params,
+) -> ApiResult {
+    if fields.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < fields.len() {
+        return Err(ApiError::bad("query params cannot contain duplicate params"));
     }
-    // Those are a login.
-    let fields = query.into_iter().filter(|(name, _)| !matches!(name.as_str(), "u" | "p"));
-    let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
-    let (format, content_type) = match accepted {
+    // These belong to the login.
+    fields.retain(|(name, _)| name != "u" && name != "p");
+    let (format, content_type) = match headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()) {
         Some("application/json") => (Format::Json, "application/json; charset=utf-8"),
         _ => (Format::Logfmt, "application/logfmt; charset=utf-8"),
     };
-    let filter = Filter::new(fields.collect());
-    Ok(stream(content_type, Lines(app.log.follow(format, filter))))
-}
-
-/// Lines as they come.
-struct Lines(mpsc::Receiver<String>);
-
-impl Body for Lines {
-    type Data = Bytes;
-    type Error = io::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
-        let frame = |line: String| Ok(Frame::data(Bytes::from(line)));
-        self.0.poll_recv(cx).map(|line| line.map(frame))
-    }
+    let mut lines = app.log.follow(format, Filter::new(fields));
+    let lines = stream::poll_fn(move |cx| lines.poll_recv(cx)).map(std::io::Result::Ok);
+    Ok((Extension(Streamed), text(content_type, Body::from_stream(lines))).into_response())
 }

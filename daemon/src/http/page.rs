@@ -19,14 +19,14 @@ use model::{Str, Time};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use super::answer::{Refusal, Reply, text};
-use super::lists::query_of;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, text};
 use crate::app::App;
 use crate::clock;
 use crate::problems::ClusterProblem;
 use crate::problems::Problems;
-use crate::tasks::definition::{Dbrp, Status};
-use crate::tasks::view::Look;
+use crate::tasks::definition::{Dbrp, TaskStatus};
+use crate::tasks::view::ViewOptions;
 use axum::Extension;
 
 /// Alerts and tasks that a page shows; it says how many more there are.
@@ -82,7 +82,7 @@ struct Task {
     #[serde(rename = "type")]
     kind: String,
     dbrps: Vec<Dbrp>,
-    status: Status,
+    status: TaskStatus,
     executing: bool,
     error: String,
     #[serde(default)]
@@ -104,8 +104,8 @@ pub(super) async fn overview(
     State(app): State<Arc<App>>,
     Extension(problems): Extension<Arc<Problems>>,
     uri: Uri,
-) -> Reply {
-    let query = query_of(&uri).into_iter().find(|(name, _)| name == "q");
+) -> ApiResult {
+    let query = Params::of(&uri).0.into_iter().find(|(name, _)| name == "q");
     let query = query.map_or_else(String::new, |(_, text)| text.trim().to_owned());
     let wanted = query.clone();
     let seen = app.member.look(move |member| Seen::of(member, &wanted)).await?;
@@ -129,9 +129,9 @@ pub(super) async fn overview(
 }
 
 /// `GET /ui/tasks/ID`
-pub(super) async fn task(State(app): State<Arc<App>>, Path(id): Path<String>) -> Reply {
+pub(super) async fn task(State(app): State<Arc<App>>, Path(id): Path<String>) -> ApiResult {
     let found = tasks(&app, &[id], &["script", "vars"]).await?.pop();
-    let task = found.ok_or_else(|| Refusal::missing("no task exists"))?;
+    let task = found.ok_or_else(|| ApiError::missing("no task exists"))?;
     Ok(page(html::task(&task, clock::now()).into_string()))
 }
 
@@ -184,14 +184,14 @@ fn shows(entry: FiringEntry<'_>, word: &str) -> bool {
 }
 
 /// These tasks with their statistics.
-async fn tasks(app: &App, ids: &[String], more: &[&str]) -> Result<Vec<Task>, Refusal> {
+async fn tasks(app: &App, ids: &[String], more: &[&str]) -> Result<Vec<Task>, ApiError> {
     let fields = ["id", "type", "dbrps", "status", "executing", "error"];
-    let shown = app.tasks.list(ids, Look::default(), &[&fields, more].concat()).await;
+    let shown = app.tasks.list(ids, ViewOptions::default(), &[&fields, more].concat()).await;
     let stats = |running: &crate::workers::Running| running.task.stats(clock::now());
     let mut stats = app.tasks.runner.look_at(ids, stats).await;
     let read = |task| {
-        let task: Task = serde_json::from_value(serde_json::Value::Object(task))
-            .map_err(|error| Refusal::failed(format!("failed to show a task: {error}")))?;
+        let task: Task = serde_json::from_value(task)
+            .map_err(|error| ApiError::failed(format!("failed to show a task: {error}")))?;
         Ok(Task { stats: stats.remove(task.id.as_str()), ..task })
     };
     shown.into_iter().map(read).collect()

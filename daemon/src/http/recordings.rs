@@ -1,172 +1,203 @@
-//! `/recordings`: record a stream, the queries of a batch task, or a query; list, show, delete.
+//! `/recordings` and `/replays`: start, list, show, delete.
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{Path, State};
-use axum::http::{StatusCode, Uri};
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::routing::get;
+use engine::Query;
 use model::Time;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
+use tokio::task::block_in_place;
 
-use super::answer::{Refusal, Reply, no_content, ok, with_status};
-use super::frame::not_found;
-use super::lists::{ListParameters, query_of};
+use super::AppState;
+use super::request::{Params, decode};
+use super::response::{ApiError, ApiResult, no_content, ok, with_status};
 use crate::app::App;
 use crate::clock;
 use crate::link::Link;
-use crate::recordings::runs::{Run, Status};
-use crate::recordings::{Kind, Recorded};
-use crate::tasks::definition::id_or_new;
+use crate::recordings::Recording;
+use crate::recordings::runs::RunStatus;
+use crate::replays::{Replay, ReplayClock, ReplayInfo, ReplaySource};
+use crate::tasks::definition::{TaskKind, id_or_new};
 
-const FIELDS: [&str; 8] = ["link", "id", "type", "size", "date", "error", "status", "progress"];
+pub(super) fn routes() -> Router<Arc<App>> {
+    let replay = |app: AppState, body: Bytes| async move { start_replay(&app, None, &body) };
+    Router::new()
+        .route("/recordings", get(list_recordings))
+        .route("/recordings/{*path}", get(get_recording).post(record).delete(delete_recording))
+        .route("/replays", get(list_replays).post(replay))
+        .route("/replays/{*path}", get(get_replay).post(replay_live).delete(delete_replay))
+}
 
+/// The body of all requests that start a recording or a replay. Each uses some of the fields.
 #[derive(Default, Deserialize)]
-#[serde(default)]
-struct Request {
+#[serde(default, rename_all = "kebab-case")]
+struct RunRequest {
     id: String,
     task: String,
     start: String,
     stop: String,
-    #[serde(rename = "type")]
-    kind: String,
+    r#type: String,
     query: String,
     cluster: String,
+    recording: String,
+    recording_time: bool,
+    clock: String,
 }
 
-/// `GET /recordings`
-pub(crate) async fn list(State(app): State<Arc<App>>, uri: Uri) -> Reply {
-    let parameters = ListParameters::parse(&query_of(&uri))?;
-    let all = parameters.select(app.recordings.runs.list(), |run| &run.id);
-    if all.is_empty() {
-        return Ok(ok(&json!({"recordings": []})));
+impl RunRequest {
+    fn query(&self) -> ApiResult<Query> {
+        if self.query.is_empty() {
+            return Err(ApiError::bad("must provide query"));
+        }
+        Ok(Query { influxdb: self.cluster.as_str().into(), statement: self.query.clone() })
     }
-    let fields = parameters.fields(&FIELDS, &["id", "link"], &FIELDS)?;
-    let shown: Vec<_> = all.iter().map(|run| view(&app, run, &fields)).collect();
-    Ok(ok(&json!({"recordings": shown})))
+
+    /// Returns the time range. It ends now by default.
+    fn range(&self) -> ApiResult<(Time, Time)> {
+        let start = time(&self.start)?.ok_or_else(|| ApiError::bad("must provide start time"))?;
+        Ok((start, time(&self.stop)?.unwrap_or_else(clock::now)))
+    }
 }
 
-/// `GET /recordings/ID`
-pub(crate) async fn get(State(app): State<Arc<App>>, Path(id): Path<String>) -> Reply {
-    let none = || Refusal::failed("error finding recording: no recording exists");
+/// Parses an optional time. Go's client sends the year 1 for a time that is not set.
+fn time(text: &str) -> ApiResult<Option<Time>> {
+    let is_set = !text.is_empty() && !text.starts_with("0001-01-01T00:00:00");
+    is_set.then(|| text.parse().map_err(ApiError::bad)).transpose()
+}
+
+async fn list_recordings(app: AppState, params: Params) -> ApiResult {
+    let all = params.page(app.recordings.runs.list(), |run| &run.id)?;
+    let all = params.select(all.iter().map(|run| recording_json(&app, run)))?;
+    Ok(ok(&json!({"recordings": all})))
+}
+
+async fn list_replays(app: AppState, params: Params) -> ApiResult {
+    let all = params.page(app.replays.runs.list(), |run| &run.id)?;
+    let all = params.select(all.iter().map(|run| replay_json(&app, run)))?;
+    Ok(ok(&json!({"replays": all})))
+}
+
+async fn get_recording(app: AppState, id: Path<String>) -> ApiResult {
+    let none = || ApiError::failed("error finding recording: no recording exists");
     let run = app.recordings.runs.get(&id).ok_or_else(none)?;
-    Ok(with_status(status_of(run.status), &view(&app, &run, &FIELDS)))
+    Ok(with_status(status_code(run.status), &recording_json(&app, &run)))
+}
+
+async fn get_replay(app: AppState, id: Path<String>) -> ApiResult {
+    let none = || ApiError::missing("could not find replay: no replay exists");
+    let run = app.replays.runs.get(&id).ok_or_else(none)?;
+    Ok(with_status(status_code(run.status), &replay_with_stats(&app, run)))
+}
+
+fn status_code(status: RunStatus) -> StatusCode {
+    if status == RunStatus::Running { StatusCode::ACCEPTED } else { StatusCode::OK }
 }
 
 /// `POST /recordings/stream`, `/recordings/batch`, `/recordings/query`
-pub(crate) async fn create(
-    State(app): State<Arc<App>>,
-    Path(what): Path<String>,
-    body: Bytes,
-) -> Reply {
-    if !["stream", "batch", "query"].contains(&what.as_str()) {
-        return Ok(not_found().await);
+async fn record(app: AppState, Path(source): Path<String>, body: Bytes) -> ApiResult {
+    if !["stream", "batch", "query"].contains(&&*source) {
+        return Err(ApiError::no_route());
     }
-    let request: Request = decode(&body).map_err(Refusal::bad)?;
-    let id = id_or_new("recording", &request.id).map_err(Refusal::bad)?;
-    let recordings = &app.recordings;
-    let run = match what.as_str() {
-        "stream" => {
-            let stop = time(&request.stop)?.unwrap_or(Time(i64::MIN));
-            tokio::task::block_in_place(|| recordings.record_stream(&id, &request.task, stop))?
-        }
-        "batch" => {
-            let range = range(&request.start, &request.stop)?;
-            tokio::task::block_in_place(|| recordings.record_batch(&id, &request.task, range))?
-        }
-        _ => {
-            let kind = match request.kind.as_str() {
-                "stream" => Some(Kind::Stream),
-                "batch" => Some(Kind::Batch),
-                "" => None,
-                other => return Err(Refusal::bad(format!("unknown TaskType {other}"))),
-            };
-            let query = query(&request.query)?;
-            let kind = kind.ok_or_else(|| Refusal::bad("must provide type, stream or batch"))?;
-            let cluster = &request.cluster;
-            tokio::task::block_in_place(|| recordings.record_query(&id, kind, query, cluster))?
-        }
-    };
-    Ok(with_status(StatusCode::CREATED, &view(&app, &run, &FIELDS)))
+    let request: RunRequest = decode(&body).map_err(ApiError::bad)?;
+    let (id, task) = (&id_or_new("recording", &request.id)?, &request.task);
+    let run = block_in_place(|| -> ApiResult<Recording> {
+        let kind = match (&*source, &*request.r#type) {
+            ("stream", _) => {
+                let stop = time(&request.stop)?.unwrap_or(Time(i64::MIN));
+                return Ok(app.recordings.record_stream(id, task, stop)?);
+            }
+            ("batch", _) => return Ok(app.recordings.record_batch(id, task, request.range()?)?),
+            (_, "stream") => Ok(TaskKind::Stream),
+            (_, "batch") => Ok(TaskKind::Batch),
+            (_, "") => Err(ApiError::bad("must provide type, stream or batch")),
+            (_, other) => return Err(ApiError::bad(format!("unknown TaskType {other}"))),
+        };
+        Ok(app.recordings.record_query(id, request.query()?, kind?)?)
+    })?;
+    Ok(with_status(StatusCode::CREATED, &recording_json(&app, &run)))
 }
 
-/// `DELETE /recordings/ID`
-pub(crate) async fn delete(State(app): State<Arc<App>>, Path(id): Path<String>) -> Reply {
-    tokio::task::block_in_place(|| app.recordings.delete(&id))?;
+/// `POST /replays/batch`, `/replays/query`: replays data from InfluxDB without a recording.
+async fn replay_live(app: AppState, Path(source): Path<String>, body: Bytes) -> ApiResult {
+    match &*source {
+        "batch" | "query" => start_replay(&app, Some(&source), &body),
+        _ => Err(ApiError::no_route()),
+    }
+}
+
+fn start_replay(app: &App, live_source: Option<&str>, body: &[u8]) -> ApiResult {
+    let request: RunRequest = decode(body).map_err(ApiError::bad)?;
+    let clock = match &*request.clock {
+        "" | "fast" => ReplayClock::Fast,
+        "real" => ReplayClock::Real,
+        other => {
+            return Err(ApiError::bad(format!("unknown clock {other}, expected fast or real")));
+        }
+    };
+    let id = id_or_new("replay", &request.id)?;
+    let (source, recording) = match live_source {
+        None => (ReplaySource::Recording, request.recording),
+        Some("query") => (ReplaySource::Query(request.query()?), String::new()),
+        Some(_) => (ReplaySource::Past(request.range()?), String::new()),
+    };
+    let RunRequest { task, recording_time, .. } = request;
+    let info = ReplayInfo { task, recording, recording_time, clock, stats: json!({}) };
+    let run = block_in_place(|| app.replays.start(&id, info, source))?;
+    Ok(with_status(StatusCode::CREATED, &replay_with_stats(app, run)))
+}
+
+async fn delete_recording(app: AppState, id: Path<String>) -> ApiResult {
+    block_in_place(|| app.recordings.delete(&id)).map_err(ApiError::failed)?;
     Ok(no_content())
 }
 
-fn view(app: &App, run: &Run<Recorded>, fields: &[&str]) -> Map<String, Json> {
-    let value = |field: &str| match field {
-        "link" => json!(Link::to(format_args!("/recordings/{}", run.id))),
-        "id" => json!(run.id),
-        "type" => json!(run.of.kind),
-        "size" => json!(app.recordings.size(run)),
-        "date" => json!(run.date.to_string()),
-        "error" => json!(run.error),
-        "status" => json!(run.status),
-        "progress" => json!(app.recordings.runs.progress(run)),
-        _ => Json::Null,
-    };
-    fields.iter().map(|field| ((*field).to_owned(), value(field))).collect()
+async fn delete_replay(app: AppState, id: Path<String>) -> ApiResult {
+    block_in_place(|| app.replays.runs.delete(&id)).map_err(ApiError::failed)?;
+    Ok(no_content())
 }
 
-/// 202 while it runs.
-pub(super) fn status_of(status: Status) -> StatusCode {
-    if status == Status::Running { StatusCode::ACCEPTED } else { StatusCode::OK }
-}
-
-pub(super) fn query(text: &str) -> Result<String, Refusal> {
-    if text.is_empty() { Err(Refusal::bad("must provide query")) } else { Ok(text.to_owned()) }
-}
-
-/// A range of time; without an end it ends now.
-pub(super) fn range(start: &str, stop: &str) -> Result<(Time, Time), Refusal> {
-    let start = time(start)?.ok_or_else(|| Refusal::bad("must provide start time"))?;
-    Ok((start, time(stop)?.unwrap_or_else(clock::now)))
-}
-
-/// A time; none where Go's client says that none was given.
-fn time(text: &str) -> Result<Option<Time>, Refusal> {
-    if text.is_empty() || text.starts_with("0001-01-01T00:00:00") {
-        return Ok(None);
-    }
-    let time: Result<Time, _> = text.parse();
-    time.map(Some).map_err(|error| Refusal::bad(error.to_string()))
-}
-
-/// Reads a body. What is wrong with it is told in the words of Go's decoder, where they are known.
-pub(super) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(body).map_err(|error| {
-        let text = String::from_utf8_lossy(body.trim_ascii());
-        match text.chars().next() {
-            None => "EOF".to_owned(),
-            Some(_) if error.is_eof() => "unexpected EOF".to_owned(),
-            Some(c) if error.is_syntax() && c != '{' => {
-                format!("invalid character '{c}' looking for beginning of value")
-            }
-            Some(_) => error.to_string(),
-        }
+fn recording_json(app: &App, run: &Recording) -> Json {
+    json!({
+        "link": Link::to(format_args!("/recordings/{}", run.id)),
+        "id": run.id,
+        "type": run.info,
+        "size": app.recordings.size(run),
+        "date": run.date.to_string(),
+        "error": run.error,
+        "status": run.status,
+        "progress": app.recordings.runs.progress(run),
     })
+}
+
+fn replay_json(app: &App, run: &Replay) -> Json {
+    json!({
+        "link": Link::to(format_args!("/replays/{}", run.id)),
+        "id": run.id,
+        "task": run.info.task,
+        "recording": run.info.recording,
+        "recording-time": run.info.recording_time,
+        "clock": run.info.clock,
+        "date": run.date.to_string(),
+        "error": run.error,
+        "status": run.status,
+        "progress": app.replays.runs.progress(run),
+    })
+}
+
+fn replay_with_stats(app: &App, run: Replay) -> Json {
+    let mut replay = replay_json(app, &run);
+    replay["stats"] = run.info.stats;
+    replay
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_wrong_body_is_told_as_go_does() {
-        for (body, expect) in [
-            ("", "EOF"),
-            ("{", "unexpected EOF"),
-            ("[", "unexpected EOF"),
-            ("z", "invalid character 'z' looking for beginning of value"),
-        ] {
-            assert_eq!(decode::<Request>(body.as_bytes()).err().as_deref(), Some(expect), "{body}");
-        }
-        assert!(decode::<Request>(br#"{"task": "t", "other": 1}"#).is_ok());
-    }
 
     #[test]
     fn a_time_that_was_not_set_is_none() {

@@ -9,8 +9,8 @@ use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
 use serde_json::{Map, Value, json};
 
-use super::answer::{Refusal, Reply, compact};
-use super::lists::query_of;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, compact};
 use crate::app::App;
 use crate::clock;
 use crate::influxdb::Clients;
@@ -30,9 +30,9 @@ fn services() -> BTreeMap<&'static str, Service> {
     receivers.chain([("influxdb", Service::InfluxDb)]).collect()
 }
 
-fn find(name: &str) -> Result<Service, Refusal> {
+fn find(name: &str) -> Result<Service, ApiError> {
     let found = services().get(name).copied();
-    found.ok_or_else(|| Refusal::missing(format!("service {name:?} not found")))
+    found.ok_or_else(|| ApiError::missing(format!("service {name:?} not found")))
 }
 
 fn shown(name: &str, service: Service) -> Value {
@@ -45,10 +45,10 @@ fn shown(name: &str, service: Service) -> Value {
 }
 
 /// `GET /service-tests`
-pub(crate) async fn list(OriginalUri(uri): OriginalUri) -> Reply {
-    let query = query_of(&uri);
+pub(crate) async fn list(OriginalUri(uri): OriginalUri) -> ApiResult {
+    let query = Params::of(&uri).0;
     let pattern = query.iter().find(|(name, _)| name == "pattern").map_or("", |(_, text)| text);
-    let pattern = Glob::parse(pattern).map_err(|e| Refusal::bad(format!("bad pattern: {e}")))?;
+    let pattern = Glob::parse(pattern).map_err(|e| ApiError::bad(format!("bad pattern: {e}")))?;
     let matching = services().into_iter().filter(|(name, _)| pattern.matches(name));
     let shown: Vec<Value> = matching.map(|(name, service)| shown(name, service)).collect();
     let services = if shown.is_empty() { Value::Null } else { shown.into() };
@@ -56,7 +56,7 @@ pub(crate) async fn list(OriginalUri(uri): OriginalUri) -> Reply {
 }
 
 /// `GET /service-tests/NAME`
-pub(crate) async fn get(Path(name): Path<String>) -> Reply {
+pub(crate) async fn get(Path(name): Path<String>) -> ApiResult {
     Ok(compact(&shown(&name, find(&name)?)))
 }
 
@@ -65,9 +65,9 @@ pub(crate) async fn run(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
     body: Bytes,
-) -> Reply {
+) -> ApiResult {
     let service = find(&name)?;
-    let undecoded = |why: String| Refusal::bad(format!("failed to decode JSON body:{why}"));
+    let undecoded = |why: String| ApiError::bad(format!("failed to decode JSON body:{why}"));
     let given: Map<String, Value> = match body.trim_ascii() {
         // The original's command line sends `null`.
         [] | b"null" => Map::new(),

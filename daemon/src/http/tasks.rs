@@ -1,156 +1,143 @@
-//! `/tasks`: define, list, show, change, delete; and what `httpOut` nodes serve.
+//! `/tasks` and `/templates`: define, list, show, change, delete. Also serves `httpOut` nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::{Extension, Path, State};
-use axum::http::{StatusCode, Uri};
-use axum::response::{IntoResponse as _, Response};
-use serde_json::{Map, Value, json};
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::routing::get;
+use axum::{Extension, Router};
+use serde_json::json;
+use tokio::task::block_in_place;
 
-use super::answer::{Refusal, Reply, no_content, ok, with_notes};
-use super::lists::{ListParameters, is_dry_run, query_of};
+use super::request::{Params, read};
+use super::response::{ApiError, ApiResult, no_content, ok, raw, with_notes};
+use super::{AppState, missing_id};
 use crate::app::App;
 use crate::auth::host::HostRight;
-use crate::tasks::Refused;
-use crate::tasks::definition::{TaskRequest, unknown_key};
-use crate::tasks::view::{Look, TASK_FIELDS, stats};
-use crate::text_file::without_mark;
+use crate::tasks::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
+use crate::tasks::view::{ViewOptions, stats};
 
-impl From<Refused> for Refusal {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Request(text) => Self::bad(text),
-            Refused::Missing(text) => Self::missing(text),
-            Refused::Forbidden(text) => Self::new(StatusCode::FORBIDDEN, text),
-            Refused::Failed(text) => Self::failed(text),
+type Right = Extension<HostRight>;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    let template = get(get_template).patch(patch_template).delete(delete_template);
+    Router::new()
+        .route("/tasks", get(list_tasks).post(create_task))
+        .route("/tasks/", missing_id("task id"))
+        .route("/tasks/{*path}", get(get_task).patch(patch_task).delete(delete_task))
+        .route("/templates", get(list_templates).post(create_template))
+        .route("/templates/", missing_id("template id"))
+        .route("/templates/{*path}", template)
+}
+
+async fn list_tasks(app: AppState, params: Params) -> ApiResult {
+    let ids = params.page(app.tasks.ids(), |id| id)?;
+    let tasks = app.tasks.list(&ids, view_options(&params)?, &params.fields()).await;
+    block_in_place(|| {
+        let mut tasks = params.select(tasks)?;
+        for task in &mut tasks {
+            task.retain(|field, value| field != "template-id" || value != "");
+        }
+        Ok(ok(&BTreeMap::from([("tasks", tasks)])))
+    })
+}
+
+async fn list_templates(app: AppState, params: Params) -> ApiResult {
+    let (all, options) = (params.page(app.tasks.templates(), |t| &t.id)?, view_options(&params)?);
+    let mut templates = params.select(all.iter().map(|t| app.tasks.template_json(t, options)))?;
+    // The original lists `vars` only on request.
+    if params.fields().is_empty() {
+        for template in &mut templates {
+            template.shift_remove("vars");
         }
     }
+    Ok(ok(&json!({"templates": templates})))
 }
 
-/// `GET /tasks`
-pub(crate) async fn list(State(app): State<Arc<App>>, uri: Uri) -> Reply {
-    let query = query_of(&uri);
-    let parameters = ListParameters::parse(&query)?;
-    let look = look(&query)?;
-    let ids = parameters.select(app.tasks.ids(), |id| id);
-    if ids.is_empty() {
-        return Ok(ok(&json!({"tasks": []})));
-    }
-    let fields = parameters.fields(&TASK_FIELDS, &["id", "link"], &TASK_FIELDS)?;
-    let list = app.tasks.list(&ids, look, &fields).await;
-    Ok(tokio::task::block_in_place(|| ok(&BTreeMap::from([("tasks", list)]))))
-}
-
-/// `POST /tasks`
-pub(crate) async fn create(
-    State(app): State<Arc<App>>,
-    Extension(right): Extension<HostRight>,
-    uri: Uri,
-    body: Bytes,
-) -> Reply {
-    let request: TaskRequest = read(&body)?;
-    check_keys(&body, &TaskRequest::KEYS)?;
-    if is_dry_run(&uri) {
+async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
+    if params.is_dry_run() {
         app.tasks.check(request, &right)?;
         return Ok(no_content());
     }
-    let id = app.tasks.create(request, &right).await?;
-    shown(&app, &id, true).await
+    changed_task(&app, &app.tasks.create(request, &right).await?, true).await
+}
+
+async fn create_template(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
+    if params.is_dry_run() {
+        app.tasks.build_template(&request.id, &request.script, &right)?;
+        return Ok(no_content());
+    }
+    let template = app.tasks.create_template(request, &right).await?;
+    Ok(ok(&app.tasks.template_json(&template, ViewOptions::default())))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
-pub(crate) async fn get(State(app): State<Arc<App>>, Path(path): Path<String>, uri: Uri) -> Reply {
-    let none = || Refusal::missing("no task exists");
-    let Some((id, endpoint)) = path.split_once('/') else {
-        let query = query_of(&uri);
-        let look = look(&query)?;
-        let mut task = app.tasks.show(&path, look).await.ok_or_else(none)?;
-        if let Some((_, replay)) =
-            query.iter().rfind(|(name, id)| name == "replay-id" && !id.is_empty())
-        {
-            let id = path.clone();
-            let look = move |task: &engine::Task, now| {
-                (task.dot_running(&id, look.labels, now), stats(&task.stats(now)))
-            };
-            let (dot, stats) = app.replays.look(replay, &path, look).await?;
-            task.extend([
-                ("dot".to_owned(), dot.into()),
-                ("executing".to_owned(), true.into()),
-                ("stats".to_owned(), stats),
-            ]);
-        }
-        return Ok(ok(&task));
-    };
-    let series = app.tasks.runner.http_out(id, endpoint).await.ok_or_else(none)?;
-    Ok((StatusCode::OK, series).into_response())
+async fn get_task(app: AppState, Path(id): Path<String>, params: Params) -> ApiResult {
+    if let Some((id, endpoint)) = id.split_once('/') {
+        let series = app.tasks.runner.http_out(id, endpoint).await;
+        return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?));
+    }
+    let (options, replay) = (view_options(&params)?, params.get("replay-id"));
+    let mut task = app.tasks.show(&id, options).await.ok_or_else(no_task)?;
+    if !replay.is_empty() {
+        let name = id.clone();
+        let inspect = move |task: &engine::Task, now| {
+            (task.dot_running(&name, options.labels, now).into(), stats(&task.stats(now)))
+        };
+        (task["dot"], task["stats"]) = app.replays.inspect(replay, &id, inspect).await?;
+        task["executing"] = true.into();
+    }
+    Ok(ok(&task))
 }
 
-/// `PATCH /tasks/ID`
-pub(crate) async fn patch(
-    State(app): State<Arc<App>>,
-    Extension(right): Extension<HostRight>,
-    Path(id): Path<String>,
-    body: Bytes,
-) -> Reply {
-    let request: TaskRequest = read(&body)?;
-    check_keys(&body, &TaskRequest::KEYS)?;
-    let defines = request.defines();
-    let id = app.tasks.patch(&id, request, &right).await?;
-    shown(&app, &id, defines).await
+async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiResult {
+    let options = view_options(&params)?;
+    let template =
+        app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
+    Ok(ok(&app.tasks.template_json(&template, options)))
 }
 
-/// `DELETE /tasks/ID`
-pub(crate) async fn delete(State(app): State<Arc<App>>, Path(id): Path<String>) -> Reply {
+async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
+    let is_redefined = request.defines();
+    changed_task(&app, &app.tasks.patch(&id, request, &right).await?, is_redefined).await
+}
+
+async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
+    let template = app.tasks.patch_template(&id, request, &right).await?;
+    Ok(ok(&app.tasks.template_json(&template, ViewOptions::default())))
+}
+
+async fn delete_task(app: AppState, id: Path<String>) -> ApiResult {
     app.tasks.delete(&id).await?;
     Ok(no_content())
 }
 
-/// A path that ends where an id is due.
-pub(crate) async fn without_id() -> Response {
-    Refusal::bad("must specify task id on path").into_response()
+async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
+    app.tasks.delete_template(&id).await?;
+    Ok(no_content())
 }
 
-/// A task after a change, and what there is to say of it. InfluxDB is asked only if the definition is new.
-async fn shown(app: &App, id: &str, is_new: bool) -> Reply {
-    let none = || Refusal::missing("no task exists");
-    let task = app.tasks.show(id, Look::default()).await.ok_or_else(none)?;
-    Ok(with_notes(ok(&task), app.tasks.notes(id, is_new).await))
+/// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
+async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
+    let task = app.tasks.show(id, ViewOptions::default()).await.ok_or_else(no_task)?;
+    Ok(with_notes(ok(&task), app.tasks.notes(id, is_redefined).await))
 }
 
-/// Decodes a body.
-pub(crate) fn read<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
-    let body = without_mark(body);
-    // A struct could be read from a list, too.
-    if !body.trim_ascii_start().starts_with(b"{") {
-        return Err(Refusal::bad("invalid JSON"));
-    }
-    serde_json::from_slice(body).map_err(|error| {
-        let what = if error.is_data() { "request" } else { "JSON" };
-        Refusal::bad(format!("invalid {what}: {error}"))
-    })
+fn no_task() -> ApiError {
+    ApiError::missing("no task exists")
 }
 
-/// Refuses a definition with other keys than these: a slip in one would leave out what it says.
-pub(crate) fn check_keys(body: &[u8], known: &[&str]) -> Result<(), Refusal> {
-    let keys: Map<String, Value> = read(body)?;
-    unknown_key(keys.keys(), known).map_or(Ok(()), |wrong| Err(Refusal::bad(wrong)))
-}
-
-/// `script-format` and `dot-view`.
-pub(crate) fn look(query: &[(String, String)]) -> Result<Look, Refusal> {
-    let last =
-        |name: &str| query.iter().rev().find(|(k, _)| k == name).map_or("", |(_, v)| v.as_str());
-    let raw = match last("script-format") {
-        "" | "formatted" => false,
-        "raw" => true,
-        other => return Err(Refusal::bad(format!("invalid script-format parameter {other:?}"))),
+fn view_options(params: &Params) -> ApiResult<ViewOptions> {
+    let switch = |name, off, on| match params.get(name) {
+        value if value.is_empty() || value == off || value == on => Ok(value == on),
+        value => Err(ApiError::bad(format!("invalid {name} parameter {value:?}"))),
     };
-    let labels = match last("dot-view") {
-        "" | "attributes" => false,
-        "labels" => true,
-        other => return Err(Refusal::bad(format!("invalid dot-view parameter {other:?}"))),
-    };
-    Ok(Look { raw, labels })
+    let raw = switch("script-format", "formatted", "raw")?;
+    Ok(ViewOptions { raw, labels: switch("dot-view", "attributes", "labels")? })
 }

@@ -1,44 +1,43 @@
-//! `GET /debug/vars`: statistics in the original's form, read by Telegraf and Chronograf.
+//! `GET /debug/vars`: statistics in the original's format, read by Telegraf and Chronograf.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use axum::extract::State;
-use serde_json::json;
+use serde_json::{Map, Value as Json, json};
 
-use super::answer::{Reply, ok};
-use crate::app::App;
+use super::AppState;
+use super::response::{ApiResult, ok};
 use crate::clock;
-use crate::statistics::sets::sets;
-use crate::tasks::definition::Status;
+use crate::statistics::sets::collect;
+use crate::tasks::definition::TaskStatus;
 
-/// Everything, members sorted by name.
-pub(crate) async fn vars(State(app): State<Arc<App>>) -> Reply {
-    let sets = sets(&app).await?;
+pub(super) async fn vars(app: AppState) -> ApiResult {
+    let statistics = collect(&app).await?;
+    let keys = (1..).map(|n| uuid::Uuid::from_u64_pair(0, n).to_string());
+    let sets: Map<String, Json> = keys.zip(statistics.sets).collect();
     let tasks = app.tasks.tasks();
-    let enabled = tasks.iter().filter(|(task, _)| task.status == Status::Enabled).count();
+    let enabled = tasks.iter().filter(|(task, _)| task.status == TaskStatus::Enabled).count();
     let linked: usize = app.subscriptions.health().values().map(|h| h.linked).sum();
     let memory = memory();
     let vars = BTreeMap::from([
-        ("cluster_id", sets.cluster),
+        ("cluster_id", json!(statistics.cluster)),
         ("cmdline", json!(std::env::args().collect::<Vec<_>>())),
-        ("host", sets.host),
-        ("kapacitor", sets.all.into()),
+        ("host", json!(app.config.hostname)),
+        ("kapacitor", sets.into()),
         ("memstats", json!({"Alloc": memory, "HeapAlloc": memory, "Sys": memory, "NumGC": 0})),
         ("num_enabled_tasks", json!(enabled)),
         ("num_subscriptions", json!(linked)),
         ("num_tasks", json!(tasks.len())),
         ("platform", json!("OSS")),
         ("product", json!("kapacitor")),
-        ("server_id", sets.server),
+        ("server_id", json!(app.member_id)),
         ("uptime", json!(clock::elapsed().as_secs_f64())),
         ("version", json!(crate::VERSION)),
     ]);
     Ok(tokio::task::block_in_place(|| ok(&vars)))
 }
 
-/// Resident bytes of this process; 0 where the system does not tell.
-pub(crate) fn memory() -> u64 {
+/// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
+pub(super) fn memory() -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages: u64 = statm.split(' ').nth(1).and_then(|n| n.parse().ok()).unwrap_or(0);
     pages * rustix::param::page_size() as u64

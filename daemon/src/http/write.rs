@@ -1,163 +1,119 @@
-//! Line protocol in, points to the tasks: `POST /write` for those of this member, `POST /cluster/write` for those of all
-//! members. `/api/v2/write` takes the parameters of InfluxDB 2.
+//! Accepts line protocol: `POST /write` for the tasks of this member, `POST /cluster/write` for the
+//! tasks of all members. `/api/v2/write` accepts the parameters of InfluxDB 2.
 
 use std::io::Read as _;
 use std::sync::Arc;
 
 use axum::Extension;
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::Response;
+use model::Str;
 use model::line::Precision;
 use rpc::Write;
 use serde_json::json;
 
-use super::answer::{Refusal, compact, no_content};
-use super::frame::refused;
-use super::lists::query_of;
-use crate::app::App;
+use super::AppState;
+use super::frame::error_for;
+use super::request::Params;
+use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::auth::access::Caller;
 use crate::clock;
 use crate::ingest::Ingest;
 use crate::listener::BODY_LIMIT;
-use crate::listener::bodies::{Bodies, LINES, TOO_MUCH};
+use crate::listener::bodies::{Bodies, MAX_LINES, OVERLOADED};
 
-/// What lies below this path concerns all members.
-const CLUSTER: &str = "/cluster/";
-
-/// 204 when every line was taken; 400 names each bad line and nothing was taken.
-pub(crate) async fn write(
-    State(app): State<Arc<App>>,
-    Extension(caller): Extension<Caller>,
+/// Responds with 204 if all lines are valid. Otherwise it accepts none, and lists the invalid ones.
+pub(super) async fn write(
+    app: AppState,
+    caller: Extension<Caller>,
     uri: Uri,
     headers: HeaderMap,
-    body: Bytes,
-) -> Response {
-    match admit(&app, &caller, &uri, &headers, body).await {
-        Ok(()) => no_content(),
-        Err(Refusal { status, text }) => refused(&uri, status, &text),
-    }
-}
-
-/// `POST /cluster/query`: Telegraf creates its database before it writes. Here every database may be written to, and
-/// there is nothing else to ask for.
-pub(crate) async fn query(uri: Uri, form: String) -> Response {
-    let form: Vec<_> = format!("/?{form}").parse().as_ref().map(query_of).unwrap_or_default();
-    let asked = query_of(&uri).into_iter().chain(form).find(|(name, _)| name == "q");
-    let statement = asked.map_or_else(String::new, |(_, text)| text.trim().to_uppercase());
-    if !statement.starts_with("CREATE DATABASE ") {
-        let text = "a member keeps no points: send queries to InfluxDB";
-        return refused(&uri, StatusCode::BAD_REQUEST, text);
-    }
-    compact(&json!({"results": [{"statement_id": 0}]}))
-}
-
-async fn admit(
-    app: &App,
-    caller: &Caller,
-    uri: &Uri,
-    headers: &HeaderMap,
     lines: Bytes,
-) -> Result<(), Refusal> {
-    let Target { database, retention_policy, precision } = Target::of(uri)?;
-    if !database.is_empty() && !caller.may_write_to(&database) {
-        let user = caller.name();
-        let text = format!("{user:?} user is not authorized to write to database {database:?}");
-        return Err(Refusal::new(StatusCode::UNAUTHORIZED, text));
-    }
-    let write = Write {
-        database: database.into(),
-        retention_policy: retention_policy.into(),
-        precision,
-        time: clock::now(),
-        packed: headers.get(header::CONTENT_ENCODING).is_some_and(|v| v == "gzip"),
-        lines,
+) -> Response {
+    let accept = async {
+        let (database, retention_policy, precision) = target(&uri)?;
+        if !database.is_empty() && !caller.may_write_to(&database) {
+            let user = caller.name();
+            let text = format!("{user:?} user is not authorized to write to database {database:?}");
+            return Err(ApiError::new(StatusCode::UNAUTHORIZED, text));
+        }
+        let packed = headers.get(header::CONTENT_ENCODING).is_some_and(|v| v == "gzip");
+        let write =
+            Write { database, retention_policy, precision, time: clock::now(), packed, lines };
+        if !uri.path().starts_with("/cluster/") {
+            return take(&app.bodies, &app.ingest, write).await.map(drop);
+        }
+        let others = app.forwarder.others().await?;
+        // Each call to another member holds a copy of the body.
+        let copies = app.bodies.reserve(write.lines.len() * others.len());
+        let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
+        let points = take(&app.bodies, &app.ingest, write.clone()).await?;
+        app.forwarder.forward(others, write, points).await;
+        Ok(())
     };
-    if !uri.path().starts_with(CLUSTER) {
-        return take(&app.bodies, &app.ingest, write).await.map(drop);
-    }
-    let others = app.forwarder.others().await?;
-    // Each call has a copy of the body.
-    let Some(_copies) = app.bodies.hold(write.lines.len() * others.len()) else {
-        return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MUCH));
-    };
-    let points = take(&app.bodies, &app.ingest, write.clone()).await?;
-    app.forwarder.forward(others, write, points).await;
-    Ok(())
+    accept.await.map_or_else(|error| error_for(&uri, error), |()| no_content())
 }
 
-/// Gives the points of a write to the tasks of this member; how many they were.
-pub(crate) async fn take(
-    bodies: &Arc<Bodies>,
-    ingest: &Ingest,
-    write: Write,
-) -> Result<usize, Refusal> {
-    let Write { database, retention_policy, precision, time, packed, lines } = write;
-    let (lines, _share) = if packed {
-        let lines: Bytes = unpack(&lines)?.into();
-        let share = bodies.hold(lines.len());
-        let busy = || Refusal::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MUCH);
-        (lines, Some(share.ok_or_else(busy)?))
-    } else {
-        (lines, None)
-    };
-    let Some(_lines) = bodies.read(&lines).await else {
-        let text = format!("more than {LINES} lines; send less at once");
-        return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+/// `POST /cluster/query`: accepts the `CREATE DATABASE` that Telegraf sends before it writes, and
+/// does nothing. Other queries are rejected.
+pub(super) async fn query(Params(mut params): Params, form: String) -> ApiResult {
+    params.extend(format!("/?{form}").parse().iter().flat_map(|uri| Params::of(uri).0));
+    if !Params(params).get("q").trim().to_uppercase().starts_with("CREATE DATABASE ") {
+        return Err(ApiError::bad("a member stores no points: send queries to InfluxDB"));
+    }
+    Ok(compact(&json!({"results": [{"statement_id": 0}]})))
+}
+
+/// Passes the points of a write to the tasks of this member. Returns the number of points.
+pub(crate) async fn take(bodies: &Arc<Bodies>, ingest: &Ingest, write: Write) -> ApiResult<usize> {
+    let Write { database, retention_policy, precision, time, packed, mut lines } = write;
+    let mut _reserved = None;
+    if packed {
+        lines = decompress(&lines)?.into();
+        _reserved = Some(bodies.reserve(lines.len()).ok_or(ApiError::unavailable(OVERLOADED))?);
+    }
+    let Some(_permit) = bodies.admit_lines(&lines).await else {
+        let text = format!("more than {MAX_LINES} lines; send less at once");
+        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
     };
     if database.is_empty() {
-        let text = Ingest::check(&lines).err().map(|errors| errors.to_string());
-        return Err(Refusal::bad(text.unwrap_or_else(|| "database is required".to_owned())));
+        Ingest::check(&lines).map_err(ApiError::bad)?;
+        return Err(ApiError::bad("database is required"));
     }
-    let taken = ingest.write(&database, &retention_policy, precision, time, lines).await;
-    taken.map_err(|errors| Refusal::bad(errors.to_string()))
+    ingest.write(&database, &retention_policy, precision, time, lines).await.map_err(ApiError::bad)
 }
 
-/// Where points are to go, and the unit of their times.
-#[derive(Debug, PartialEq, Eq)]
-struct Target {
-    database: String,
-    retention_policy: String,
-    precision: Precision,
-}
-
-impl Target {
-    fn of(uri: &Uri) -> Result<Self, Refusal> {
-        let query = query_of(uri);
-        let get = |name| query.iter().find(|(k, _)| k == name).map_or("", |(_, v)| v.as_str());
-        let precision = get("precision");
-        let (database, retention_policy, precision) = if uri.path().ends_with("/api/v2/write") {
-            let (database, policy) = get("bucket").split_once('/').unwrap_or((get("bucket"), ""));
-            let precision = match precision {
-                "" | "ns" => Precision::Nanos,
-                "us" => Precision::Micros,
-                "ms" => Precision::Millis,
-                "s" => Precision::Seconds,
-                _ => return Err(Refusal::bad("invalid precision: it is one of ns, us, ms, s")),
-            };
-            (database, policy, precision)
-        } else {
-            (get("db"), get("rp"), Precision::from_param(precision))
-        };
-        let (database, retention_policy) = (database.to_owned(), retention_policy.to_owned());
-        Ok(Self { database, retention_policy, precision })
+/// Returns the database, retention policy and time precision of a write.
+fn target(uri: &Uri) -> ApiResult<(Str, Str, Precision)> {
+    let params = Params::of(uri);
+    let (bucket, precision) = (params.get("bucket"), params.get("precision"));
+    if !uri.path().ends_with("/api/v2/write") {
+        let precision = Precision::from_param(precision);
+        return Ok((params.get("db").into(), params.get("rp").into(), precision));
     }
+    let (database, policy) = bucket.split_once('/').unwrap_or((bucket, ""));
+    let precision = match precision {
+        "" | "ns" => Precision::Nanos,
+        "us" => Precision::Micros,
+        "ms" => Precision::Millis,
+        "s" => Precision::Seconds,
+        _ => return Err(ApiError::bad("invalid precision: expected ns, us, ms or s")),
+    };
+    Ok((database.into(), policy.into(), precision))
 }
 
-/// Unpacks gzip up to the limit of bodies; a small body may hold a large one.
-fn unpack(body: &[u8]) -> Result<Vec<u8>, Refusal> {
-    let mut unpacked = Vec::with_capacity(body.len().saturating_mul(4).min(BODY_LIMIT));
-    flate2::read::MultiGzDecoder::new(body)
-        .take(BODY_LIMIT as u64 + 1)
-        .read_to_end(&mut unpacked)
-        .map_err(|e| Refusal::bad(format!("gzip: {e}")))?;
-    if unpacked.len() > BODY_LIMIT {
+/// Decompresses gzip up to the body limit, because a small body can expand enormously.
+fn decompress(body: &[u8]) -> ApiResult<Vec<u8>> {
+    let mut lines = Vec::with_capacity(body.len().saturating_mul(4).min(BODY_LIMIT));
+    let mut decoder = flate2::read::MultiGzDecoder::new(body).take(BODY_LIMIT as u64 + 1);
+    decoder.read_to_end(&mut lines).map_err(|e| ApiError::bad(format!("gzip: {e}")))?;
+    if lines.len() > BODY_LIMIT {
         let text =
             format!("the unpacked body is larger than {BODY_LIMIT} bytes; send less at once");
-        return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
-    Ok(unpacked)
+    Ok(lines)
 }
 
 #[cfg(test)]
@@ -180,12 +136,9 @@ mod tests {
             ("/cluster/api/v2/write?db=d", Some(("", "", Nanos))),
             ("/cluster/api/v2/write?bucket=d&precision=m", None),
         ] {
-            let target = Target::of(&uri.parse().expect("a URI")).ok();
-            let expect = expect.map(|(database, policy, precision)| Target {
-                database: database.to_owned(),
-                retention_policy: policy.to_owned(),
-                precision,
-            });
+            let target = target(&uri.parse().expect("a URI")).ok();
+            let expect = expect
+                .map(|(database, policy, precision)| (database.into(), policy.into(), precision));
             assert_eq!(target, expect, "{uri}");
         }
     }

@@ -1,39 +1,37 @@
-//! What the bodies of requests may take of memory together, and how long one may stand still.
+//! Limits the memory that all request bodies use together, and the time that a body may stall.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::BoxError;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use connect::response::json_memory;
-use hyper::body::{Body as _, Frame, SizeHint};
+use futures::{TryStreamExt as _, stream};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{Instant, Sleep, sleep};
 
-/// Bytes of all bodies that were read and whose requests are not answered yet.
-const TOGETHER: usize = 256 << 20;
+/// Maximum bytes in the bodies of all requests in flight.
+const MAX_BYTES: usize = 256 << 20;
 
-/// Lines of points that all writes together may have read and not yet given to tasks. The shortest line becomes
-/// a point of 200 bytes. InfluxDB forwards fewer at once: it takes 25 MB, and adds a time to each line.
-pub(crate) const LINES: usize = 1_000_000;
+/// Maximum lines that all writes together have parsed and not yet passed to tasks. The shortest
+/// line becomes a point of 200 bytes. InfluxDB sends fewer: at most 25 MB, with a time in each line.
+pub(crate) const MAX_LINES: usize = 1_000_000;
 
-/// The answer to a request that finds no room.
-pub(crate) const TOO_MUCH: &str = "too much is being written at once; try again soon";
+/// The error for a request that exceeds the shared limit.
+pub(crate) const OVERLOADED: &str = "too much is being written at once; try again soon";
 
-/// How long a client may send nothing in the middle of a body.
-const STILL: Duration = Duration::from_secs(30);
+/// Time that a client may pause in the middle of a body.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The bodies of one listener.
+/// The memory budget of request bodies.
 #[derive(Debug)]
 pub(crate) struct Bodies {
-    together: usize,
-    still: Duration,
+    max_bytes: usize,
+    stall_timeout: Duration,
     held: AtomicUsize,
     refused: AtomicU64,
     lines: Semaphore,
@@ -41,28 +39,26 @@ pub(crate) struct Bodies {
 
 impl Default for Bodies {
     fn default() -> Self {
-        let (held, refused) = (AtomicUsize::new(0), AtomicU64::new(0));
-        Self { together: TOGETHER, still: STILL, held, refused, lines: Semaphore::new(LINES) }
+        let (held, refused, lines) = (0.into(), 0.into(), Semaphore::new(MAX_LINES));
+        Self { max_bytes: MAX_BYTES, stall_timeout: STALL_TIMEOUT, held, refused, lines }
     }
 }
 
 impl Bodies {
-    /// Requests that were refused because all bodies together were too large, or one had too many lines.
+    /// Counts the requests that were refused because of [`MAX_BYTES`] or [`MAX_LINES`].
     pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// Room for so many bytes that are made of a body; `None`: there is too little.
-    pub(crate) fn hold(self: &Arc<Self>, made: usize) -> Option<Share> {
-        let (bytes, over) = (AtomicUsize::new(0), AtomicBool::new(false));
-        let share = Share { bodies: self.clone(), bytes, over };
-        share.take(made).then_some(share)
+    /// Reserves memory for data derived from a body. Returns `None` if too little is free.
+    pub(crate) fn reserve(self: &Arc<Self>, bytes: usize) -> Option<Reservation> {
+        Some(Reservation::new(self.clone())).filter(|reservation| reservation.grow(bytes))
     }
 
-    /// Waits until the lines of a write may be read; `None`: they are too many for one write.
-    pub(crate) async fn read(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
+    /// Waits until the lines of a write may be parsed. Returns `None` if it has too many.
+    pub(crate) async fn admit_lines(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
         let lines = model::line::most_lines(body);
-        if lines > LINES {
+        if lines > MAX_LINES {
             self.refused.fetch_add(1, Ordering::Relaxed);
             return None;
         }
@@ -70,112 +66,70 @@ impl Bodies {
     }
 }
 
-/// What one request holds until it is answered.
-pub(crate) struct Share {
+/// The part of the budget that one request holds.
+pub(crate) struct Reservation {
     bodies: Arc<Bodies>,
     bytes: AtomicUsize,
-    over: AtomicBool,
+    exceeded: AtomicBool,
 }
 
-impl Share {
-    /// Whether there is room for so many bytes more.
-    fn take(&self, bytes: usize) -> bool {
+impl Reservation {
+    fn new(bodies: Arc<Bodies>) -> Self {
+        Self { bodies, bytes: 0.into(), exceeded: false.into() }
+    }
+
+    /// Adds bytes. Returns false if that exceeds the budget.
+    fn grow(&self, bytes: usize) -> bool {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let held = self.bodies.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let over = held > self.bodies.together;
-        if over && !self.over.swap(true, Ordering::Relaxed) {
+        let fits = held <= self.bodies.max_bytes;
+        if !fits && !self.exceeded.swap(true, Ordering::Relaxed) {
             self.bodies.refused.fetch_add(1, Ordering::Relaxed);
         }
-        !over
+        fits
     }
 }
 
-impl Drop for Share {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.bodies.held.fetch_sub(*self.bytes.get_mut(), Ordering::Relaxed);
     }
 }
 
-/// Measures the body while it is read.
-pub(crate) async fn measure(
-    State(bodies): State<Arc<Bodies>>,
-    request: Request,
-    next: Next,
-) -> Response {
+/// Middleware that charges a body to the budget while the handler reads it.
+pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: Next) -> Response {
     if request.body().is_end_stream() {
         return next.run(request).await;
     }
-    let still = bodies.still;
-    let together = bodies.together;
-    let (bytes, over) = (AtomicUsize::new(0), AtomicBool::new(false));
-    let share = Arc::new(Share { bodies, bytes, over });
-    // Lines of points have a limit of their own.
-    let weigh: fn(&[u8]) -> usize =
-        if request.uri().path().ends_with("/write") { <[u8]>::len } else { json_memory };
-    let measured = request.map(|body| {
-        let (share, timer) = (share.clone(), Box::pin(sleep(still)));
-        Body::new(Measured { body, share, weigh, still, timer })
+    let held = Arc::new(Reservation::new(bodies.0.clone()));
+    // JSON counts by its parsed size. Parsed points are limited by `MAX_LINES`.
+    let is_json = !request.uri().path().ends_with("/write");
+    let request = request.map(|body| {
+        let state = (body.into_data_stream(), held.clone());
+        Body::from_stream(stream::try_unfold(state, move |(mut chunks, held)| async move {
+            let chunk = tokio::time::timeout(held.bodies.stall_timeout, chunks.try_next()).await;
+            let Some(chunk) = chunk.map_err(|_| "the body has stalled")?? else { return Ok(None) };
+            let fits = held.grow(if is_json { json_memory(&chunk) } else { chunk.len() });
+            if fits { Ok(Some((chunk, (chunks, held)))) } else { Err(BoxError::from(OVERLOADED)) }
+        }))
     });
-    let response = next.run(measured).await;
-    if share.over.load(Ordering::Relaxed) {
-        if share.bytes.load(Ordering::Relaxed) > together {
-            let text = "the body has too many values; send less at once";
-            return (StatusCode::PAYLOAD_TOO_LARGE, text).into_response();
-        }
-        return (StatusCode::SERVICE_UNAVAILABLE, TOO_MUCH).into_response();
-    }
-    response
-}
-
-struct Measured {
-    body: Body,
-    share: Arc<Share>,
-    weigh: fn(&[u8]) -> usize,
-    still: Duration,
-    timer: Pin<Box<Sleep>>,
-}
-
-impl hyper::body::Body for Measured {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(context);
-        match polled {
-            Poll::Ready(Some(Ok(frame))) => {
-                let until = Instant::now() + self.still;
-                self.timer.as_mut().reset(until);
-                let weight = frame.data_ref().map_or(0, |data| (self.weigh)(data));
-                if self.share.take(weight) {
-                    Poll::Ready(Some(Ok(frame)))
-                } else {
-                    Poll::Ready(Some(Err(axum::Error::new("too many bodies at once"))))
-                }
-            }
-            Poll::Pending if self.timer.as_mut().poll(context).is_ready() => {
-                Poll::Ready(Some(Err(axum::Error::new("the body stands still"))))
-            }
-            polled => polled,
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+    let response = next.run(request).await;
+    if held.bytes.load(Ordering::Relaxed) > bodies.max_bytes {
+        let text = "the body has too many values; send less at once";
+        (StatusCode::PAYLOAD_TOO_LARGE, text).into_response()
+    } else if held.exceeded.load(Ordering::Relaxed) {
+        (StatusCode::SERVICE_UNAVAILABLE, OVERLOADED).into_response()
+    } else {
+        response
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::task::Waker;
+    use std::task::{Context, Waker};
 
     use axum::Router;
+    use axum::body::Bytes;
     use axum::middleware::from_fn_with_state;
     use axum::routing::post;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -207,8 +161,8 @@ mod tests {
 
     #[tokio::test]
     async fn bodies_share_a_limit_and_one_that_stands_still_gives_its_part_back() {
-        let still = Duration::from_millis(400);
-        let bodies = Arc::new(Bodies { together: 25, still, ..Bodies::default() });
+        let stall_timeout = Duration::from_millis(400);
+        let bodies = Arc::new(Bodies { max_bytes: 25, stall_timeout, ..Bodies::default() });
         let count = |body: Bytes| async move { body.len().to_string() };
         let router = Router::new()
             .route("/write", post(count))
@@ -231,13 +185,13 @@ mod tests {
         let taken = answer(begin(at, "12345").await, "67890").await;
         assert!(taken.starts_with("HTTP/1.1 200") && taken.ends_with("10"), "{taken}");
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
-        // What a small body becomes counts, too.
+        // The parsed size of a small body counts, too.
         let values = answer(begin_at("/tasks", at, "[0,0,0,0]\\n").await, "").await;
         assert!(
             values.starts_with("HTTP/1.1 413") && values.contains("too many values"),
             "{values}"
         );
-        assert!(bodies.hold(26).is_none());
+        assert!(bodies.reserve(26).is_none());
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
         served.abort();
     }
@@ -245,11 +199,13 @@ mod tests {
     #[tokio::test]
     async fn writes_share_the_lines_that_are_read_at_a_time() {
         let bodies = Bodies::default();
-        assert!(bodies.read(&vec![b'\n'; LINES]).await.is_none());
+        assert!(bodies.admit_lines(&vec![b'\n'; MAX_LINES]).await.is_none());
         assert_eq!(bodies.refused(), 1);
-        let most =
-            bodies.read(&vec![b'\n'; LINES - 1]).await.expect("as many as one write may have");
-        let mut next = std::pin::pin!(bodies.read(b"m f=1"));
+        let most = bodies
+            .admit_lines(&vec![b'\n'; MAX_LINES - 1])
+            .await
+            .expect("as many as one write may have");
+        let mut next = std::pin::pin!(bodies.admit_lines(b"m f=1"));
         assert!(next.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
         drop(most);
         assert!(next.await.is_some());

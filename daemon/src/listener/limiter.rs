@@ -1,151 +1,115 @@
-//! Limits the connections of one port, so that one client cannot keep others out.
+//! Limits the connections of one port, so that one client cannot lock others out.
 //!
-//! One address has half of the places at most. If none is free, a new connection replaces the one that has been
-//! idle longest: one of its own address if that has its share. A connection whose request is being answered
-//! keeps its place.
+//! One address gets at most half of the permits. If none is free, a new connection replaces the one
+//! that has been idle longest: one from the same address, if that address has its half. A connection
+//! with a request in flight is never replaced.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::ClosedConnections;
 use crate::clock;
 
-/// The places of one port.
 pub(crate) struct ConnectionLimiter {
     limit: usize,
-    taken: Mutex<Taken>,
-    /// Somebody has gone.
+    open: Mutex<Vec<(IpAddr, Arc<Activity>)>>,
     freed: Notify,
     ended: Arc<ClosedConnections>,
 }
 
 #[derive(Default)]
-struct Taken {
-    by_number: BTreeMap<u64, (IpAddr, Arc<Activity>)>,
-    next: u64,
-}
-
-/// What a connection does.
-#[derive(Default)]
-pub(crate) struct Activity {
+struct Activity {
     requests: AtomicUsize,
-    /// When it was opened or last answered, in nanoseconds of the process's clock.
+    /// Time of the last response, or of the connect, in nanoseconds since the process started.
     last: AtomicU64,
-    lost: Notify,
+    evicted: Notify,
 }
 
-/// The place of one connection, until it is dropped.
+/// Permits one connection until it is dropped.
 pub(crate) struct Permit {
-    places: Arc<ConnectionLimiter>,
-    number: u64,
+    limiter: Arc<ConnectionLimiter>,
     activity: Arc<Activity>,
 }
 
-/// A request that is being answered.
-pub(crate) struct Request(Arc<Activity>);
+/// Marks a connection as busy until it is dropped.
+pub(super) struct RequestInFlight(Arc<Activity>);
 
 impl ConnectionLimiter {
     pub(crate) fn new(limit: usize, ended: Arc<ClosedConnections>) -> Arc<Self> {
-        Arc::new(Self { limit, taken: Mutex::default(), freed: Notify::new(), ended })
+        Arc::new(Self { limit, open: Mutex::default(), freed: Notify::new(), ended })
     }
 
-    /// A place for a connection from there; waits while every one is busy. `None`: its address has its share, and
-    /// all of that is busy.
+    /// Gets a permit, and waits while all connections are busy. Returns `None` if the address has
+    /// its half and all of those connections are busy.
     pub(crate) async fn take(self: &Arc<Self>, from: IpAddr) -> Option<Permit> {
         let from = network(from);
-        loop {
+        let mut open = loop {
             {
-                let mut taken = self.taken();
-                let own = taken.by_number.values().filter(|(other, _)| *other == from).count();
-                let has_share = own >= self.limit.div_ceil(2);
-                if !has_share && taken.by_number.len() < self.limit {
-                    return Some(self.enter(&mut taken, from));
+                let mut open = self.open.lock();
+                let own = open.iter().filter(|(address, _)| *address == from).count();
+                let has_half = own >= self.limit.div_ceil(2);
+                if !has_half && open.len() < self.limit {
+                    break open;
                 }
-                let idle = taken.idle(|other| !has_share || other == from);
-                if has_share || idle.is_some() {
-                    self.ended.evicted.fetch_add(1, Ordering::Relaxed);
-                    let (_, activity) = taken.by_number.remove(&idle?)?;
-                    activity.lost.notify_one();
-                    return Some(self.enter(&mut taken, from));
+                let idle = (0..open.len())
+                    .filter(|&n| !has_half || open[n].0 == from)
+                    .filter(|&n| open[n].1.requests.load(Relaxed) == 0)
+                    .min_by_key(|&n| open[n].1.last.load(Relaxed));
+                if has_half || idle.is_some() {
+                    self.ended.evicted.fetch_add(1, Relaxed);
+                    open.remove(idle?).1.evicted.notify_one();
+                    break open;
                 }
             }
             self.freed.notified().await;
-        }
+        };
+        let activity = Arc::new(Activity { last: now().into(), ..Activity::default() });
+        open.push((from, activity.clone()));
+        Some(Permit { limiter: self.clone(), activity })
     }
 
-    /// Returns when all have gone.
-    pub(crate) async fn empty(&self) {
-        while !self.taken().by_number.is_empty() {
+    pub(super) async fn until_empty(&self) {
+        while !self.open.lock().is_empty() {
             self.freed.notified().await;
         }
-    }
-
-    fn enter(self: &Arc<Self>, taken: &mut Taken, from: IpAddr) -> Permit {
-        let (number, activity) = (taken.next, Arc::<Activity>::default());
-        activity.note();
-        taken.next += 1;
-        taken.by_number.insert(number, (from, activity.clone()));
-        Permit { places: self.clone(), number, activity }
-    }
-
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Taken {
-    /// The connection of these addresses that has asked for nothing for longest.
-    fn idle(&self, is_meant: impl Fn(IpAddr) -> bool) -> Option<u64> {
-        self.by_number
-            .iter()
-            .filter(|(_, (from, of))| is_meant(*from) && of.requests.load(Ordering::Relaxed) == 0)
-            .min_by_key(|(_, (_, of))| of.last.load(Ordering::Relaxed))
-            .map(|(number, _)| *number)
     }
 }
 
 impl Permit {
-    pub(crate) fn activity(&self) -> &Arc<Activity> {
-        &self.activity
+    pub(super) fn begin_request(&self) -> RequestInFlight {
+        self.activity.requests.fetch_add(1, Relaxed);
+        RequestInFlight(self.activity.clone())
     }
 
-    /// Returns when another connection has got the place: this one must end.
+    /// Completes when another connection has replaced this one, which must then close.
     pub(crate) async fn lost(&self) {
-        self.activity.lost.notified().await;
+        self.activity.evicted.notified().await;
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.places.taken().by_number.remove(&self.number);
-        self.places.freed.notify_one();
+        self.limiter.open.lock().retain(|(_, activity)| !Arc::ptr_eq(activity, &self.activity));
+        self.limiter.freed.notify_one();
     }
 }
 
-impl Activity {
-    /// A request has come; it is answered when that is dropped.
-    pub(crate) fn request(self: &Arc<Self>) -> Request {
-        self.requests.fetch_add(1, Ordering::Relaxed);
-        Request(self.clone())
-    }
-
-    fn note(&self) {
-        self.last.store(clock::elapsed().as_nanos() as u64, Ordering::Relaxed);
-    }
-}
-
-impl Drop for Request {
+impl Drop for RequestInFlight {
     fn drop(&mut self) {
-        self.0.note();
-        self.0.requests.fetch_sub(1, Ordering::Relaxed);
+        self.0.last.store(now(), Relaxed);
+        self.0.requests.fetch_sub(1, Relaxed);
     }
 }
 
-/// Whom an address belongs to: of IPv6 everybody has a network of his own.
+fn now() -> u64 {
+    clock::elapsed().as_nanos() as u64
+}
+
+/// Identifies a client: by its IPv4 address, or by its IPv6 /64, because one client has a whole /64.
 pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
@@ -169,33 +133,33 @@ mod tests {
     async fn who_comes_gets_the_place_of_the_connection_that_is_idle_longest() {
         let [one, two, other]: [IpAddr; 3] =
             ["10.0.0.1", "10.0.0.2", "fd00::1"].map(|ip| ip.parse().expect("an address"));
-        let places = ConnectionLimiter::new(4, Arc::default());
-        let first = places.take(one).await.expect("free");
-        let request = first.activity().request();
-        let second = places.take(one).await.expect("free");
-        let third = places.take(two).await.expect("free");
-        let fourth = places.take(one).await.expect("that of its own that is idle");
+        let limiter = ConnectionLimiter::new(4, Arc::default());
+        let first = limiter.take(one).await.expect("free");
+        let request = first.begin_request();
+        let second = limiter.take(one).await.expect("free");
+        let third = limiter.take(two).await.expect("free");
+        let fourth = limiter.take(one).await.expect("replaces an idle one of the same address");
         assert!(is_lost(&second).await && !is_lost(&first).await && !is_lost(&third).await);
-        let also_busy = fourth.activity().request();
-        assert!(places.take(one).await.is_none(), "its share is busy");
-        let fifth = places.take(two).await.expect("free");
+        let also_busy = fourth.begin_request();
+        assert!(limiter.take(one).await.is_none(), "its share is busy");
+        let fifth = limiter.take(two).await.expect("free");
         drop(request);
-        let sixth = places.take(other).await.expect("the idlest of all");
+        let sixth = limiter.take(other).await.expect("the idlest of all");
         assert!(is_lost(&third).await, "it was opened before the first was answered");
-        let _seventh = places.take("fd00::2".parse().expect("one")).await.expect("of all");
+        let _seventh = limiter.take("fd00::2".parse().expect("one")).await.expect("of all");
         assert!(is_lost(&fifth).await && !is_lost(&first).await && !is_lost(&sixth).await);
-        assert_eq!(places.ended.evicted.load(Ordering::Relaxed), 4);
+        assert_eq!(limiter.ended.evicted.load(Relaxed), 4);
         drop(also_busy);
     }
 
     #[tokio::test]
     async fn while_all_are_busy_a_newcomer_waits() {
-        let places = ConnectionLimiter::new(2, Arc::default());
+        let limiter = ConnectionLimiter::new(2, Arc::default());
         let addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|ip| ip.parse().expect("one"));
-        let first = places.take(addresses[0]).await.expect("free");
-        let second = places.take(addresses[1]).await.expect("free");
-        let _busy = [first.activity().request(), second.activity().request()];
-        let newcomer = places.take(addresses[2]);
+        let first = limiter.take(addresses[0]).await.expect("free");
+        let second = limiter.take(addresses[1]).await.expect("free");
+        let _busy = [first.begin_request(), second.begin_request()];
+        let newcomer = limiter.take(addresses[2]);
         tokio::pin!(newcomer);
         tokio::select! {
             biased;

@@ -1,6 +1,5 @@
 //! The limits of a listener, each reached over a real socket.
 
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -12,19 +11,19 @@ use super::*;
 /// Longest time anything here may take.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-fn limits() -> Limits {
-    Limits {
+fn limits() -> ListenerLimits {
+    ListenerLimits {
         connections: 4,
         header_time: Duration::from_millis(300),
         idle_time: Duration::from_millis(1500),
         header_bytes: 16 << 10,
-        deaf_time: Duration::from_millis(500),
-        ..Limits::default()
+        write_time: Duration::from_millis(500),
+        ..ListenerLimits::default()
     }
 }
 
 /// How many connections ended for their headers, and for silence, once there are so many.
-async fn ended(limits: &Limits, wanted: [u64; 2]) {
+async fn ended(limits: &ListenerLimits, wanted: [u64; 2]) {
     let counts =
         || [&limits.ended.headers, &limits.ended.timed_out].map(|n| n.load(Ordering::Relaxed));
     let all = async {
@@ -32,12 +31,12 @@ async fn ended(limits: &Limits, wanted: [u64; 2]) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    let waited = tokio::time::timeout(TIMEOUT, all).await;
+    let waited = timeout(TIMEOUT, all).await;
     assert!(waited.is_ok(), "{:?}, not {wanted:?}", counts());
 }
 
-/// The request of the one test that asks for `/told` is being answered.
-static TOLD: tokio::sync::Notify = tokio::sync::Notify::const_new();
+/// Signals that the handler of `/started` is running.
+static STARTED: tokio::sync::Notify = tokio::sync::Notify::const_new();
 
 /// A listener with these limits; the sender stops it.
 async fn listen() -> (SocketAddr, watch::Sender<bool>, tokio::task::JoinHandle<()>) {
@@ -45,7 +44,7 @@ async fn listen() -> (SocketAddr, watch::Sender<bool>, tokio::task::JoinHandle<(
 }
 
 async fn listen_with(
-    limits: Limits,
+    limits: ListenerLimits,
 ) -> (SocketAddr, watch::Sender<bool>, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();
@@ -54,8 +53,8 @@ async fn listen_with(
         tokio::time::sleep(Duration::from_millis(500)).await;
         "done"
     };
-    let told = move || async move {
-        TOLD.notify_one();
+    let started = move || async move {
+        STARTED.notify_one();
         slow().await
     };
     let router = Router::new()
@@ -69,8 +68,8 @@ async fn listen_with(
                 axum::body::Body::new(Slow(0, now))
             }),
         )
-        .route("/told", get(told));
-    let refused = Arc::new(Refused::new("http"));
+        .route("/started", get(started));
+    let refused = Arc::new(Rejections::new("http"));
     let served = tokio::spawn(serve(listener, router, limits, None, refused, stops, TIMEOUT));
     (at, stop, served)
 }
@@ -84,7 +83,7 @@ async fn send(to: SocketAddr, bytes: &[u8]) -> TcpStream {
 /// Everything until the other side closes.
 async fn rest(mut stream: TcpStream) -> String {
     let mut bytes = Vec::new();
-    let _ = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut bytes)).await.expect("closed");
+    let _ = timeout(TIMEOUT, stream.read_to_end(&mut bytes)).await.expect("closed");
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -127,12 +126,12 @@ async fn connection_is_kept_between_requests_and_ended_when_nobody_says_anything
     ended(&limits, [0, 2]).await;
 }
 
-/// An answer of ten bytes, which takes longer than anybody may be silent.
+/// A response of ten bytes that takes longer than the idle timeout.
 struct Slow(u32, Pin<Box<tokio::time::Sleep>>);
 
 impl hyper::body::Body for Slow {
     type Data = hyper::body::Bytes;
-    type Error = std::io::Error;
+    type Error = io::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
@@ -148,7 +147,7 @@ impl hyper::body::Body for Slow {
 }
 
 #[tokio::test]
-async fn whoever_is_told_something_has_no_need_to_speak() {
+async fn a_streamed_response_keeps_a_silent_client_connected() {
     let limits = limits();
     let (at, _stop, _) = listen_with(limits.clone()).await;
     let heard = rest(send(at, &ask("/drips")).await).await;
@@ -166,9 +165,9 @@ async fn who_asks_and_never_reads_gives_the_place_back() {
 
 #[tokio::test]
 async fn silent_connections_keep_nobody_out() {
-    // Nobody is ended for his silence within the test.
+    // No idle timeout expires during the test.
     let long = Duration::from_hours(1);
-    let limits = Limits { connections: 8, header_time: long, idle_time: long, ..limits() };
+    let limits = ListenerLimits { connections: 8, header_time: long, idle_time: long, ..limits() };
     let (at, _stop, _) = listen_with(limits.clone()).await;
     let mut silent = Vec::new();
     for host in 2..6 {
@@ -182,7 +181,7 @@ async fn silent_connections_keep_nobody_out() {
     for _ in 0..2 {
         assert!(rest(send(at, &ask("/")).await).await.ends_with("here"));
     }
-    assert!(rest(slow).await.ends_with("done"), "who is being answered stays");
+    assert!(rest(slow).await.ends_with("done"), "a busy connection is not evicted");
     assert!(limits.ended.evicted.load(Ordering::Relaxed) > 12);
 }
 
@@ -201,12 +200,12 @@ async fn headers_over_the_limit_are_refused() {
 #[tokio::test]
 async fn a_stop_lets_requests_end_and_takes_no_new_ones() {
     let (at, stop, served) = listen().await;
-    let slow = send(at, &ask("/told")).await;
+    let slow = send(at, &ask("/started")).await;
     let idle = send(at, b"").await;
-    TOLD.notified().await;
+    STARTED.notified().await;
     stop.send(true).unwrap();
     assert!(rest(slow).await.ends_with("done"));
     assert_eq!(rest(idle).await, "");
-    tokio::time::timeout(TIMEOUT, served).await.expect("ended").unwrap();
-    assert!(TcpStream::connect(at).await.is_err(), "nobody listens");
+    timeout(TIMEOUT, served).await.expect("ended").unwrap();
+    assert!(TcpStream::connect(at).await.is_err(), "the port is closed");
 }

@@ -1,6 +1,7 @@
-//! Timeouts of connections: until the first byte, for the headers of a request, and while neither side sends
-//! anything. A client that sends every ten seconds may keep its connection between two requests: one that is closed
-//! just as the next request comes loses it.
+//! Timeouts of a connection: for the first byte, for the headers of a request, and for idleness.
+//!
+//! hyper's header timeout also runs between requests. That would close the connection of a client
+//! that writes every ten seconds just as its next request arrives, so ours starts at the first byte.
 
 use std::io;
 use std::pin::Pin;
@@ -11,114 +12,85 @@ use std::time::{Duration, Instant};
 
 use hyper::rt::{Sleep, Timer};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::sleep;
 
-use super::Limits;
+use super::ListenerLimits;
 
-/// A stream with an idle timeout, which counts its reads.
+/// A stream with an idle timeout. It counts its reads for the [`HeaderTimer`].
 pub(super) struct TimedStream<S> {
     stream: S,
-    reads: Reads,
-    limits: Limits,
+    reads: Arc<AtomicU64>,
+    limits: ListenerLimits,
     idle: Pin<Box<tokio::time::Sleep>>,
 }
 
-/// How often a stream has brought something.
-#[derive(Clone, Default)]
-pub(super) struct Reads(Arc<AtomicU64>);
-
 impl<S> TimedStream<S> {
-    pub(super) fn new(stream: S, limits: &Limits) -> Self {
-        let idle = Box::pin(tokio::time::sleep(limits.header_time));
-        Self { stream, reads: Reads::default(), limits: limits.clone(), idle }
-    }
-
-    /// Writing resets the idle timeout, too: an answer such as that of the log may go on for days.
-    fn note(&mut self, written: &Poll<io::Result<usize>>) {
-        if written.is_ready() {
-            self.idle.as_mut().reset(tokio::time::Instant::now() + self.limits.idle_time);
-        }
+    pub(super) fn new(stream: S, limits: &ListenerLimits) -> Self {
+        let idle = Box::pin(sleep(limits.header_time));
+        Self { stream, reads: Arc::default(), limits: limits.clone(), idle }
     }
 
     pub(super) fn header_timer(&self) -> HeaderTimer {
         HeaderTimer { reads: self.reads.clone(), is_used: AtomicBool::new(false) }
     }
+
+    fn reset_idle(&mut self) {
+        self.idle.as_mut().reset(tokio::time::Instant::now() + self.limits.idle_time);
+    }
 }
 
+type PollIo<T> = Poll<io::Result<T>>;
+
 impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        let read = Pin::new(&mut this.stream).poll_read(cx, buffer);
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context, buffer: &mut ReadBuf) -> PollIo<()> {
+        let read = Pin::new(&mut self.stream).poll_read(cx, buffer);
         if read.is_ready() {
-            this.reads.0.fetch_add(1, Ordering::Relaxed);
-            this.idle.as_mut().reset(tokio::time::Instant::now() + this.limits.idle_time);
+            self.reads.fetch_add(1, Ordering::Relaxed);
+            self.reset_idle();
             return read;
         }
-        ready!(this.idle.as_mut().poll(cx));
-        this.limits.ended.timed_out.fetch_add(1, Ordering::Relaxed);
+        ready!(self.idle.as_mut().poll(cx));
+        self.limits.ended.timed_out.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        let written = Pin::new(&mut this.stream).poll_write(cx, bytes);
-        this.note(&written);
-        written
+    /// Writing also resets the idle timeout: a response such as `/logs` can last for days.
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context, bytes: &[u8]) -> PollIo<usize> {
+        let written = ready!(Pin::new(&mut self.stream).poll_write(cx, bytes));
+        self.reset_idle();
+        Poll::Ready(written)
     }
 
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_flush(cx)
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context) -> PollIo<()> {
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_shutdown(cx)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        let written = Pin::new(&mut this.stream).poll_write_vectored(cx, bytes);
-        this.note(&written);
-        written
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context) -> PollIo<()> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 
-/// Times headers. hyper asks for a sleep as soon as it waits for a request; this one begins with the first byte.
+/// A timer for hyper whose sleeps start at the next read.
 pub(super) struct HeaderTimer {
-    reads: Reads,
+    reads: Arc<AtomicU64>,
     is_used: AtomicBool,
 }
 
 struct FromFirstByte {
-    reads: Reads,
-    before: u64,
+    reads: Arc<AtomicU64>,
+    reads_before: u64,
     time: Duration,
     sleep: Option<Pin<Box<tokio::time::Sleep>>>,
 }
 
 impl Timer for HeaderTimer {
     fn sleep(&self, time: Duration) -> Pin<Box<dyn Sleep>> {
-        let reads = self.reads.clone();
-        // The first bytes of all were read before, to see which HTTP it is.
+        // The first request has already begun: hyper read it to detect the HTTP version.
         let is_first = !self.is_used.swap(true, Ordering::Relaxed);
-        let before = if is_first { 0 } else { reads.0.load(Ordering::Relaxed) };
-        Box::pin(FromFirstByte { reads, before, time, sleep: None })
+        let reads_before = if is_first { 0 } else { self.reads.load(Ordering::Relaxed) };
+        Box::pin(FromFirstByte { reads: self.reads.clone(), reads_before, time, sleep: None })
     }
 
     fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn Sleep>> {
@@ -131,14 +103,12 @@ impl Sleep for FromFirstByte {}
 impl Future for FromFirstByte {
     type Output = ();
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if self.sleep.is_none() {
-            if self.reads.0.load(Ordering::Relaxed) == self.before {
-                // Whatever is read wakes the connection, and that looks here again.
-                return Poll::Pending;
-            }
-            self.sleep = Some(Box::pin(tokio::time::sleep(self.time)));
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context) -> Poll<()> {
+        if self.reads.load(Ordering::Relaxed) == self.reads_before {
+            // No waker is needed: each read wakes the connection, which polls this again.
+            return Poll::Pending;
         }
-        self.sleep.as_mut().expect("set above").as_mut().poll(cx)
+        let time = self.time;
+        self.sleep.get_or_insert_with(|| Box::pin(sleep(time))).as_mut().poll(cx)
     }
 }

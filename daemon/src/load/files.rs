@@ -1,109 +1,92 @@
-//! What the files of the load directory say, before anything is done with it.
+//! Lists and parses the files of the load directory.
 
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use alert::HandlerSpec;
 use anyhow::Context as _;
-use serde_json::{Map, Value as Json};
-use xxhash_rust::xxh3::Xxh3;
+use serde_json::{Map, Value as Json, json};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::tasks::definition::{TaskRequest, unknown_key};
-use crate::{config, text_file};
+use crate::config;
+use crate::tasks::definition::{TASK_KEYS, TaskRequest, check_keys};
+use crate::text_file::read_text;
 
-/// The folders, and the endings of the files that count.
+/// The folders, and the extensions of the files that are loaded from them.
 const FOLDERS: [(&str, &[&str]); 3] = [
     ("templates", &["tick"]),
     ("tasks", &["tick", "yaml", "yml", "json"]),
     ("handlers", &["yaml", "yml", "json"]),
 ];
 
-/// What the files of the directory say, in short; 0 when there is none. What cannot be read now counts
-/// as empty: it is another text later.
+/// Hashes the names and contents of all files. An unreadable file counts as empty.
 pub(crate) fn fingerprint(config: &config::Load) -> u64 {
     let Some(dir) = &config.dir else { return 0 };
-    let mut hash = Xxh3::new();
-    for (folder, _) in FOLDERS {
-        for file in files(dir, folder).unwrap_or_default() {
-            let content = std::fs::read(&file).unwrap_or_default();
-            hash.update(file.as_os_str().as_encoded_bytes());
-            hash.update(&content.len().to_le_bytes());
-            hash.update(&content);
-        }
-    }
-    hash.digest()
+    FOLDERS.iter().flat_map(|(name, _)| list(dir, name).unwrap_or_default()).fold(
+        0,
+        |hash, file| {
+            let hash = xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
+            xxh3_64_with_seed(&std::fs::read(&file).unwrap_or_default(), hash)
+        },
+    )
 }
 
-/// The files of a folder that count, in order of name; none when there is no folder.
-pub(super) fn files(dir: &Path, folder: &str) -> std::io::Result<Vec<PathBuf>> {
-    let endings = FOLDERS.iter().find(|(name, _)| *name == folder).map_or(&[][..], |(_, e)| *e);
-    let entries = match std::fs::read_dir(dir.join(folder)) {
-        Ok(entries) => entries,
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(e) => return Err(e),
+/// Returns the files to load from a folder, sorted by name. A missing folder has none.
+pub(super) fn list(dir: &Path, folder: &str) -> io::Result<Vec<PathBuf>> {
+    let extensions = FOLDERS.iter().find(|(name, _)| *name == folder).map_or(&[][..], |(_, e)| *e);
+    let mut files: Vec<PathBuf> = match std::fs::read_dir(dir.join(folder)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        entries => entries?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
     };
-    let mut found = Vec::new();
-    for entry in entries {
-        let path = entry?.path();
-        if path.extension().and_then(|e| e.to_str()).is_some_and(|e| endings.contains(&e)) {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
+    files.retain(|file| {
+        file.extension().is_some_and(|e| extensions.iter().any(|known| e == *known))
+    });
+    files.sort();
+    Ok(files)
 }
 
-/// The id and the script of a template.
+/// Returns the id and the script of a template.
 pub(super) fn template(file: &Path) -> anyhow::Result<(String, String)> {
-    Ok((stem(file), text_file::read_text(file)?))
+    Ok((stem(file), read_text(file)?))
 }
 
-/// The id of a task, and all that is defined of it.
+/// Returns the id and the definition of a task.
 pub(super) fn task(file: &Path) -> anyhow::Result<(String, TaskRequest)> {
-    if file.extension().is_some_and(|ending| ending == "tick") {
-        let script = text_file::read_text(file)?;
-        let request = TaskRequest { id: stem(file), script, ..TaskRequest::default() };
+    if file.extension().is_some_and(|extension| extension == "tick") {
+        let request =
+            TaskRequest { id: stem(file), script: read_text(file)?, ..Default::default() };
         return Ok((stem(file), request));
     }
-    let mut content = structured(file, &TaskRequest::KEYS)?;
-    let fields = content.as_object_mut().context("it holds no object")?;
-    fields.entry("id").or_insert_with(|| Json::String(stem(file)));
+    let mut fields = object(file)?;
+    fields.entry("id").or_insert_with(|| stem(file).into());
     // `dbrps` may be written as "db"."rp".
-    if let Some(Json::Array(dbrps)) = fields.get_mut("dbrps") {
-        for dbrp in dbrps {
-            if let Some(pair) = dbrp.as_str().and_then(split_dbrp) {
-                *dbrp = pair;
-            }
+    for dbrp in fields.get_mut("dbrps").and_then(Json::as_array_mut).into_iter().flatten() {
+        if let Some((db, rp)) = dbrp.as_str().and_then(|text| text.split_once('.')) {
+            *dbrp = json!({"db": db.trim().trim_matches('"'), "rp": rp.trim().trim_matches('"')});
         }
     }
-    let request: TaskRequest = serde_json::from_value(content)?;
+    let request = TaskRequest::from_json(fields, TASK_KEYS)?;
     Ok((request.id.clone(), request))
 }
 
-fn split_dbrp(text: &str) -> Option<Json> {
-    let (db, rp) = text.split_once('.')?;
-    let bare = |part: &str| part.trim().trim_matches('"').to_owned();
-    Some(serde_json::json!({"db": bare(db), "rp": bare(rp)}))
-}
-
-/// Topic and id of a handler; the handler and the hash of its file.
+/// Returns the topic and id of a handler, the handler, and the hash of its file.
 pub(super) fn handler(file: &Path) -> anyhow::Result<((String, String), (HandlerSpec, u64))> {
-    let content = structured(file, &HandlerSpec::KEYS)?.to_string();
-    // What is said of a wrong value may repeat it, and options hold secrets.
-    let spec = HandlerSpec::from_json(content.as_bytes()).ok().context(
-        "it is no handler: write `topic`, `id`, `kind` and `match` as texts, `options` with names",
+    let fields = object(file)?;
+    check_keys(&fields, &HandlerSpec::KEYS)?;
+    let content = serde_json::to_vec(&fields)?;
+    // The parser's error may quote a value, and options contain secrets.
+    let spec = HandlerSpec::from_json(&content).ok().context(
+        "invalid handler: expected strings for `topic`, `id`, `kind` and `match`, and a map for `options`",
     )?;
-    // Kept over releases: the hash of the standard library may change with any of them.
-    let hash = xxhash_rust::xxh3::xxh3_64(content.as_bytes());
-    Ok(((spec.topic.clone(), spec.id.clone()), (spec, hash)))
+    // The hash is stored, so it must not change between releases, as that of `std` may.
+    Ok(((spec.topic.clone(), spec.id.clone()), (spec, xxh3_64(&content))))
 }
 
-/// The content of a definition, which has no keys but these.
-fn structured(file: &Path, known: &[&str]) -> anyhow::Result<Json> {
-    // JSON is YAML, too.
-    let content: Json = serde_yaml::from_str(&text_file::read_text(file)?)?;
-    match unknown_key(content.as_object().into_iter().flat_map(Map::keys), known) {
-        Some(wrong) => anyhow::bail!(wrong),
-        None => Ok(content),
+/// Parses YAML, which includes JSON.
+fn object(file: &Path) -> anyhow::Result<Map<String, Json>> {
+    match serde_yaml::from_str(&read_text(file)?)? {
+        Json::Object(fields) => Ok(fields),
+        _ => anyhow::bail!("invalid definition: expected keys with values"),
     }
 }
 

@@ -7,7 +7,7 @@ use member::CallError;
 use rpc::{Answer, Header, Refusal, Request};
 
 use super::credentials::Credentials;
-use crate::listener::refused::Refused;
+use crate::listener::rejections::Rejections;
 
 /// Content type of calls and answers; its absence tells an HTTP API from an RPC port.
 pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
@@ -22,7 +22,7 @@ pub(crate) const RETRY_AFTER_MS: u32 = 100;
 #[derive(Clone)]
 pub(crate) struct Caller {
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Refused>,
+    pub(crate) refused: Arc<Rejections>,
 }
 
 /// An HTTP client for calls.

@@ -92,14 +92,16 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::listener::refused::Refused;
+    use crate::listener::rejections::Rejections;
     use crate::net::credentials::Credentials;
 
     #[tokio::test]
     async fn whoever_is_away_or_never_answers_misses_the_points_and_holds_up_nobody_for_long() {
         let credentials = Credentials::new(Vec::new(), Key::new([7; 32])).expect("made");
-        let caller =
-            Caller { credentials: Arc::new(credentials), refused: Arc::new(Refused::new("rpc")) };
+        let caller = Caller {
+            credentials: Arc::new(credentials),
+            refused: Arc::new(Rejections::new("rpc")),
+        };
         let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller);
         // Connections are accepted by the kernel, and nobody says anything.
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");

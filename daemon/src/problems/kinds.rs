@@ -8,7 +8,7 @@ use member::Readiness;
 
 use super::REMEMBERED;
 use super::observer::Observation;
-use crate::load::Mistake;
+use crate::load::LoadError;
 use crate::tasks::findings::FindingKind;
 
 /// Long enough to ignore a failure that the next attempt fixes.
@@ -209,9 +209,10 @@ fn options(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn files(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "fix the file, then send SIGHUP unless [load] watch is on; its previous definition stays in effect";
-    let found =
-        |Mistake { file, error }| symptom(&file, format!("failed to load {file}: {error}"), remedy);
-    seen.app.loader.mistakes().into_iter().map(found).collect()
+    let found = |LoadError { file, error }| {
+        symptom(&file, format!("failed to load {file}: {error}"), remedy)
+    };
+    seen.app.loader.errors().into_iter().map(found).collect()
 }
 
 fn users(seen: &Observation<'_>) -> Vec<Symptom> {

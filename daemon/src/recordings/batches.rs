@@ -1,5 +1,6 @@
-//! Recorded batches: a file `ID.brpl`, as the original writes it. It is a zip archive with an entry `0`, `1`, … for each
-//! query of the task, and in it a JSON object for each batch, in order of time.
+//! The file of a batch recording, `ID.brpl`, in the original's format. It is a zip archive with an
+//! entry `0`, `1`, … for each query of the task. Each entry has one JSON object per batch, in order of
+//! time.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -7,177 +8,143 @@ use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, SeekFrom, Write 
 use std::path::Path;
 
 use flate2::read::DeflateDecoder;
-use model::{Batch, BatchPoint, Dimensions, Fields, Group, Str, Tags, Time, Value};
+use model::{Batch, BatchPoint, Dimensions, Group, Str, Tags, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::de::IoRead;
 use serde_json::{Map, StreamDeserializer, Value as Json};
+use zip::CompressionMethod::Deflated;
 use zip::write::SimpleFileOptions;
-use zip::{CompressionMethod, ZipArchive, ZipWriter};
+use zip::{ZipArchive, ZipWriter};
 
-use super::disk::Disk;
+use super::disk::RecordingFile;
 
-/// A batch on disk.
-#[derive(Deserialize, Serialize)]
-struct Line {
-    name: String,
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+struct StoredBatch {
+    name: Str,
     tmax: String,
-    #[serde(default)]
     group: String,
-    #[serde(default)]
     byname: bool,
-    #[serde(default)]
-    tags: Option<BTreeMap<String, String>>,
-    #[serde(default)]
-    points: Option<Vec<Row>>,
+    tags: Option<BTreeMap<Str, Str>>,
+    points: Option<Vec<StoredPoint>>,
 }
 
-#[derive(Deserialize, Serialize)]
-struct Row {
-    #[serde(default)]
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+struct StoredPoint {
     fields: Map<String, Json>,
-    #[serde(default)]
-    tags: Option<BTreeMap<String, String>>,
+    tags: Option<BTreeMap<Str, Str>>,
     time: String,
 }
 
-/// Writes the batches of one query after the other.
-pub(crate) struct BatchWriter {
-    file: ZipWriter<BufWriter<Disk>>,
-    queries: usize,
-}
+pub(super) struct BatchWriter(ZipWriter<BufWriter<RecordingFile>>);
 
 impl BatchWriter {
-    pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let file = ZipWriter::new(BufWriter::new(Disk::create(path)?));
-        Ok(Self { file, queries: 0 })
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        Ok(Self(ZipWriter::new(BufWriter::new(RecordingFile::create(path)?))))
     }
 
-    /// What is written from now on belongs to the next query.
-    pub(crate) fn begin_query(&mut self) -> io::Result<()> {
-        let options = SimpleFileOptions::default()
-            .compression_method(CompressionMethod::Deflated)
-            .large_file(true);
-        self.file.start_file(self.queries, options)?;
-        self.queries += 1;
-        Ok(())
+    /// Starts the entry for the query with this index.
+    pub(super) fn begin_query(&mut self, index: usize) -> io::Result<()> {
+        let options = SimpleFileOptions::default().compression_method(Deflated).large_file(true);
+        Ok(self.0.start_file(index, options)?)
     }
 
-    pub(crate) fn write(&mut self, batch: &Batch) -> io::Result<()> {
-        serde_json::to_writer(&mut self.file, &Line::of(batch))?;
-        self.file.write_all(b"\n")
+    pub(super) fn write(&mut self, batch: &Batch) -> io::Result<()> {
+        serde_json::to_writer(&mut self.0, &StoredBatch::of(batch))?;
+        self.0.write_all(b"\n")
     }
 
-    /// Returns when everything is on the disk; the size of the file.
-    pub(crate) fn finish(self) -> io::Result<u64> {
-        self.file.finish()?.into_inner()?.finish()
+    /// Completes the file, and waits until it is on disk.
+    pub(super) fn finish(self) -> io::Result<()> {
+        self.0.finish()?.into_inner()?.sync()
     }
 }
 
-type Lines = StreamDeserializer<'static, IoRead<BufReader<DeflateDecoder<io::Take<File>>>>, Line>;
+type Entry =
+    StreamDeserializer<'static, IoRead<BufReader<DeflateDecoder<io::Take<File>>>>, StoredBatch>;
 
-/// Reads them again, those of all queries in order of time.
+/// Reads the batches of all queries, merged in order of time.
 pub(crate) struct BatchReader {
-    /// What is left of each query: its next batch, and the others.
-    queries: Vec<(Option<Batch>, Lines)>,
+    entries: Vec<Entry>,
+    /// The next batch of each query, by its time and the index of the query.
+    heads: BTreeMap<(Time, usize), Batch>,
 }
 
 impl BatchReader {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let mut archive = ZipArchive::new(File::open(path)?)?;
-        let mut queries = Vec::new();
+        let mut this = Self { entries: Vec::new(), heads: BTreeMap::new() };
         for query in 0..archive.len() {
             let entry = archive.by_name(&query.to_string())?;
-            let start = entry.data_start();
-            let Some(start) = start.filter(|_| entry.compression() == CompressionMethod::Deflated)
-            else {
-                return Err(wrong(format!("the entry {query} is not packed as it should be")));
-            };
-            let size = entry.compressed_size();
-            // Each entry is read at its own pace.
+            let start = entry.data_start().filter(|_| entry.compression() == Deflated);
+            let start = start.ok_or(io::Error::other(format!("entry {query} is not deflated")))?;
+            // The entries are read side by side, so each needs a separate file handle.
             let mut file = File::open(path)?;
             file.seek(SeekFrom::Start(start))?;
-            let packed = DeflateDecoder::new(file.take(size));
-            let mut lines =
-                serde_json::Deserializer::from_reader(BufReader::new(packed)).into_iter();
-            queries.push((next(&mut lines)?, lines));
+            let json = BufReader::new(DeflateDecoder::new(file.take(entry.compressed_size())));
+            this.entries.push(serde_json::Deserializer::from_reader(json).into_iter());
+            this.advance(query)?;
         }
-        Ok(Self { queries })
+        Ok(this)
     }
 
-    /// How many queries there are.
     pub(crate) fn queries(&self) -> usize {
-        self.queries.len()
+        self.entries.len()
     }
 
-    /// The next batch, and the number of its query; none at the end.
+    /// Returns the next batch and the index of its query.
     pub(crate) fn read(&mut self) -> io::Result<Option<(usize, Batch)>> {
-        let heads = self.queries.iter().enumerate();
-        let times = heads.filter_map(|(query, (head, _))| Some((head.as_ref()?.tmax, query)));
-        let Some((_, query)) = times.min() else { return Ok(None) };
-        let (head, lines) = &mut self.queries[query];
-        let batch = std::mem::replace(head, next(lines)?);
-        Ok(batch.map(|batch| (query, batch)))
+        let Some(((_, query), batch)) = self.heads.pop_first() else { return Ok(None) };
+        self.advance(query).map(|()| Some((query, batch)))
+    }
+
+    fn advance(&mut self, query: usize) -> io::Result<()> {
+        if let Some(stored) = self.entries[query].next() {
+            let batch = stored?.into_batch().map_err(io::Error::other)?;
+            self.heads.insert((batch.tmax, query), batch);
+        }
+        Ok(())
     }
 }
 
-fn next(lines: &mut Lines) -> io::Result<Option<Batch>> {
-    lines.next().transpose()?.map(Line::batch).transpose()
-}
-
-fn wrong(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
-}
-
-impl Line {
+impl StoredBatch {
     fn of(batch: &Batch) -> Self {
-        let tags =
-            |tags: &Tags| Some(tags.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect());
-        let row = |point: &BatchPoint| Row {
-            fields: point.fields.iter().map(|(k, v)| (k.to_string(), json(v))).collect(),
+        let tags = |tags: &Tags| Some(tags.iter().map(|(k, v)| (k.clone(), v.clone())).collect());
+        let point = |point: &BatchPoint| StoredPoint {
+            fields: point.fields.iter().map(|(k, v)| (k.to_string(), to_json(v))).collect(),
             tags: tags(&point.tags),
             time: point.time.to_string(),
         };
         Self {
-            name: batch.name.to_string(),
+            name: batch.name.clone(),
             tmax: batch.tmax.to_string(),
             group: batch.group.id(),
             byname: batch.group.dimensions().by_name,
             tags: tags(batch.group.tags()),
-            points: Some(batch.points.iter().map(row).collect()),
+            points: Some(batch.points.iter().map(point).collect()),
         }
     }
 
-    fn batch(self) -> io::Result<Batch> {
-        let name = Str::from(self.name);
-        let group_tags = read_tags(self.tags);
+    fn into_batch(self) -> anyhow::Result<Batch> {
+        let group_tags: Tags = self.tags.into_iter().flatten().collect();
         let names = group_tags.iter().map(|(key, _)| key.clone()).collect();
-        let dimensions = Dimensions { by_name: self.byname, tags: names };
-        let point = |row: Row| {
-            let fields = row.fields.into_iter();
-            let fields: Fields =
-                fields.filter_map(|(name, v)| Some((Str::from(name), value(v)?))).collect();
-            let tags = if row.tags.is_some() { read_tags(row.tags) } else { group_tags.clone() };
-            Ok(BatchPoint { fields, tags, time: row.time.parse().map_err(wrong)? })
-        };
-        let points: Vec<BatchPoint> =
-            self.points.unwrap_or_default().into_iter().map(point).collect::<io::Result<_>>()?;
-        let last = points.iter().map(|point| point.time).max();
-        let tmax: Time = self.tmax.parse().map_err(wrong)?;
-        Ok(Batch {
-            group: Group::of(&dimensions, &name, &group_tags),
-            name,
-            tmax: last.map_or(tmax, |last| last.max(tmax)),
-            points: points.into(),
-        })
+        let group =
+            Group::of(&Dimensions { by_name: self.byname, tags: names }, &self.name, &group_tags);
+        let mut points = Vec::new();
+        for StoredPoint { fields, tags, time } in self.points.unwrap_or_default() {
+            let fields =
+                fields.into_iter().filter_map(|(name, v)| Some((name.into(), from_json(v)?)));
+            let tags = tags.map_or_else(|| group_tags.clone(), Tags::from_iter);
+            points.push(BatchPoint { fields: fields.collect(), tags, time: time.parse()? });
+        }
+        let tmax = points.iter().map(|point| point.time).fold(self.tmax.parse()?, Time::max);
+        Ok(Batch { group, name: self.name, tmax, points: points.into() })
     }
 }
 
-fn read_tags(tags: Option<BTreeMap<String, String>>) -> Tags {
-    tags.unwrap_or_default().into_iter().map(|(k, v)| (k.into(), v.into())).collect()
-}
-
-/// Queries give floats, texts and booleans; a float that JSON does not know is none.
-fn json(value: &Value) -> Json {
+/// NaN and infinities become `null`.
+fn to_json(value: &Value) -> Json {
     match value {
         Value::Float(n) => (*n).into(),
         Value::Int(n) => (*n).into(),
@@ -188,7 +155,8 @@ fn json(value: &Value) -> Json {
     }
 }
 
-fn value(json: Json) -> Option<Value> {
+/// All numbers become floats, as in the result of a query.
+fn from_json(json: Json) -> Option<Value> {
     match json {
         Json::Number(n) => n.as_f64().map(Value::Float),
         Json::String(text) => Some(Value::Str(text.into())),
@@ -203,9 +171,10 @@ mod tests {
 
     fn batch(host: &str, tmax: i64) -> Batch {
         let tags: Tags = [("host".into(), host.into())].into_iter().collect();
-        let fields: Fields = [("v".into(), 1.5.into()), ("s".into(), Value::Str("x\ny".into()))]
-            .into_iter()
-            .collect();
+        let fields: model::Fields =
+            [("v".into(), 1.5.into()), ("s".into(), Value::Str("x\ny".into()))]
+                .into_iter()
+                .collect();
         let point =
             |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time: Time(time) };
         let dimensions = Dimensions { by_name: true, tags: vec!["host".into()] };
@@ -223,13 +192,13 @@ mod tests {
         let path = dir.path().join("r.brpl");
         let mut writer = BatchWriter::create(&path).expect("created");
         let all = [[batch("a", 10), batch("b", 30)], [batch("c", 20), batch("d", 30)]];
-        for batches in &all {
-            writer.begin_query().expect("begun");
+        for (query, batches) in all.iter().enumerate() {
+            writer.begin_query(query).expect("begun");
             for batch in batches {
                 writer.write(batch).expect("written");
             }
         }
-        writer.begin_query().expect("begun");
+        writer.begin_query(2).expect("begun");
         writer.finish().expect("finished");
         let mut reader = BatchReader::open(&path).expect("opened");
         assert_eq!(reader.queries(), 3);

@@ -1,72 +1,58 @@
-//! A file that is written for long, and leaves the member room on its disk.
+//! The file of a recording. Writing fails before it can fill the disk.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// Bytes of the disk that stay free: the member needs them for alerts. Of a small disk a tenth stays free.
+/// Bytes that are kept free, because the member needs them for alerts. On a small disk it is a tenth.
 const RESERVE: u64 = 256 << 20;
 
-/// A new file for this user alone.
 #[derive(Debug)]
-pub(crate) struct Disk {
-    file: File,
-    dir: PathBuf,
-}
+pub(super) struct RecordingFile(File);
 
-impl Disk {
-    /// Makes the file, and its folder if there is none.
-    pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let dir = path.parent().unwrap_or(Path::new("/")).to_owned();
-        DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
-        check(&dir)?;
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-        Ok(Self { file, dir })
+impl RecordingFile {
+    /// Creates a file that only this user can read, and its directory if necessary.
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        let dir =
+            DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(path));
+        let file = dir
+            .and_then(|()| OpenOptions::new().write(true).create_new(true).mode(0o600).open(path));
+        file.map(Self)
+            .map_err(|e| io::Error::other(format!("failed to write {}: {e}", path.display())))
     }
 
-    /// Returns when everything is on the disk; the size of the file.
-    pub(crate) fn finish(self) -> io::Result<u64> {
-        self.file.sync_all()?;
-        Ok(self.file.metadata()?.len())
+    pub(super) fn sync(self) -> io::Result<()> {
+        self.0.sync_all()
     }
 }
 
-/// Refuses to fill up the disk.
-fn check(dir: &Path) -> io::Result<()> {
-    let disk = rustix::fs::statvfs(dir)?;
-    let (free, all) = (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize);
-    let Some(reserve) = missed_reserve(free, all) else { return Ok(()) };
-    let text = format!(
-        "only {} MB are free on the disk of {}, and {} MB of it are kept for alerts: delete recordings, or give \
-         [replay] dir another disk",
-        free / 1_000_000,
-        dir.display(),
-        reserve / 1_000_000
-    );
-    Err(io::Error::new(ErrorKind::StorageFull, text))
-}
-
-/// How much is to stay free, if less is.
+/// Returns the bytes that must stay free, if fewer are.
 fn missed_reserve(free: u64, all: u64) -> Option<u64> {
-    let reserve = RESERVE.min(all / 10);
-    (free < reserve).then_some(reserve)
+    Some(RESERVE.min(all / 10)).filter(|reserve| free < *reserve)
 }
 
-impl Write for Disk {
+impl Write for RecordingFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        check(&self.dir)?;
-        self.file.write(bytes)
+        let disk = rustix::fs::fstatvfs(&self.0)?;
+        let (free, all) = (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize);
+        let Some(reserve) = missed_reserve(free, all) else { return self.0.write(bytes) };
+        let (free, reserve) = (free / 1_000_000, reserve / 1_000_000);
+        let text = format!(
+            "only {free} MB are free on the disk of [replay] dir, and {reserve} MB are kept for alerts: delete \
+             recordings, or move the directory to another disk"
+        );
+        Err(io::Error::new(ErrorKind::StorageFull, text))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
+        self.0.flush()
     }
 }
 
-impl Seek for Disk {
+impl Seek for RecordingFile {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.file.seek(to)
+        self.0.seek(to)
     }
 }
 

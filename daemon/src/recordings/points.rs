@@ -1,5 +1,5 @@
-//! A recorded stream: a file `ID.srpl`, as the original writes it. Packed by gzip it has three lines for each point:
-//! database, retention policy, and the point in line protocol with nanoseconds.
+//! The file of a stream recording, `ID.srpl`, in the original's format. It is gzip with three lines
+//! per point: database, retention policy, and the point in line protocol with nanoseconds.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read as _, Seek as _, Write as _};
@@ -12,150 +12,101 @@ use flate2::write::GzEncoder;
 use model::line::{self, Interner, Precision};
 use model::{Point, Str, Time};
 
-use super::disk::Disk;
+use super::disk::RecordingFile;
 use crate::listener::BODY_LIMIT;
 
-/// Points that are read at once.
-const CHUNK: usize = 512;
-
-/// Bytes after which no more points are read at once.
-const CHUNK_BYTES: usize = 256 << 10;
-
-/// Writes points one after the other.
-pub(crate) struct PointWriter {
-    file: GzEncoder<BufWriter<Disk>>,
+pub(super) struct PointWriter {
+    file: GzEncoder<BufWriter<RecordingFile>>,
     line: String,
 }
 
 impl PointWriter {
-    pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let file = GzEncoder::new(BufWriter::new(Disk::create(path)?), Compression::fast());
-        Ok(Self { file, line: String::new() })
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        let file = BufWriter::new(RecordingFile::create(path)?);
+        Ok(Self { file: GzEncoder::new(file, Compression::fast()), line: String::new() })
     }
 
-    pub(crate) fn write(&mut self, point: &Point) -> io::Result<()> {
+    pub(super) fn write(&mut self, point: &Point) -> io::Result<()> {
         self.line.clear();
-        // A point that no line can hold has nothing that a task could see.
+        // A point that cannot be written as a line has no fields that a task could use.
         if line::render(point, Precision::Nanos, &mut self.line) {
             write!(self.file, "{}\n{}\n{}", point.database, point.retention_policy, self.line)?;
         }
         Ok(())
     }
 
-    /// Gives the system all points: they are in the file whatever becomes of this process.
-    pub(crate) fn flush(&mut self) -> io::Result<()> {
+    /// Passes all points to the operating system, so that they survive a crash of this process.
+    pub(super) fn flush(&mut self) -> io::Result<()> {
         self.file.flush()
     }
 
-    /// Returns when everything is on the disk; the size of the file.
-    pub(crate) fn finish(self) -> io::Result<u64> {
-        self.file.finish()?.into_inner()?.finish()
+    /// Completes the file, and waits until it is on disk.
+    pub(super) fn finish(self) -> io::Result<()> {
+        self.file.finish()?.into_inner()?.sync()
     }
 }
 
-/// Reads them again.
 pub(crate) struct PointReader {
-    file: BufReader<MultiGzDecoder<BufReader<File>>>,
+    file: BufReader<MultiGzDecoder<File>>,
     interner: Interner,
-    /// Database and retention policy of the next point, if they are read already.
-    next: Option<(Str, Str)>,
-    /// The error where the file was cut off.
-    cut: Option<io::Error>,
 }
 
 impl PointReader {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        let file = BufReader::new(MultiGzDecoder::new(BufReader::new(File::open(path)?)));
-        Ok(Self { file, interner: Interner::new(), next: None, cut: None })
+        let file = BufReader::new(MultiGzDecoder::new(File::open(path)?));
+        Ok(Self { file, interner: Interner::new() })
     }
 
-    /// How far it has come in the file, in bytes.
+    /// Returns the number of compressed bytes that have been read.
     pub(crate) fn position(&self) -> u64 {
-        let mut file: &File = self.file.get_ref().get_ref().get_ref();
-        file.stream_position().unwrap_or_default()
+        self.file.get_ref().get_ref().stream_position().unwrap_or_default()
     }
 
-    /// The next points; none at the end. A file that was cut off gives its whole points before the error.
-    pub(crate) fn read(&mut self) -> io::Result<Vec<Arc<Point>>> {
-        let Some(source) = self.take_source()? else { return self.end() };
-        let (mut body, mut points) = (Vec::new(), 0);
-        loop {
-            self.read_point(&mut body)?;
-            points += 1;
-            self.next = self.take_source()?;
-            let is_full = points == CHUNK || body.len() >= CHUNK_BYTES;
-            if is_full || self.next.as_ref() != Some(&source) {
-                break;
+    /// Returns the next point. A truncated file yields all of its complete points before the error.
+    pub(crate) fn read(&mut self) -> io::Result<Option<Arc<Point>>> {
+        while let (Some(database), Some(policy)) = (self.read_name()?, self.read_name()?) {
+            let mut text = Vec::new();
+            // A string field may contain line breaks.
+            while self.read_line(&mut text)? && !line::is_whole(&text) {}
+            let points = line::parse(
+                &text,
+                Time(0),
+                Precision::Nanos,
+                &mut self.interner,
+                &database,
+                &policy,
+            );
+            if let Some(point) = points.map_err(io::Error::other)?.pop() {
+                return Ok(Some(point));
             }
-            self.next = None;
         }
-        if body.is_empty() {
-            return self.end();
-        }
-        let (database, policy) = source;
-        self.parse(&body, &database, &policy)
+        Ok(None)
     }
 
-    fn end(&mut self) -> io::Result<Vec<Arc<Point>>> {
-        self.cut.take().map_or(Ok(Vec::new()), Err)
-    }
-
-    fn parse(&mut self, body: &[u8], database: &Str, policy: &Str) -> io::Result<Vec<Arc<Point>>> {
-        line::parse(body, Time(0), Precision::Nanos, &mut self.interner, database, policy)
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
-    }
-
-    /// Database and retention policy of the next point; none at the end of the file.
-    fn take_source(&mut self) -> io::Result<Option<(Str, Str)>> {
-        if self.next.is_some() {
-            return Ok(self.next.take());
-        }
+    fn read_name(&mut self) -> io::Result<Option<Str>> {
         let mut text = Vec::new();
-        if !self.read_line(&mut text)? {
-            return Ok(None);
-        }
-        let database = name(&text);
-        text.clear();
-        self.read_line(&mut text)?;
-        Ok(Some((database, name(&text))))
+        let found = self.read_line(&mut text)?;
+        Ok(found.then(|| String::from_utf8_lossy(text.trim_ascii_end()).into()))
     }
 
-    /// Appends the next point to `body`: one line, or more where a text has line ends.
-    fn read_point(&mut self, body: &mut Vec<u8>) -> io::Result<()> {
-        let start = body.len();
-        while self.read_line(body)? && !line::is_whole(&body[start..]) {}
-        if self.cut.is_some() {
-            body.truncate(start);
-        }
-        Ok(())
-    }
-
-    /// Appends a line with its end; false at the end of the file, or where it was cut off.
+    /// Appends a line with its line break. Returns false at the end of the file.
     fn read_line(&mut self, text: &mut Vec<u8>) -> io::Result<bool> {
-        if self.cut.is_some() {
-            return Ok(false);
+        let read = (&mut self.file).take(BODY_LIMIT as u64).read_until(b'\n', text)?;
+        if read == BODY_LIMIT || text.len() > 2 * BODY_LIMIT {
+            return Err(io::Error::other("a line is too long"));
         }
-        let n = match (&mut self.file).take(BODY_LIMIT as u64).read_until(b'\n', text) {
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                self.cut = Some(error);
-                return Ok(false);
-            }
-            read => read?,
-        };
-        if n == BODY_LIMIT || text.len() > 2 * BODY_LIMIT {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a line has no end"));
-        }
-        Ok(n > 0)
+        Ok(read > 0)
     }
-}
-
-fn name(line: &[u8]) -> Str {
-    String::from_utf8_lossy(line.trim_ascii_end()).into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read_all(path: &Path) -> io::Result<Vec<Arc<Point>>> {
+        let mut reader = PointReader::open(path)?;
+        std::iter::from_fn(|| reader.read().transpose()).collect()
+    }
 
     fn points(policy: &str, lines: &str) -> Vec<Arc<Point>> {
         let (database, policy) = ("d".into(), policy.into());
@@ -168,7 +119,7 @@ mod tests {
     fn points_come_back_as_they_were() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("new/r.srpl");
-        let many: String = (0..3 * CHUNK).map(|n| format!("m,host=a v={n}i {n}\n")).collect();
+        let many: String = (0..1500).map(|n| format!("m,host=a v={n}i {n}\n")).collect();
         let mut all = points("r", &many);
         all.extend(points("", "m\\ n,k=a\\,b s=\"two\nlines \\\"x\\\" \",b=true,f=1.5 -7\n"));
         all.extend(points("r", "m v=1 9223372036854775806\n"));
@@ -176,19 +127,8 @@ mod tests {
         for point in &all {
             writer.write(point).expect("written");
         }
-        let size = writer.finish().expect("finished");
-        assert_eq!(size, std::fs::metadata(&path).expect("there").len());
-        let mut reader = PointReader::open(&path).expect("opened");
-        let mut read = Vec::new();
-        loop {
-            let some = reader.read().expect("read");
-            if some.is_empty() {
-                break;
-            }
-            read.extend(some);
-        }
-        assert_eq!(read, all);
-        assert_eq!(reader.position(), size);
+        writer.finish().expect("finished");
+        assert_eq!(read_all(&path).expect("read"), all);
     }
 
     #[test]
@@ -206,7 +146,9 @@ mod tests {
         for (missing, expect) in [(0, 3), (7, 2)] {
             std::fs::write(&path, &bytes[..bytes.len() - missing]).expect("cut");
             let mut reader = PointReader::open(&path).expect("opened");
-            assert_eq!(reader.read().expect("what is there"), all[..expect]);
+            for point in &all[..expect] {
+                assert_eq!(reader.read().expect("a complete point").as_ref(), Some(point));
+            }
             let error = reader.read().expect_err("it has no end");
             assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
         }

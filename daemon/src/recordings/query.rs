@@ -1,128 +1,97 @@
-//! Records what an InfluxDB answers: to the queries that a batch task would have made in a range of time, or to one that
-//! a user writes.
+//! Saves query results from InfluxDB: those of a batch task over a time range, or of a user's query.
+//! These functions block, and run on the thread of a recording or replay.
 
-use std::io;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use connect::response::Room;
 use engine::{PastQueries, Query, Series, UserQuery};
-use model::{Dimensions, Point, Str, Time};
-use tokio::runtime::Handle;
+use model::{BatchPoint, Dimensions, Point, Time};
 
-use super::Kind;
+use super::Recordings;
 use super::batches::BatchWriter;
-use super::runs::Progress;
+use super::runs::{RunControl, RunResult};
 use super::sort::Sorter;
-use crate::influxdb::InfluxDbs;
 use crate::influxdb::query::{query, query_in_parts};
+use crate::tasks::definition::{TaskDefinition, TaskKind};
+use crate::tasks::{TaskError, TaskResult};
 
-/// The error of what was told to end.
-const STOPPED: &str = "it was stopped before its end";
-
-/// Who asks. Threads that record wait for the answers.
-#[derive(Clone)]
-pub(crate) struct Asker {
-    pub(crate) influxdbs: Arc<InfluxDbs>,
-    pub(crate) runtime: Handle,
-    /// Set when it is to end soon.
-    pub(crate) is_stopped: Arc<AtomicBool>,
-}
-
-impl Asker {
-    fn check(&self) -> Result<(), String> {
-        if self.is_stopped.load(Ordering::Relaxed) { Err(STOPPED.to_owned()) } else { Ok(()) }
+impl Recordings {
+    /// Returns the queries that a batch task would have made in a time range.
+    pub(crate) fn past_queries(
+        &self,
+        task: &TaskDefinition,
+        range: (Time, Time),
+    ) -> TaskResult<Vec<PastQueries>> {
+        let (runner, (from, to)) = (&self.tasks.runner, range);
+        runner
+            .plan(task)?
+            .past_queries(&runner.settings(task), from, to)
+            .map_err(TaskError::Invalid)
     }
 
-    fn ask(&self, question: Query) -> Result<(Vec<Series>, Room), String> {
-        self.check()?;
-        self.runtime.block_on(query(&self.influxdbs, question))
-    }
-
-    /// Writes down the batches of all queries of a task; the size of the file.
-    pub(crate) fn record_past(
+    pub(crate) fn save_past(
         &self,
         path: &Path,
         past: Vec<PastQueries>,
         (from, to): (Time, Time),
-        progress: &Progress,
-    ) -> Result<u64, String> {
-        let failed = |error| write_failed(path, &error);
-        let mut file = BatchWriter::create(path).map_err(failed)?;
+        control: &RunControl,
+    ) -> RunResult {
+        let influxdbs = &self.tasks.runner.common.influxdbs;
+        let mut file = BatchWriter::create(path)?;
         let seconds = |time: Time| u64::try_from(time.since(from).0 / 1_000_000_000).unwrap_or(0);
         let all = past.len() as u64 * seconds(to);
         for (n, mut past) in past.into_iter().enumerate() {
-            file.begin_query().map_err(failed)?;
-            while let Some((at, question)) = past.next_query() {
-                let (series, _room) = self.ask(question)?;
-                for batch in past.batches(at, series) {
-                    file.write(&batch).map_err(failed)?;
-                }
-                progress.set(n as u64 * seconds(to) + seconds(at), all);
+            file.begin_query(n)?;
+            while let Some((at, next)) = past.next_query() {
+                control.check()?;
+                let (series, _memory) = self.runtime.block_on(query(influxdbs, next))?;
+                past.batches(at, series).into_iter().try_for_each(|batch| file.write(&batch))?;
+                control.set_progress(n as u64 * seconds(to) + seconds(at), all);
             }
         }
-        file.finish().map_err(failed)
+        Ok(file.finish()?)
     }
 
-    /// Writes down what one query finds: a batch for each series, or the points of all in order of time.
-    pub(crate) fn record_query(
+    /// Saves the result of one query: a batch for each series, or all points in order of time.
+    pub(crate) fn save_query(
         &self,
         path: &Path,
-        kind: Kind,
-        question: Query,
-    ) -> Result<u64, String> {
+        kind: TaskKind,
+        given: Query,
+        control: &RunControl,
+    ) -> RunResult {
+        let influxdbs = &self.tasks.runner.common.influxdbs;
         let UserQuery { statement, database, retention_policy } =
-            UserQuery::parse(&question.statement)?;
-        let question = Query { statement, ..question };
-        match kind {
-            Kind::Batch => self.record_batches(path, question),
-            Kind::Stream => self.record_points(path, question, &(database, retention_policy)),
+            UserQuery::parse(&given.statement)?;
+        let checked = Query { statement, ..given };
+        if kind == TaskKind::Batch {
+            let mut file = BatchWriter::create(path)?;
+            file.begin_query(0)?;
+            let (all, _memory) = self.runtime.block_on(query(influxdbs, checked))?;
+            for series in all {
+                let Some(last) = series.points.last().map(|point| point.time) else { continue };
+                let tags = series.tags.iter().map(|(key, _)| key.clone()).collect();
+                file.write(&series.into_batch(&Dimensions { by_name: false, tags }, last))?;
+            }
+            return Ok(file.finish()?);
         }
-    }
-
-    fn record_batches(&self, path: &Path, question: Query) -> Result<u64, String> {
-        let failed = |error| write_failed(path, &error);
-        let mut file = BatchWriter::create(path).map_err(failed)?;
-        file.begin_query().map_err(failed)?;
-        let (series, _room) = self.ask(question)?;
-        for series in series {
-            let Some(last) = series.points.last().map(|point| point.time) else { continue };
-            let tags = series.tags.iter().map(|(key, _)| key.clone()).collect();
-            let batch = series.into_batch(&Dimensions { by_name: false, tags }, last);
-            file.write(&batch).map_err(failed)?;
-        }
-        file.finish().map_err(failed)
-    }
-
-    fn record_points(
-        &self,
-        path: &Path,
-        question: Query,
-        (database, policy): &(Str, Str),
-    ) -> Result<u64, String> {
-        let failed = |error| write_failed(path, &error);
-        let mut points = Sorter::new(path);
-        let take = |series: Series| {
-            self.check()?;
-            for point in series.points {
+        let mut sorter = Sorter::new(path);
+        let add = |series: Series| {
+            control.check()?;
+            for BatchPoint { tags, fields, time } in series.points {
+                let (database, retention_policy) = (database.clone(), retention_policy.clone());
                 let point = Point {
-                    database: database.clone(),
-                    retention_policy: policy.clone(),
+                    database,
+                    retention_policy,
                     name: series.name.clone(),
-                    tags: point.tags,
-                    fields: point.fields,
-                    time: point.time,
+                    tags,
+                    fields,
+                    time,
                 };
-                points.add(Arc::new(point)).map_err(failed)?;
+                sorter.add(point).map_err(|error| error.to_string())?;
             }
             Ok(())
         };
-        self.runtime.block_on(query_in_parts(&self.influxdbs, question, take))?;
-        points.finish().map_err(failed)
+        self.runtime.block_on(query_in_parts(influxdbs, checked, add))?;
+        Ok(sorter.finish()?)
     }
-}
-
-fn write_failed(path: &Path, error: &io::Error) -> String {
-    format!("failed to write {}: {error}", path.display())
 }

@@ -1,89 +1,57 @@
-//! Sorts points by time that come series by series, more than memory holds: parts are sorted in memory, written down, and
-//! merged at the end.
+//! Sorts points by time, even if they do not fit in memory. Parts are sorted in memory, written to
+//! temporary files, and merged at the end.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::vec;
 
-use model::{Point, Time};
+use model::Point;
 
+use super::TEMPORARY;
 use super::points::{PointReader, PointWriter};
 
 /// Points that are sorted in memory.
-const PART: usize = 50_000;
+const PART_SIZE: usize = 50_000;
 
-/// How the endings of the names of such parts begin.
-pub(super) const ENDING: &str = "part-";
-
-/// Points on their way into a recording.
-pub(crate) struct Sorter {
+pub(super) struct Sorter {
     to: PathBuf,
-    part: Vec<Arc<Point>>,
-    size: usize,
+    part: Vec<Point>,
+    part_size: usize,
     written: Vec<PathBuf>,
 }
 
-/// A sorted part that is read again.
-struct Part {
-    file: PointReader,
-    points: vec::IntoIter<Arc<Point>>,
-}
-
-impl Part {
-    fn next(&mut self) -> io::Result<Option<Arc<Point>>> {
-        if self.points.len() == 0 {
-            self.points = self.file.read()?.into_iter();
-        }
-        Ok(self.points.next())
-    }
-}
-
 impl Sorter {
-    /// Parts are written beside `to`, the file of the recording.
-    pub(crate) fn new(to: &Path) -> Self {
-        Self { to: to.to_owned(), part: Vec::new(), size: PART, written: Vec::new() }
+    /// Parts are written next to `to`, the file of the recording.
+    pub(super) fn new(to: &Path) -> Self {
+        Self { to: to.to_owned(), part: Vec::new(), part_size: PART_SIZE, written: Vec::new() }
     }
 
-    pub(crate) fn add(&mut self, point: Arc<Point>) -> io::Result<()> {
+    pub(super) fn add(&mut self, point: Point) -> io::Result<()> {
         self.part.push(point);
-        if self.part.len() >= self.size { self.write_part() } else { Ok(()) }
+        if self.part.len() >= self.part_size { self.write_part() } else { Ok(()) }
     }
 
     fn write_part(&mut self) -> io::Result<()> {
-        let path = self.to.with_extension(format!("{ENDING}{}", self.written.len()));
-        self.written.push(path.clone());
+        let path = self.to.with_file_name(format!("{TEMPORARY}{}.part", uuid::Uuid::new_v4()));
         let mut file = PointWriter::create(&path)?;
+        self.written.push(path);
         self.part.sort_by_key(|point| point.time);
-        for point in self.part.drain(..) {
-            file.write(&point)?;
-        }
-        file.finish().map(drop)
+        self.part.drain(..).try_for_each(|point| file.write(&point))?;
+        file.finish()
     }
 
-    /// Writes all of them in order of time; those of one time in the order in which they came.
-    pub(crate) fn finish(mut self) -> io::Result<u64> {
-        let mut out = PointWriter::create(&self.to)?;
-        if self.written.is_empty() {
-            self.part.sort_by_key(|point| point.time);
-            for point in self.part.drain(..) {
-                out.write(&point)?;
-            }
-            return out.finish();
-        }
+    /// Writes all points in order of time. Points with the same time keep their order.
+    pub(super) fn finish(mut self) -> io::Result<()> {
         self.write_part()?;
+        let (mut out, mut heads) = (PointWriter::create(&self.to)?, BTreeMap::new());
         let mut parts = Vec::new();
-        for path in &self.written {
-            parts.push(Part { file: PointReader::open(path)?, points: Vec::new().into_iter() });
-        }
-        let mut heads: BTreeMap<(Time, usize), Arc<Point>> = BTreeMap::new();
-        for (n, part) in parts.iter_mut().enumerate() {
-            heads.extend(part.next()?.map(|point| ((point.time, n), point)));
+        for (n, path) in self.written.iter().enumerate() {
+            parts.push(PointReader::open(path)?);
+            heads.extend(parts[n].read()?.map(|point| ((point.time, n), point)));
         }
         while let Some(((_, n), point)) = heads.pop_first() {
             out.write(&point)?;
-            heads.extend(parts[n].next()?.map(|point| ((point.time, n), point)));
+            heads.extend(parts[n].read()?.map(|point| ((point.time, n), point)));
         }
         out.finish()
     }
@@ -91,18 +59,20 @@ impl Sorter {
 
 impl Drop for Sorter {
     fn drop(&mut self) {
-        for path in &self.written {
-            // What is left of a crash goes at the next start.
-            let _ = std::fs::remove_file(path);
-        }
+        self.written.iter().for_each(|path| super::remove(path));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use model::{Fields, Tags};
+    use model::{Fields, Tags, Time};
 
     use super::*;
+
+    fn read_all(path: &Path) -> Vec<std::sync::Arc<Point>> {
+        let mut reader = PointReader::open(path).expect("opened");
+        std::iter::from_fn(|| reader.read().expect("read")).collect()
+    }
 
     #[test]
     fn more_than_memory_holds_is_sorted_by_time_and_then_by_arrival() {
@@ -110,25 +80,25 @@ mod tests {
         for size in [1000, 4] {
             let path = dir.path().join(format!("{size}.srpl"));
             let mut sorter = Sorter::new(&path);
-            sorter.size = size;
+            sorter.part_size = size;
             for series in 0..3 {
                 for time in 0..5 {
                     let fields: Fields =
                         [("n".into(), (time * 10 + series).into())].into_iter().collect();
                     sorter
-                        .add(Arc::new(Point {
+                        .add(Point {
                             database: "d".into(),
                             retention_policy: "r".into(),
                             name: "m".into(),
                             tags: Tags::empty(),
                             fields,
                             time: Time(time),
-                        }))
+                        })
                         .expect("added");
                 }
             }
             sorter.finish().expect("finished");
-            let points = PointReader::open(&path).and_then(|mut file| file.read()).expect("read");
+            let points = read_all(&path);
             let found: Vec<_> = points.iter().map(|p| p.fields.get("n").cloned()).collect();
             let expect =
                 (0..5).flat_map(|time| (0..3).map(move |series| Some((time * 10 + series).into())));

@@ -1,8 +1,7 @@
-//! What stands around a task that is replayed. Its thread waits for whatever the task asks for: virtual time stands still
-//! meanwhile.
+//! Carries out the effects of a replayed task. The thread blocks on each request of the task, and
+//! virtual time stands still meanwhile.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use alert::{Event, EventState};
@@ -11,27 +10,24 @@ use member::{Input, Raise};
 use model::{Str, Time};
 use replay::Host;
 
+use super::play::Job;
 use crate::member_handle::Backlog;
 use crate::task_host::TaskHost;
 use crate::udf::Agent;
 use crate::workers::{Written, log_line};
 
-/// The member, as a replayed task sees it.
-pub(super) struct ReplayHost {
-    pub(super) task_host: Arc<TaskHost>,
-    /// What the member knows the task by.
+pub(super) struct ReplayHost<'a> {
+    pub(super) job: &'a Job<'a>,
+    pub(super) task_host: &'a Arc<TaskHost>,
+    /// The name under which the member knows the task.
     pub(super) name: Str,
-    pub(super) replay: Str,
-    /// Of its events.
+    /// The version of the task in its events.
     pub(super) version: u64,
-    pub(super) task: Str,
-    /// Set when the replay is to end soon.
-    pub(super) is_over: Arc<AtomicBool>,
     pub(super) backlog: Arc<Backlog>,
     pub(super) agents: Vec<Agent>,
 }
 
-impl World for ReplayHost {
+impl World for ReplayHost<'_> {
     fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
         self.task_host.topic_state(topic, id)
     }
@@ -41,7 +37,7 @@ impl World for ReplayHost {
     }
 }
 
-impl Host for ReplayHost {
+impl Host for ReplayHost<'_> {
     fn handle_effect(&mut self, _: Time, effect: Effect) -> Option<Answer> {
         match effect {
             Effect::Request { request, .. } => {
@@ -55,11 +51,11 @@ impl Host for ReplayHost {
                 self.task_host.tell(Input::RestoreState { topic, id, state });
             }
             Effect::Loopback { database, retention_policy, points } => {
-                self.task_host
-                    .write_back(&self.name, Written { database, retention_policy, points });
+                let written = Written { database, retention_policy, points };
+                self.task_host.write_back(&self.name, written);
             }
             Effect::Write(write) => {
-                let is_over = || self.is_over.load(Ordering::Relaxed);
+                let is_over = || self.job.control.check().is_err();
                 self.task_host.wait_to_write(&self.name, write, is_over);
             }
             Effect::CreateDatabase(to) => self.task_host.create_database_for(&to),
@@ -69,9 +65,9 @@ impl Host for ReplayHost {
                 }
             }
             Effect::Log { node, level, prefix, text } => {
-                log_line(&self.replay, &self.task, &node, level, &prefix, &text);
+                log_line(self.job.id, &self.job.task.id, &node, level, &prefix, &text);
             }
-            // A replay does not go on where the last one ended, and nobody misses its alerts.
+            // A replay keeps no state for the next one, and no history of inhibited alerts.
             Effect::Remember { .. } | Effect::Inhibited { .. } => {}
         }
         None

@@ -1,260 +1,233 @@
-//! Gives recorded data to a task, at their times or as fast as it takes them.
+//! Feeds recorded data to a task, at its original pace or as fast as possible.
 
-use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError};
+use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration as Elapsed;
 
-use engine::Task;
+use alert::Inhibitors;
+use engine::{Settings, Task};
 use member::{Input, TaskStarted};
-use model::{Batch, Duration, Point, Str, Time};
+use model::{Batch, BatchPoint, Duration, Point, Time};
 use replay::Player;
 use serde_json::Value as Json;
-use tokio::runtime::Handle;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::Clock;
 use super::host::ReplayHost;
-use super::tape::{Piece, Tape};
+use super::{ReplayClock, ReplayInfo, Replays, name_of};
 use crate::clock;
-use crate::recordings::Kind;
-use crate::recordings::runs::Progress;
-use crate::task_host::TaskHost;
-use crate::tasks::definition::Definition;
-use crate::tasks::{Tasks, view};
+use crate::recordings::batches::BatchReader;
+use crate::recordings::points::PointReader;
+use crate::recordings::runs::{POLL, RunControl, RunResult};
+use crate::tasks::definition::{TaskDefinition, TaskKind};
+use crate::tasks::view;
 use crate::udf::{Agent, Wake};
 
-/// How long the agents of user-defined functions may say nothing while the task waits for their end.
-const LAST_WORDS: Elapsed = Elapsed::from_secs(10);
+/// Time that the agents of user-defined functions may be silent while the task waits for their end.
+const AGENT_TIMEOUT: Elapsed = Elapsed::from_secs(10);
 
-/// A look at a task, at its time.
-pub(super) type Look = Box<dyn FnOnce(&Task, Time) + Send>;
+/// Points between two updates of the progress.
+const PROGRESS_INTERVAL: u64 = 512;
 
-/// A command to the thread of a replay.
+/// A message to the thread of a replay.
 pub(super) enum Command {
-    /// End soon.
-    Stop,
-    /// An agent has said something, or has room again.
+    /// An agent has sent something, or has room again.
     Wake,
-    Look(Look),
+    Inspect(Inspect),
 }
 
-/// A replay that has not begun.
-pub(super) struct Play {
-    /// What the member knows the task by.
-    pub(super) name: Str,
-    pub(super) replay: Str,
-    /// As it is defined when the replay begins.
-    pub(super) task: Definition,
-    pub(super) tasks: Arc<Tasks>,
-    pub(super) task_host: Arc<TaskHost>,
-    pub(super) is_over: Arc<AtomicBool>,
+type Inspect = Box<dyn FnOnce(&Task, Time) + Send>;
+
+/// The inputs of one replay.
+pub(super) struct Job<'a> {
+    pub(super) id: &'a str,
+    /// The definition at the start of the replay.
+    pub(super) task: TaskDefinition,
+    pub(super) info: &'a ReplayInfo,
+    pub(super) control: &'a Arc<RunControl>,
+    pub(super) sender: Sender<Command>,
     pub(super) commands: Receiver<Command>,
-    pub(super) wake: Sender<Command>,
-    pub(super) runtime: Handle,
-    pub(super) clock: Clock,
-    pub(super) recording_time: bool,
 }
 
-/// The task at work.
-struct Stage {
+enum Reader {
+    Points { file: Box<PointReader>, size: u64, count: u64 },
+    Batches(BatchReader),
+}
+
+enum Item {
+    Point(Arc<Point>),
+    /// A batch and the index of its query.
+    Batch(usize, Batch),
+}
+
+impl Reader {
+    fn open(path: &Path, kind: TaskKind) -> io::Result<Self> {
+        if kind == TaskKind::Batch {
+            return BatchReader::open(path).map(Self::Batches);
+        }
+        let file = Box::new(PointReader::open(path)?);
+        Ok(Self::Points { file, size: path.metadata()?.len(), count: 0 })
+    }
+
+    /// Returns the next item and its time.
+    fn read(&mut self, control: &RunControl) -> io::Result<Option<(Time, Item)>> {
+        match self {
+            Self::Points { file, size, count } => {
+                *count += 1;
+                if count.is_multiple_of(PROGRESS_INTERVAL) {
+                    control.set_progress(file.position(), *size);
+                }
+                Ok(file.read()?.map(|point| (point.time, Item::Point(point))))
+            }
+            Self::Batches(file) => Ok(file.read()?.map(|(n, it)| (it.tmax, Item::Batch(n, it)))),
+        }
+    }
+}
+
+fn read_failed(error: io::Error) -> String {
+    if error.kind() == ErrorKind::UnexpectedEof {
+        return "the recording is incomplete: it is still running, or was cut off".to_owned();
+    }
+    format!("failed to read the recording: {error}")
+}
+
+impl Replays {
+    /// Plays a file to its end, and returns the statistics of the task.
+    pub(super) fn play(&self, job: &Job, path: &Path) -> RunResult<Json> {
+        let (runner, name) = (&self.tasks.runner, name_of(job.id, &job.task.id));
+        // Agents of user-defined functions are spawned on the runtime.
+        let _runtime = self.recordings.runtime.enter();
+        let mut reader = Reader::open(path, job.task.kind).map_err(read_failed)?;
+        let (first, now) = (reader.read(job.control).map_err(read_failed)?, clock::now());
+        let recorded = first.as_ref().map_or(now, |(time, _)| *time);
+        let start = if job.info.recording_time { recorded } else { now };
+        // The replay and the live task must not inhibit each other.
+        let (replay, inhibitors) = (Some(job.id.into()), Inhibitors::default());
+        let (plan, settings) = (runner.plan(&job.task)?, runner.settings(&job.task));
+        let player = Player::start(&plan, &Settings { replay, inhibitors, ..settings }, start)?;
+        // A separate version keeps de-duplication from dropping events that were sent before.
+        let (inline, version) =
+            (player.task().handlers().into_iter().collect(), xxh3_64(job.id.as_bytes()));
+        let started = TaskStarted { id: name.clone(), inline, version, ready: true };
+        self.task_host.tell(Input::TaskStarted(started));
+        let sender = job.sender.clone();
+        let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
+        let agents = runner.common.functions.start(&name, plan.agents(), &wake);
+        let (task_host, backlog) = (&self.task_host, Arc::default());
+        let host = ReplayHost { job, task_host, name: name.clone(), version, backlog, agents };
+        let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
+        let mut playback = Playback { player, host, shift: start.since(recorded), pace };
+        let result = playback.run(&mut reader, first);
+        let stats = view::stats(&playback.player.task().stats(playback.player.now()));
+        drop(playback);
+        // Events that the task has raised are delivered even after it has stopped.
+        task_host.wait_until_raised();
+        runner.common.functions.forget(&name);
+        task_host.tell(Input::TaskStopped { id: name, deleted: true });
+        result.map(|()| stats)
+    }
+}
+
+struct Playback<'a> {
     player: Player,
-    host: ReplayHost,
-    commands: Receiver<Command>,
-    /// How much later data are given than they were recorded.
+    host: ReplayHost<'a>,
+    /// Added to all recorded times.
     shift: Duration,
-    /// When the first data were given by the clock of this host, and their time, unless they are given as fast as
-    /// possible.
+    /// With the real clock: the start of the replay by the host's clock, and in the task's time.
     pace: Option<(Elapsed, Time)>,
 }
 
-impl Play {
-    /// Plays a recording to its end; the statistics of the task.
-    pub(super) fn run(self, path: &Path, progress: &Progress) -> Result<Json, String> {
-        let (name, tasks, runtime) = (self.name.clone(), self.tasks.clone(), self.runtime.clone());
-        // Agents of user-defined functions are started there.
-        let _runtime = runtime.enter();
-        let mut tape = Tape::open(path, Kind::of(&self.task))?;
-        let first = tape.read()?;
-        let mut stage = self.begin(first.as_ref().and_then(Piece::time))?;
-        let result = stage.give(&mut tape, first, progress);
-        let stats = stage.end();
-        tasks.runner.common.functions.forget(&name);
-        result.map(|()| stats)
-    }
-
-    /// Starts the task at the time of the first data.
-    fn begin(self, first: Option<Time>) -> Result<Stage, String> {
-        let (plan, settings) = self.tasks.runner.for_replay(&self.task, &self.replay)?;
-        let now = clock::now();
-        let first = first.unwrap_or(now);
-        let shift = if self.recording_time { Duration(0) } else { now.since(first) };
-        let player = Player::start(&plan, &settings, first.plus(shift))?;
-        let inline: BTreeMap<_, _> = player.task().handlers().into_iter().collect();
-        // Each replay is heard, also one of events that were sent before.
-        let version = xxh3_64(self.replay.as_bytes());
-        self.task_host.tell(Input::TaskStarted(TaskStarted {
-            id: self.name.clone(),
-            inline,
-            version,
-            ready: true,
-        }));
-        let commands = self.wake;
-        let wake: Wake = Arc::new(move || drop(commands.send(Command::Wake)));
-        let agents = self.tasks.runner.common.functions.start(&self.name, plan.agents(), &wake);
-        let host = ReplayHost {
-            task_host: self.task_host,
-            name: self.name,
-            replay: self.replay,
-            version,
-            task: self.task.id.into(),
-            is_over: self.is_over,
-            backlog: Arc::default(),
-            agents,
-        };
-        let pace = (self.clock == Clock::Real).then(|| (clock::elapsed(), first.plus(shift)));
-        Ok(Stage { player, host, commands: self.commands, shift, pace })
-    }
-}
-
-impl Stage {
-    /// Gives the task all of a recording, of which `next` is the first piece.
-    fn give(
-        &mut self,
-        tape: &mut Tape,
-        mut next: Option<Piece>,
-        progress: &Progress,
-    ) -> Result<(), String> {
-        tape.check(self.player.task().queries())?;
-        while let Some(piece) = next {
-            match piece {
-                Piece::Points(points) => self.points(&points)?,
-                Piece::Batch(query, batch) => self.batch(query, batch)?,
+impl Playback<'_> {
+    /// Feeds `next` and the rest of the recording to the task, and then lets it finish.
+    fn run(&mut self, reader: &mut Reader, mut next: Option<(Time, Item)>) -> RunResult {
+        let queries = self.player.task().queries();
+        if let Reader::Batches(file) = reader
+            && file.queries() != queries
+        {
+            let recorded = file.queries();
+            return Err(format!(
+                "the task has {queries} queries, but the recording has {recorded}"
+            )
+            .into());
+        }
+        while let Some((time, item)) = next {
+            self.feed(time.plus(self.shift), item)?;
+            while self.handle_command(Elapsed::ZERO)? {}
+            while !self.host.agents.iter().all(Agent::has_room) {
+                self.handle_command(POLL)?;
             }
-            tape.note(progress);
-            next = tape.read()?;
+            next = reader.read(self.host.job.control).map_err(read_failed)?;
         }
-        self.finish()
-    }
-
-    fn points(&mut self, points: &[Arc<Point>]) -> Result<(), String> {
-        let moved: Vec<Arc<Point>> = if self.shift.0 == 0 {
-            points.to_vec()
-        } else {
-            let moved = |p: &Arc<Point>| Point { time: p.time.plus(self.shift), ..Point::clone(p) };
-            points.iter().map(|point| Arc::new(moved(point))).collect()
-        };
-        if self.pace.is_none() {
-            self.player.points(&moved, &mut self.host);
-            return self.attend();
-        }
-        for point in moved {
-            self.wait_until(point.time)?;
-            self.player.points(&[point], &mut self.host);
-            self.attend()?;
+        let mut deadline = clock::elapsed() + AGENT_TIMEOUT;
+        while !self.player.finish(&mut self.host) {
+            if self.handle_command(POLL)? {
+                deadline = clock::elapsed() + AGENT_TIMEOUT;
+            } else if clock::elapsed() > deadline {
+                return Err("the agent of a user-defined function did not finish".into());
+            }
         }
         Ok(())
     }
 
-    fn batch(&mut self, query: usize, mut batch: Batch) -> Result<(), String> {
-        if self.shift.0 != 0 {
-            batch.tmax = batch.tmax.plus(self.shift);
-            let mut points = batch.points.to_vec();
-            for point in &mut points {
-                point.time = point.time.plus(self.shift);
+    /// `time` is the shifted time of the item.
+    fn feed(&mut self, time: Time, item: Item) -> RunResult {
+        self.wait_until(time)?;
+        match item {
+            Item::Point(mut point) => {
+                Arc::make_mut(&mut point).time = time;
+                self.player.points(&[point], &mut self.host);
             }
-            batch.points = points.into();
-        }
-        self.wait_until(batch.tmax)?;
-        self.player.at(batch.tmax, &mut self.host, |task, now, world| {
-            task.handle_batch(now, query, &batch, world);
-        });
-        self.attend()
-    }
-
-    /// At the pace of the recording: lets timeouts of the task come at their times until `time` has come.
-    fn wait_until(&mut self, time: Time) -> Result<(), String> {
-        let Some((began, first)) = self.pace else { return Ok(()) };
-        loop {
-            let due = self.player.task().poll_timeout().map_or(time, |due| due.min(time));
-            let at = began + due.since(first).to_std();
-            let wait = at.saturating_sub(clock::elapsed());
-            if !wait.is_zero() {
-                match self.commands.recv_timeout(wait) {
-                    Ok(command) => self.take(command)?,
-                    Err(RecvTimeoutError::Timeout) => {}
-                    Err(RecvTimeoutError::Disconnected) => return Err(STOPPED.to_owned()),
-                }
-            } else if due >= time {
-                return Ok(());
-            } else {
-                self.player.advance(due, &mut self.host);
-            }
-        }
-    }
-
-    /// Does what others ask for, and waits while an agent has too much to do.
-    fn attend(&mut self) -> Result<(), String> {
-        loop {
-            let command = if self.host.agents.iter().all(Agent::has_room) {
-                self.commands.try_recv()
-            } else {
-                self.commands.recv().map_err(|_| TryRecvError::Disconnected)
-            };
-            match command {
-                Ok(command) => self.take(command)?,
-                Err(TryRecvError::Empty) => return Ok(()),
-                Err(TryRecvError::Disconnected) => return Err(STOPPED.to_owned()),
-            }
-        }
-    }
-
-    fn take(&mut self, command: Command) -> Result<(), String> {
-        match command {
-            Command::Stop => return Err(STOPPED.to_owned()),
-            Command::Wake => self.hear_agents(),
-            Command::Look(look) => look(self.player.task(), self.player.now()),
-        }
-        Ok(())
-    }
-
-    fn hear_agents(&mut self) {
-        for at in 0..self.host.agents.len() {
-            let agent = &mut self.host.agents[at];
-            let (node, said) = (agent.node.clone(), agent.take());
-            if !said.is_empty() {
-                let now = self.player.now();
-                self.player.at(now, &mut self.host, |task, now, world| {
-                    task.handle_agent(now, &node, said, world);
+            Item::Batch(query, batch) => {
+                let shifted =
+                    |p: &BatchPoint| BatchPoint { time: p.time.plus(self.shift), ..p.clone() };
+                let batch = Batch {
+                    tmax: time,
+                    points: batch.points.iter().map(shifted).collect(),
+                    ..batch
+                };
+                self.player.at(time, &mut self.host, |task, now, world| {
+                    task.handle_batch(now, query, &batch, world);
                 });
             }
         }
-    }
-
-    /// Ends the task after the last data: it emits what it holds back.
-    fn finish(&mut self) -> Result<(), String> {
-        while !self.player.finish(&mut self.host) {
-            match self.commands.recv_timeout(LAST_WORDS) {
-                Ok(command) => self.take(command)?,
-                Err(_) => {
-                    return Err("the agent of a user-defined function does not end".to_owned());
-                }
-            }
-        }
         Ok(())
     }
 
-    /// Lets go of the task; its statistics. What it has raised is delivered all the same.
-    fn end(self) -> Json {
-        let stats = view::stats(&self.player.task().stats(self.player.now()));
-        let ReplayHost { task_host, name, .. } = self.host;
-        task_host.wait_until_raised();
-        task_host.tell(Input::TaskStopped { id: name, deleted: true });
-        stats
+    /// With the real clock: waits until `time`, and fires the task's timeouts on the way.
+    fn wait_until(&mut self, time: Time) -> RunResult {
+        let Some((began, start)) = self.pace else { return Ok(()) };
+        loop {
+            let due = self.player.task().poll_timeout().map_or(time, |due| due.min(time));
+            let wait = (began + due.since(start).to_std()).saturating_sub(clock::elapsed());
+            if !wait.is_zero() {
+                self.handle_command(wait.min(POLL))?;
+            } else if due < time {
+                self.player.advance(due, &mut self.host);
+            } else {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits for one command, and returns true if there was one. Fails if the replay should stop.
+    fn handle_command(&mut self, timeout: Elapsed) -> RunResult<bool> {
+        self.host.job.control.check()?;
+        match self.host.job.commands.recv_timeout(timeout) {
+            Ok(Command::Wake) => self.read_agents(),
+            Ok(Command::Inspect(inspect)) => inspect(self.player.task(), self.player.now()),
+            Err(_) => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn read_agents(&mut self) {
+        let all: Vec<_> =
+            self.host.agents.iter_mut().map(|it| (it.node.clone(), it.take())).collect();
+        for (node, messages) in all.into_iter().filter(|(_, messages)| !messages.is_empty()) {
+            self.player.at(self.player.now(), &mut self.host, |task, now, world| {
+                task.handle_agent(now, &node, messages, world);
+            });
+        }
     }
 }
-
-/// The error of what was told to end.
-const STOPPED: &str = "it was stopped before its end";

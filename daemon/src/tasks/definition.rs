@@ -1,155 +1,134 @@
-//! Tasks and templates as users define them and the store keeps them.
+//! Tasks and templates as users define them and as they are stored.
 
 use model::Time;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value as Json};
+use serde_json::{Map, Value as Json, json};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::{TaskError, TaskResult};
 
 /// A database and retention policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Dbrp {
     pub(crate) db: String,
-    /// Empty: that of points which come without one.
+    /// Empty for points that are written without a retention policy.
     #[serde(default)]
     pub(crate) rp: String,
 }
 
-/// Whether a task is to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Status {
+pub(crate) enum TaskStatus {
     Disabled,
     Enabled,
 }
 
-/// A task.
+/// The kind of data that a task processes, or a recording contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum TaskKind {
+    Stream,
+    Batch,
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Definition {
+pub(crate) struct TaskDefinition {
     pub(crate) id: String,
     /// Empty without a template.
     pub(crate) template_id: String,
-    /// `stream` or `batch`.
-    pub(crate) kind: String,
+    pub(crate) kind: TaskKind,
     pub(crate) dbrps: Vec<Dbrp>,
     pub(crate) script: String,
-    /// What the user set, as `vars::to_json` writes it.
+    /// The vars that the user set, in the format of `vars::to_json`.
     pub(crate) vars: Map<String, Json>,
-    pub(crate) status: Status,
+    pub(crate) status: TaskStatus,
     pub(crate) created: Time,
     pub(crate) modified: Time,
     pub(crate) last_enabled: Option<Time>,
-    /// Whether those who wrote its script and vars had the permission `exec`.
+    /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
 }
 
-impl Definition {
-    /// Changes with what the task does.
+impl TaskDefinition {
+    /// Returns a hash of the script and the vars.
     pub(crate) fn version(&self) -> u64 {
         let vars = Json::Object(self.vars.clone()).to_string();
         xxh3_64_with_seed(vars.as_bytes(), xxh3_64(self.script.as_bytes()))
     }
 }
 
-/// A template.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Template {
+pub(crate) struct TaskTemplate {
     pub(crate) id: String,
-    pub(crate) kind: String,
+    pub(crate) kind: TaskKind,
     pub(crate) script: String,
-    /// Declared vars with their defaults.
+    /// The declared vars with their defaults.
     pub(crate) vars: Map<String, Json>,
     pub(crate) created: Time,
     pub(crate) modified: Time,
-    /// Whether its author had the permission `exec`: tasks made from it have no more.
+    /// True if its author had the permission `exec`. Otherwise its tasks do not have it either.
     pub(crate) privileged: bool,
 }
 
-/// What answers say of a definition and requests need not: it may come back as it was shown.
-const ONLY_SHOWN: [&str; 9] =
+pub(crate) const TASK_KEYS: &[&str] =
+    &["id", "type", "dbrps", "script", "status", "vars", "template-id"];
+
+/// `vars` is ignored, but responses contain it.
+pub(crate) const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
+
+/// Keys that only responses use. They are ignored, so that a response can be sent back as a request.
+const READ_ONLY_KEYS: [&str; 9] =
     ["link", "dot", "executing", "error", "stats", "created", "modified", "last-enabled", "index"];
 
-/// What is wrong with the keys of a definition, if one of them is none of these.
-pub(crate) fn unknown_key<'a>(
-    keys: impl IntoIterator<Item = &'a String>,
-    known: &[&str],
-) -> Option<String> {
-    let keys = keys.into_iter().map(String::as_str);
-    model::unknown_key(keys.filter(|key| !ONLY_SHOWN.contains(key)), known)
+/// Rejects unknown keys in a definition: a typo would silently drop a setting.
+pub(crate) fn check_keys(fields: &Map<String, Json>, known: &[&str]) -> TaskResult {
+    let keys = fields.keys().map(String::as_str).filter(|key| !READ_ONLY_KEYS.contains(key));
+    model::unknown_key(keys, known).map_or(Ok(()), |error| Err(TaskError::Invalid(error)))
 }
 
-/// What `POST` and `PATCH /tasks` take. Absent, empty and null are the same.
+/// A request to create or change a task or template. Absent, empty and null fields are the same.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub(crate) struct TaskRequest {
-    #[serde(deserialize_with = "or_default")]
     pub(crate) id: String,
+    /// Validated, then ignored: the script determines the kind.
     #[serde(rename = "type")]
-    pub(crate) kind: Option<RequestedKind>,
-    #[serde(deserialize_with = "or_default")]
+    pub(crate) kind: Option<TaskKind>,
     pub(crate) dbrps: Vec<Dbrp>,
-    #[serde(deserialize_with = "or_default")]
     pub(crate) script: String,
-    pub(crate) status: Option<Status>,
-    #[serde(deserialize_with = "or_default")]
+    pub(crate) status: Option<TaskStatus>,
     pub(crate) vars: Map<String, Json>,
-    #[serde(deserialize_with = "or_default")]
     pub(crate) template_id: String,
 }
 
 impl TaskRequest {
-    /// Its keys.
-    pub(crate) const KEYS: [&str; 7] =
-        ["id", "type", "dbrps", "script", "status", "vars", "template-id"];
+    /// `keys` is [`TASK_KEYS`] or [`TEMPLATE_KEYS`].
+    pub(crate) fn from_json(mut fields: Map<String, Json>, keys: &[&str]) -> TaskResult<Self> {
+        check_keys(&fields, keys)?;
+        fields.retain(|_, value| !value.is_null());
+        Self::deserialize(&fields).map_err(|error| {
+            // serde does not name the key, so look for the first one that fails alone.
+            let fails = |key: &&String| Self::deserialize(json!({*key: fields[*key]})).is_err();
+            let key = fields.keys().find(fails).map_or("", String::as_str);
+            TaskError::Invalid(format!("invalid request: {key}: {error}"))
+        })
+    }
 
-    /// Whether it changes more than the status.
+    /// True if it changes more than the status or the id.
     pub(crate) fn defines(&self) -> bool {
         let Self { dbrps, script, vars, template_id, .. } = self;
         !(dbrps.is_empty() && script.is_empty() && vars.is_empty() && template_id.is_empty())
     }
 }
 
-/// What `POST` and `PATCH /templates` take.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-pub(crate) struct TemplateRequest {
-    #[serde(deserialize_with = "or_default")]
-    pub(crate) id: String,
-    #[serde(rename = "type")]
-    pub(crate) kind: Option<RequestedKind>,
-    #[serde(deserialize_with = "or_default")]
-    pub(crate) script: String,
-}
-
-impl TemplateRequest {
-    /// Its keys, and the vars that answers show.
-    pub(crate) const KEYS: [&str; 4] = ["id", "type", "script", "vars"];
-}
-
-fn or_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: serde::Deserializer<'de>,
-    T: Default + Deserialize<'de>,
-{
-    Option::deserialize(deserializer).map(Option::unwrap_or_default)
-}
-
-/// The `type` of a request: checked, then ignored, for the script decides.
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum RequestedKind {
-    Stream,
-    Batch,
-}
-
-/// The id of a request for a new task, template, recording or replay; one that names none gets a new one.
-pub(crate) fn id_or_new(what: &str, id: &str) -> Result<String, String> {
+/// Validates the id of a new task, template, recording or replay. Generates one if it is empty.
+pub(crate) fn id_or_new(noun: &str, id: &str) -> TaskResult<String> {
     if id.is_empty() {
         return Ok(uuid::Uuid::new_v4().to_string());
     }
-    check_id(what, id).map(|()| id.to_owned())
+    check_id(noun, id).map(|()| id.to_owned())
 }
 
-/// Checks the id of a task, template, recording or replay.
-pub(crate) fn check_id(what: &str, id: &str) -> Result<(), String> {
-    model::check_name(&format!("{what} ID"), id, "-._")
+pub(crate) fn check_id(noun: &str, id: &str) -> TaskResult {
+    model::check_name(&format!("{noun} ID"), id, "-._").map_err(TaskError::Invalid)
 }

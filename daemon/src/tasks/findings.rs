@@ -1,125 +1,100 @@
-//! What keeps a task from getting points, or its alerts from being sent, although it runs: for the notes of `define`,
-//! and for whoever looks at the task later.
-
-use std::fmt;
+//! Finds reasons why a running task gets no points, or why its alerts cannot be sent. They appear as
+//! notes of `define`, and in the list of problems.
 
 use alert::handler::{Action, Sections};
-use engine::{Filter, Plan};
+use engine::Filter;
 use model::nearest;
 
-use super::definition::{Dbrp, Definition};
-use super::{Tasks, script, vars};
+use super::definition::{Dbrp, TaskDefinition};
+use super::{Tasks, script};
 use crate::influxdb::inventory::Inventory;
 
-/// Names that stand for all that there are.
+/// Maximum number of existing names that a remedy lists.
 const SHOWN: usize = 5;
 
-/// Something wrong with a task or a handler that was accepted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A likely mistake in a task or handler that was accepted.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}: {remedy}")]
 pub(crate) struct Finding {
     pub(crate) kind: FindingKind,
-    /// What is wrong.
     pub(crate) text: String,
-    /// What to do, or what was meant.
+    /// An instruction, or a suggestion for the intended name.
     pub(crate) remedy: String,
 }
 
-/// The kinds of findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FindingKind {
     /// The task has a value for a var that its script does not declare any more.
     UnknownVar,
-    /// The script asks for points that the databases and retention policies of the task exclude.
+    /// The script selects points that the databases and retention policies of the task exclude.
     ExcludedData,
     /// No InfluxDB has the database, retention policy or measurement.
     MissingData,
-    /// The same of a measurement whose name looks like no other one: its first points may be still to come.
+    /// The measurement is missing, but no similar name exists: its first points may still arrive.
     NoDataYet,
-    /// A handler needs a section of kapacitor.conf that is missing or switched off.
+    /// A handler needs a section of kapacitor.conf that is missing or disabled.
     MissingSection,
 }
 
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.text, self.remedy)
-    }
-}
-
 impl Tasks {
-    /// What a user should know of a task that he has changed; with `ask` also what InfluxDB lacks.
+    /// Returns hints for the user who changed a task. With `ask`, it checks the data in InfluxDB, too.
     pub(crate) async fn notes(&self, id: &str, ask: bool) -> Vec<String> {
         let Some((task, _)) = self.task(id) else { return Vec::new() };
         let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db).collect();
         let influxdbs = &self.runner.common.influxdbs;
         let inventory = if ask { influxdbs.inventory(&databases).await } else { None };
-        let mut notes: Vec<String> =
-            self.findings(&task, inventory.as_ref()).iter().map(ToString::to_string).collect();
-        if self.runner.cluster().align_windows
-            && let Some(plan) = self.plan_of(&task)
-        {
-            let anchored = plan.unaligned_windows().into_iter();
-            let anchored: Vec<String> =
-                anchored.map(|(node, every)| format!("{node} to multiples of {every}")).collect();
-            if !anchored.is_empty() {
-                let anchored = anchored.join(", ");
-                notes
-                    .push(format!("in a cluster windows without align() are anchored: {anchored}"));
-            }
+        let findings = self.findings(&task, inventory.as_ref());
+        let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
+        let checked = self.check_script(&task).ok().filter(|_| self.runner.cluster().align_windows);
+        let windows = checked.iter().flat_map(|checked| checked.plan.unaligned_windows());
+        let windows = windows.map(|(node, every)| format!("{node} to multiples of {every}"));
+        let windows = windows.collect::<Vec<_>>().join(", ");
+        if !windows.is_empty() {
+            notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
         }
         notes
     }
 
-    /// What is wrong with a task, as far as its definition tells. Without an inventory nothing is said of missing data.
+    /// Examines the definition of a task. Missing data is reported only with an inventory.
     pub(crate) fn findings(
         &self,
-        task: &Definition,
+        task: &TaskDefinition,
         inventory: Option<&Inventory>,
     ) -> Vec<Finding> {
-        // One that cannot run shows its error.
-        let Some(plan) = self.plan_of(task) else { return Vec::new() };
-        let program = tick::parse(&task.script).ok();
-        let unknown = program.map(|program| script::undeclared(&program, task.vars.keys()));
-        let unused = |why| Finding {
-            kind: FindingKind::UnknownVar,
-            text: "a var of the task has no effect".to_owned(),
-            remedy: why,
-        };
-        let mut found: Vec<Finding> = unknown.into_iter().flatten().map(unused).collect();
-        let reads = plan.measurements();
+        // A task with an invalid script already shows its error.
+        let Ok(checked) = self.check_script(task) else { return Vec::new() };
+        let text = "a var of the task has no effect";
+        let unused = |remedy| Finding { kind: FindingKind::UnknownVar, text: text.into(), remedy };
+        let undeclared = script::undeclared(&task.script, &task.vars);
+        let mut found: Vec<Finding> = undeclared.into_iter().map(unused).collect();
+        let reads = checked.plan.measurements();
         found.extend(reads.iter().filter_map(|read| excluded(read, &task.dbrps)));
         let missing = inventory.map(|all| missing(&task.dbrps, &reads, all)).unwrap_or_default();
         let missing = missing.into_iter().filter(|(data, _)| !self.has_own_source(*data));
         found.extend(missing.map(|(_, finding)| finding));
         let sections = self.runner.common.services.sections();
-        found.extend(plan.handlers().filter_map(|(kind, options)| {
-            missing_section(&sections, &Action::parse(kind, options.as_object()?).ok()?)
-        }));
+        found.extend(checked.actions().filter_map(|action| missing_section(&sections, &action)));
         found.dedup();
         found
     }
 
-    fn plan_of(&self, task: &Definition) -> Option<Plan> {
-        let vars = vars::from_json(&task.vars).ok()?;
-        Some(script::check(&task.script, &vars, &self.functions()).ok()?.plan)
-    }
-
-    /// Whether such points come without InfluxDB: others write them to this member, or it makes them.
+    /// True if such points arrive without InfluxDB: clients write them here, or this member creates them.
     fn has_own_source(&self, [database, policy, measurement]: [&str; 3]) -> bool {
         let came = self.runner.ingest.received().into_keys().any(|(db, rp, name)| {
-            // Those of too many measurements are counted under an empty name.
+            // Beyond a limit, measurements are counted under an empty name.
             let is_it = measurement.is_empty() || name.is_empty() || *name == *measurement;
             *db == *database && *rp == *policy && is_it
         });
-        let writes_back = |task: &Definition| {
+        let writes_back = |task: &TaskDefinition| {
             let names = || task.vars.values().any(|var| var["value"] == database);
             task.script.contains("kapacitorLoopback") && (task.script.contains(database) || names())
         };
         came || self.runner.common.services.overrides.in_effect().stats.database == database
-            || self.known().tasks.values().any(|(task, _)| writes_back(task))
+            || self.known.lock().tasks.values().any(|(task, _)| writes_back(task))
     }
 }
 
-/// What no InfluxDB has of what a task reads, each with its database, retention policy and measurement.
+/// Finds data that a task reads but no InfluxDB has, with its database, retention policy and measurement.
 fn missing<'a>(
     dbrps: &'a [Dbrp],
     reads: &'a [Filter],
@@ -132,7 +107,7 @@ fn missing<'a>(
             found.push(([&**db, rp, ""], finding));
             continue;
         };
-        // Points that others write may have no policy.
+        // Points that clients write directly may have no retention policy.
         if !rp.is_empty() && !database.policies.contains(rp) {
             let what = format!("retention policy {rp:?} in database {db:?}");
             found.push(([db, rp, ""], missing_data(&what, rp, &database.policies)));
@@ -152,7 +127,7 @@ fn missing<'a>(
     found
 }
 
-/// What a `from` asks for although the task does not get it.
+/// Finds a `from` that selects points outside the task's databases and retention policies.
 fn excluded(read: &Filter, dbrps: &[Dbrp]) -> Option<Finding> {
     if dbrps.iter().any(|dbrp| read.matches_pair(&dbrp.db, &dbrp.rp)) {
         return None;
@@ -166,7 +141,7 @@ fn excluded(read: &Filter, dbrps: &[Dbrp]) -> Option<Finding> {
     Some(Finding {
         kind: FindingKind::ExcludedData,
         text: format!(
-            "from() asks for points of {wanted}, but the task only gets those of {}",
+            "from() selects points of {wanted}, but the task only gets those of {}",
             gets.join(", ")
         ),
         remedy: "correct the script, or the task's dbrp".to_owned(),
@@ -189,7 +164,7 @@ fn missing_data<'a>(
     Finding { kind: FindingKind::MissingData, text: format!("InfluxDB has no {what}"), remedy }
 }
 
-/// The section that a handler lacks.
+/// Finds a section of kapacitor.conf that a handler needs but does not have.
 pub(crate) fn missing_section(sections: &Sections, action: &Action) -> Option<Finding> {
     let why = sections.element(action.kind, &action.options).err()?;
     let section = action.kind.section.as_ref()?;

@@ -1,4 +1,5 @@
-//! Records which definitions came from the load directory. These are not shared with other members.
+//! Records which definitions came from the load directory. Its tasks and templates are not shared
+//! with other members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::{Store, StoreError, Table};
 
-/// What the last load made; one row.
+/// Has one row, with an empty key.
 pub(crate) const LOADED: Table<Loaded> = Table::new("loaded");
 
+/// The definitions of the last load.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Loaded {
     pub(crate) templates: BTreeSet<String>,
@@ -19,19 +21,8 @@ pub(crate) struct Loaded {
     pub(crate) handlers: BTreeMap<String, BTreeMap<String, SeenFile>>,
 }
 
-impl Loaded {
-    /// The file of a handler; `None` where no load has seen one.
-    pub(crate) fn handler(&self, topic: &str, id: &str) -> Option<SeenFile> {
-        self.handlers.get(topic)?.get(id).copied()
-    }
-
-    pub(crate) fn set_handler(&mut self, topic: &str, id: &str, file: SeenFile) {
-        self.handlers.entry(topic.to_owned()).or_default().insert(id.to_owned(), file);
-    }
-}
-
-/// The tasks and templates that the last load made.
-pub(crate) fn made(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
+/// Returns the tasks and templates of the last load.
+pub(super) fn keys(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
     let Loaded { templates, tasks, .. } = store.get(LOADED, "")?.unwrap_or_default();
     let templates = templates.iter().map(|id| SpecKey::template(id));
     Ok(templates.chain(tasks.iter().map(|id| SpecKey::task(id))).collect())

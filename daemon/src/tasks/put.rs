@@ -1,99 +1,70 @@
-//! Definitions that take the whole place of what was known under their id: those of the load directory. And
-//! requests that are checked alone.
+//! Definitions from the load directory. They replace an existing definition completely.
 //!
-//! Template and task are put one after the other, each checked by itself: a task keeps the script that it
-//! was made with until it is put, too. So both may change together.
+//! A template and its tasks are validated separately, and a task keeps its old script until it is
+//! put, too. So one load can change both.
 
-use super::definition::{Definition, Status, TaskRequest, Template, TemplateRequest};
-use super::{Refused, Tasks, check_id, script};
+use super::definition::{TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id};
+use super::{Edit, TaskResult, Tasks};
 use crate::auth::host::HostRight;
-use crate::clock;
 
 impl Tasks {
-    /// Whether a task could be defined and run; nothing changes.
-    pub(crate) fn check(&self, request: TaskRequest, right: &HostRight) -> Result<(), Refused> {
-        let (id, vars) = (request.id.clone(), script::read_vars(&request.vars)?);
-        if !id.is_empty() {
-            check_id("task", &id)?;
-        }
-        self.runner.check(&self.build(id, request, vars, right)?).map_err(Refused::Failed)
-    }
-
-    /// Whether a template could be defined.
-    pub(crate) fn check_template(
+    /// Defines a template without changing its tasks.
+    pub(crate) async fn put_template(
         &self,
-        request: &TemplateRequest,
+        id: &str,
+        script: &str,
         right: &HostRight,
-    ) -> Result<(), Refused> {
-        if !request.id.is_empty() {
-            check_id("template", &request.id)?;
-        }
-        script::check_template(&request.script, &self.functions())?.permit(right)
-    }
-
-    /// Defines a template of the load directory; its tasks stay as they are.
-    pub(crate) async fn put_template(&self, id: &str, script: &str) -> Result<(), Refused> {
-        let _change = self.begin_change().await;
-        check_id("template", id)?;
-        let known = self.template(id);
-        if known.as_ref().is_some_and(|known| known.script == script && known.privileged) {
+    ) -> TaskResult {
+        let _changing = self.begin_change().await;
+        let old = self.template(id);
+        if old.as_ref().is_some_and(|old| old.script == script && old.privileged) {
             return Ok(());
         }
-        let now = clock::now();
-        let created = known.map_or(now, |known| known.created);
-        let checked = script::check_template(script, &self.functions())?;
-        Ok(self.keep_template(checked.template(id, script, (created, now), true))?)
+        let mut new = self.build_template(id, script, right)?;
+        new.created = old.map_or(new.created, |old| old.created);
+        Ok(self.apply(vec![Edit::PutTemplate(new)]).await?)
     }
 
-    /// Defines a task, enabled unless told, and runs it. What the request leaves out is not taken over
-    /// from an older definition. A task that is so already goes on undisturbed, with the status that it
-    /// has; one that cannot become so goes on as it was.
-    pub(crate) async fn put(&self, request: TaskRequest, right: &HostRight) -> Result<(), Refused> {
-        let _change = self.begin_change().await;
-        let (id, status) = (request.id.clone(), request.status);
-        check_id("task", &id)?;
-        let vars = script::read_vars(&request.vars)?;
-        let request = TaskRequest { status: status.or(Some(Status::Enabled)), ..request };
-        let new = self.build(id, request, vars, right)?;
-        self.replace(new, status).await
+    /// Defines a task, enabled by default, and starts it. An unchanged task keeps running, and keeps
+    /// its status. If the new definition is invalid, the old one stays in effect.
+    pub(crate) async fn put(&self, request: TaskRequest, right: &HostRight) -> TaskResult {
+        let _changing = self.begin_change().await;
+        check_id("task", &request.id)?;
+        let status = request.status;
+        let request = TaskRequest { status: status.or(Some(TaskStatus::Enabled)), ..request };
+        self.replace(self.build(request, right)?, status).await
     }
 
-    /// Gives a task that was made over the API the script that its template has in the directory now.
+    /// Updates a task that was created over the API to the current script of its template.
     pub(crate) async fn follow(
         &self,
-        task: &Definition,
-        template: &Template,
+        task: &TaskDefinition,
+        template: &TaskTemplate,
         right: &HostRight,
-    ) -> Result<(), Refused> {
-        let _change = self.begin_change().await;
-        let new = self.with_template(task, template, right)?;
-        self.replace(new, None).await
+    ) -> TaskResult {
+        let _changing = self.begin_change().await;
+        self.replace(self.with_template(task, template, right)?, None).await
     }
 
-    async fn replace(&self, mut new: Definition, status: Option<Status>) -> Result<(), Refused> {
-        let (id, mut before) = (new.id.clone(), Status::Disabled);
-        if let Some((old, run_state)) = self.task(&id) {
-            let is_same = new.script == old.script
-                && new.template_id == old.template_id
-                && new.dbrps == old.dbrps
-                && new.vars == old.vars
-                && new.privileged == old.privileged
+    async fn replace(&self, mut new: TaskDefinition, status: Option<TaskStatus>) -> TaskResult {
+        if let Some((old, state)) = self.task(&new.id) {
+            let is_same = (&new.script, &new.template_id, &new.dbrps, &new.vars, new.privileged)
+                == (&old.script, &old.template_id, &old.dbrps, &old.vars, old.privileged)
                 && status.is_none_or(|status| status == old.status);
-            if is_same && (run_state.executing || old.status == Status::Disabled) {
+            if is_same && (state.executing || old.status == TaskStatus::Disabled) {
                 return Ok(());
             }
-            before = old.status;
             new.created = old.created;
-            if before == Status::Enabled {
+            if old.status == TaskStatus::Enabled {
                 new.last_enabled = old.last_enabled;
             }
         }
-        if new.status == Status::Disabled {
-            self.keep(new)?;
-            return self.follow_status(&id, before).await;
+        if new.status == TaskStatus::Enabled {
+            self.runner.check(&new)?;
         }
-        self.runner.check(&new).map_err(Refused::Failed)?;
-        self.keep(new)?;
-        self.run(&id).await.map_err(Refused::Failed)
+        let id = new.id.clone();
+        self.apply(vec![Edit::PutTask(new)]).await?;
+        // Treating it as disabled before restarts it if it is running.
+        self.follow_status(&id, TaskStatus::Disabled).await
     }
 }

@@ -1,20 +1,20 @@
-//! Starts tasks on workers and stops them: the way from a definition to a running machine.
+//! Turns definitions into running tasks on the workers, and stops them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use alert::{Inhibitors, ServerInfo};
-use engine::{DeadmanTexts, Filter, PastQueries, Plan, Settings, Task, TaskKey, TaskStats};
+use engine::{DeadmanTexts, Plan, Settings, Task, TaskKey};
 use jiff::tz::TimeZone;
 use member::{Input, TaskStarted};
-use model::{Group, Str, Time};
+use model::Str;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::definition::{Dbrp, Definition};
-use super::{Refused, script};
-use crate::clock;
+use super::definition::TaskDefinition;
+use super::{TaskError, TaskResult, script};
 use crate::config::Deadman;
 use crate::deliver::services::Services;
 use crate::history::chronograf;
@@ -25,36 +25,35 @@ use crate::member_handle::MemberHandle;
 use crate::sideload::Sideloads;
 use crate::store::Store;
 use crate::udf::{self, Wake};
-use crate::workers::alive;
 use crate::workers::feed::Feed;
-use crate::workers::{Job, Running, Then, Worker};
+use crate::workers::{Job, Running, Then, Worker, alive};
 
-/// How long a stopped task may take to run its points and end its requests in flight.
-const STOP_LIMIT: Duration = Duration::from_secs(10);
+/// Time that a stopping task has to process its queue and finish its requests.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Tasks that are looked at together: workers run points in between.
-const LOOKED_AT: usize = 200;
+/// Tasks that are inspected in one go. Workers process points between two chunks.
+const INSPECT_CHUNK: usize = 200;
 
-/// What tasks must know of the cluster when they start.
+/// The facts about the cluster that a task gets when it starts.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Cluster {
+pub(crate) struct ClusterInfo {
     pub(crate) server: Arc<ServerInfo>,
-    /// The member belongs to an initialized cluster and `align-windows` is on.
+    /// True if the member belongs to an initialized cluster and `align-windows` is on.
     pub(crate) align_windows: bool,
 }
 
-/// Where a task runs.
+/// The worker and the queue of a running task.
 #[derive(Clone)]
-struct Place {
+struct Placement {
     key: TaskKey,
     worker: Worker,
     feed: Arc<Feed>,
-    /// Of the agents of its user-defined functions.
+    /// The agents of its user-defined functions.
     agents: Vec<Arc<udf::Status>>,
 }
 
-/// What all tasks are started with.
-pub(crate) struct Common {
+/// The services and settings that all tasks share.
+pub(crate) struct TaskContext {
     pub(crate) services: Arc<Services>,
     pub(crate) influxdbs: Arc<InfluxDbs>,
     pub(crate) disabled_handlers: BTreeSet<Str>,
@@ -66,35 +65,15 @@ pub(crate) struct Common {
     pub(crate) history_influxdb: bool,
 }
 
-/// Starts and stops tasks.
 pub(crate) struct Runner {
-    pub(crate) workers: Vec<Worker>,
+    workers: Vec<Worker>,
     pub(crate) ingest: Arc<Ingest>,
-    pub(crate) member: MemberHandle,
-    pub(crate) cluster: RwLock<Cluster>,
-    pub(crate) common: Common,
+    pub(super) member: MemberHandle,
+    cluster: Mutex<ClusterInfo>,
+    pub(crate) common: TaskContext,
     inhibitors: Inhibitors,
-    places: Mutex<BTreeMap<String, Place>>,
-    next: AtomicU64,
-}
-
-/// What a task tells of itself while it runs.
-pub(crate) struct TaskSnapshot {
-    pub(crate) stats: TaskStats,
-    pub(crate) warming_up: bool,
-    pub(crate) dropped: u64,
-    pub(crate) waiting: usize,
-}
-
-impl TaskSnapshot {
-    pub(crate) fn of(running: &Running) -> Self {
-        Self {
-            stats: running.task.stats(clock::now()),
-            warming_up: running.task.is_partial(),
-            dropped: running.feed.dropped(),
-            waiting: running.feed.waiting(),
-        }
-    }
+    placements: Mutex<BTreeMap<String, Placement>>,
+    next_key: AtomicU64,
 }
 
 impl Runner {
@@ -102,195 +81,136 @@ impl Runner {
         workers: Vec<Worker>,
         ingest: Arc<Ingest>,
         member: MemberHandle,
-        cluster: Cluster,
-        common: Common,
+        cluster: ClusterInfo,
+        common: TaskContext,
     ) -> Self {
-        let (places, next) = (Mutex::default(), AtomicU64::new(1));
-        let cluster = RwLock::new(cluster);
-        let inhibitors = Inhibitors::default();
-        Self { workers, ingest, member, cluster, common, inhibitors, places, next }
+        let (inhibitors, placements) = Default::default();
+        let (cluster, next_key) = (Mutex::new(cluster), AtomicU64::new(1));
+        Self { workers, ingest, member, cluster, common, inhibitors, placements, next_key }
     }
 
-    /// The state of the cluster as tasks started from now on see it.
-    pub(crate) fn set_cluster(&self, cluster: Cluster) {
-        *self.cluster.write().unwrap_or_else(PoisonError::into_inner) = cluster;
+    /// Affects only tasks that start later.
+    pub(crate) fn set_cluster(&self, cluster: ClusterInfo) {
+        *self.cluster.lock() = cluster;
     }
 
-    pub(crate) fn cluster(&self) -> Cluster {
-        self.cluster.read().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn cluster(&self) -> ClusterInfo {
+        self.cluster.lock().clone()
     }
 
-    fn places(&self) -> MutexGuard<'_, BTreeMap<String, Place>> {
-        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn new_key(&self) -> TaskKey {
+        TaskKey(self.next_key.fetch_add(1, Ordering::Relaxed))
     }
 
-    fn place(&self, id: &str) -> Option<Place> {
-        self.places().get(id).cloned()
+    fn placement(&self, id: &str) -> Option<Placement> {
+        self.placements.lock().get(id).cloned()
     }
 
-    fn new_place(&self) -> Place {
-        let key = self.new_key();
-        let worker = self.workers[self.worker_of(key)].clone();
-        Place { key, worker, feed: Arc::default(), agents: Vec::new() }
-    }
-
-    fn worker_of(&self, key: TaskKey) -> usize {
+    fn worker_index(&self, key: TaskKey) -> usize {
         key.0 as usize % self.workers.len()
     }
 
-    /// Runs a task as it is defined now; the error is the bare text users see. One that runs already
-    /// is started anew and gets every point: those that it has not run when it stops, and those that
-    /// come before it has started, wait.
-    pub(crate) async fn run(&self, definition: &Definition, store: &Store) -> Result<(), String> {
-        let Some(place) = self.place(&definition.id) else {
-            return self.start(self.new_place(), definition, store);
+    /// Starts or restarts a task. A restart loses no points: they wait in the task's queue.
+    pub(super) async fn run(&self, task: &TaskDefinition, store: &Store) -> TaskResult {
+        let Some(at) = self.placement(&task.id) else {
+            let key = self.new_key();
+            let worker = self.workers[self.worker_index(key)].clone();
+            let at = Placement { key, worker, feed: Arc::default(), agents: Vec::new() };
+            return self.start(at, task, store);
         };
-        self.end(&definition.id, &place, Then::Start).await;
-        self.member.tell(Input::TaskStopped { id: definition.id.as_str().into(), deleted: false });
-        let started = self.start(place.clone(), definition, store);
-        if started.is_err() {
-            self.ingest.disconnect(place.key);
-            place.worker.give(Job::Forget { key: place.key });
-            self.places().remove(&definition.id);
-        }
-        started
+        self.end(&task.id, &at, Then::Start).await;
+        self.member.tell(Input::TaskStopped { id: task.id.as_str().into(), deleted: false });
+        self.start(at.clone(), task, store).inspect_err(|_| {
+            self.ingest.disconnect(at.key);
+            at.worker.give(Job::Forget { key: at.key });
+            self.placements.lock().remove(&task.id);
+        })
     }
 
-    /// Whether a task could start so; the error is that of [`Self::run`].
-    pub(crate) fn check(&self, definition: &Definition) -> Result<(), String> {
-        self.build(definition, 0, BTreeMap::new()).map(drop)
+    /// Returns the error that [`Self::run`] would return, without starting the task.
+    pub(super) fn check(&self, task: &TaskDefinition) -> TaskResult {
+        self.build(task, &self.settings(task)).map(drop)
     }
 
-    /// A task that has not begun, and its plan.
-    fn build(
-        &self,
-        definition: &Definition,
-        number: u64,
-        alive: BTreeMap<Str, Vec<Group>>,
-    ) -> Result<(Task, Plan), String> {
-        let plan = self.plan(definition)?;
+    fn build(&self, task: &TaskDefinition, settings: &Settings) -> TaskResult<(Task, Plan)> {
+        let plan = self.plan(task)?;
         let clusters = &self.common.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
-            kubernetes::find(clusters, id).map_err(|why| {
-                format!(
-                    "cannot use the k8sAutoscale node, could not create kubernetes client: {why}"
-                )
-            })?;
+            let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
+            kubernetes::find(clusters, id)
+                .map_err(|e| TaskError::Failed(format!("{text}: {e}")))?;
         }
-        let settings = Settings { alive, ..self.settings(definition, number) };
-        let task = Task::start(&plan, &settings)?;
-        Ok((task, plan))
+        Ok((Task::start(&plan, settings).map_err(TaskError::Failed)?, plan))
     }
 
-    fn plan(&self, definition: &Definition) -> Result<Plan, String> {
-        let text = |refused: Refused| refused.text().to_owned();
-        let vars = script::read_vars(&definition.vars).map_err(text)?;
-        let vars = vars.map_err(script::vars_refused).map_err(text)?;
+    /// Plans a task for running, including the switch of `[deadman] global`.
+    pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let (functions, deadman) = (self.common.functions.known(), self.common.deadman.global);
-        let plan = script::check_to_run(&definition.script, &vars, &functions, deadman);
-        Ok(plan.map_err(text)?.plan)
+        let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
+        checked.map(|checked| checked.plan).map_err(|error| TaskError::Failed(error.to_string()))
     }
 
-    fn settings(&self, definition: &Definition, number: u64) -> Settings {
-        let cluster = self.cluster();
+    pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {
+        let (cluster, Deadman { id, message, .. }) = (self.cluster(), &self.common.deadman);
         Settings {
-            task_id: definition.id.as_str().into(),
-            dbrps: pairs(&definition.dbrps),
+            task_id: task.id.as_str().into(),
+            dbrps: task
+                .dbrps
+                .iter()
+                .map(|d| (d.db.as_str().into(), d.rp.as_str().into()))
+                .collect(),
             server: cluster.server,
             align_windows: cluster.align_windows,
             sections: self.common.services.sections(),
             influxdbs: self.common.influxdbs.names(),
-            deadman: DeadmanTexts {
-                id: self.common.deadman.id.as_str().into(),
-                message: self.common.deadman.message.as_str().into(),
-            },
+            deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
             alive: BTreeMap::new(),
             sideloads: self.common.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
             disabled_handlers: self.common.disabled_handlers.clone(),
             zone: self.common.zone.clone(),
-            seed: number ^ clock::now().0 as u64,
+            seed: getrandom::u64().expect("the system provides random bytes"),
         }
     }
 
-    /// What a replay of a task is started with: it knows nothing of the task that runs live, nor does that one of it.
-    pub(crate) fn for_replay(
-        &self,
-        definition: &Definition,
-        replay: &str,
-    ) -> Result<(Plan, Settings), String> {
-        let settings = Settings {
-            replay: Some(replay.into()),
-            inhibitors: Inhibitors::default(),
-            ..self.settings(definition, self.new_key().0)
-        };
-        Ok((self.plan(definition)?, settings))
-    }
-
-    /// Which points a recording for a task wants: databases with their retention policies, and measurements. Its
-    /// conditions may change until the recording is replayed.
-    pub(crate) fn wants(&self, definition: &Definition) -> Result<(Dbrps, Vec<Filter>), String> {
-        Ok((pairs(&definition.dbrps), self.plan(definition)?.measurements()))
-    }
-
-    /// What the queries of a batch task would have been from one time to another.
-    pub(crate) fn past_queries(
-        &self,
-        definition: &Definition,
-        from: Time,
-        to: Time,
-    ) -> Result<Vec<PastQueries>, String> {
-        self.plan(definition)?.past_queries(&self.settings(definition, 0), from, to)
-    }
-
-    /// A key that nobody has.
-    pub(crate) fn new_key(&self) -> TaskKey {
-        TaskKey(self.next.fetch_add(1, Ordering::Relaxed))
-    }
-
-    fn start(
-        &self,
-        mut place: Place,
-        definition: &Definition,
-        store: &Store,
-    ) -> Result<(), String> {
-        let Place { key, worker, feed, .. } = place.clone();
-        let alive = tokio::task::block_in_place(|| {
-            alive::read(store, &definition.id, definition.version())
-        });
-        let (task, plan) = self.build(definition, key.0, alive.clone())?;
-        let (id, dbrps) = (Str::from(definition.id.as_str()), pairs(&definition.dbrps));
+    fn start(&self, mut at: Placement, definition: &TaskDefinition, store: &Store) -> TaskResult {
+        let Placement { key, worker, feed, .. } = at.clone();
+        let (id, version) = (Str::from(definition.id.as_str()), definition.version());
+        let alive = tokio::task::block_in_place(|| alive::read(store, &id, version));
+        let settings = Settings { alive, ..self.settings(definition) };
+        let (task, plan) = self.build(definition, &settings)?;
         let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         for handler in inline.values_mut().flatten() {
             handler.privileged = definition.privileged;
         }
+        let ready = !task.is_partial();
         self.member.tell(Input::TaskStarted(TaskStarted {
             id: id.clone(),
             inline,
-            version: definition.version(),
-            ready: !task.is_partial(),
+            version,
+            ready,
         }));
         let mut running = Running::new(key, id.clone(), task, feed.clone());
-        (running.version, running.alive) = (definition.version(), alive);
+        (running.version, running.alive) = (version, settings.alive);
         running.writes_history =
             self.common.history_influxdb && !plan.writes_to(chronograf::DATABASE);
         let jobs = worker.clone();
         let wake: Wake = Arc::new(move || jobs.give(Job::Wake));
         running.agents = self.common.functions.start(&id, plan.agents(), &wake);
-        place.agents = running.agents.iter().map(|agent| agent.status.clone()).collect();
+        at.agents = running.agents.iter().map(|agent| agent.status.clone()).collect();
         worker.give(Job::Start(Box::new(running)));
-        self.ingest.connect(key, &dbrps, &plan.wanted(), Target { worker, feed });
-        self.places().insert(definition.id.clone(), place);
+        self.ingest.connect(key, &settings.dbrps, &plan.wanted(), Target { worker, feed });
+        self.placements.lock().insert(definition.id.clone(), at);
         Ok(())
     }
 
-    /// Stops a task: no more points, what it has and holds back is emitted, requests in flight end.
-    pub(crate) async fn stop(&self, id: &str, deleted: bool) {
-        let place = self.places().remove(id);
-        if let Some(place) = place {
-            self.ingest.disconnect(place.key);
-            self.end(id, &place, Then::Nothing).await;
+    /// Stops a task. It gets no more points, emits its buffered data, and finishes its requests.
+    pub(super) async fn stop(&self, id: &str, deleted: bool) {
+        let placement = self.placements.lock().remove(id);
+        if let Some(at) = placement {
+            self.ingest.disconnect(at.key);
+            self.end(id, &at, Then::Nothing).await;
         }
         if deleted {
             self.common.functions.forget(id);
@@ -298,86 +218,76 @@ impl Runner {
         self.member.tell(Input::TaskStopped { id: id.into(), deleted });
     }
 
-    /// Returns when a task has ended and the member has taken all that it raised.
-    async fn end(&self, id: &str, place: &Place, then: Then) {
+    /// Waits until a task has ended and the member has accepted all of its events.
+    async fn end(&self, task: &str, at: &Placement, then: Then) {
         let (done, ended) = oneshot::channel();
-        place.worker.give(Job::Stop { key: place.key, then, done });
-        let deadline = tokio::time::Instant::now() + STOP_LIMIT;
+        at.worker.give(Job::Stop { key: at.key, then, done });
+        let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
         if tokio::time::timeout_at(deadline, ended).await.is_err() {
-            tracing::warn!(service = "tasks", task = id, "task still waits for answers, let go");
-            place.worker.give(Job::LetGo { key: place.key });
+            tracing::warn!(
+                service = "tasks",
+                task,
+                "aborting the task: its requests did not finish"
+            );
+            at.worker.give(Job::LetGo { key: at.key });
         }
         if tokio::time::timeout_at(deadline, self.member.raised()).await.is_err() {
-            tracing::warn!(service = "tasks", task = id, "events still wait for the disk");
+            tracing::warn!(service = "tasks", task, "events are still waiting for the disk");
         }
     }
 
-    /// Why a running task does nothing: the agent of one of its user-defined functions does not work.
-    pub(crate) fn trouble(&self, id: &str) -> Option<String> {
-        self.places().get(id)?.agents.iter().find_map(|agent| agent.trouble())
+    /// Returns the error of a failing user-defined function, which stalls its task.
+    pub(super) fn trouble(&self, id: &str) -> Option<String> {
+        self.placements.lock().get(id)?.agents.iter().find_map(|agent| agent.trouble())
     }
 
-    /// By which conditions on tags the index finds a running task.
-    pub(crate) fn conditions(&self, id: &str) -> BTreeSet<String> {
-        self.place(id).map_or_else(BTreeSet::new, |place| self.ingest.conditions(place.key))
+    /// Returns the conditions on tags by which the index finds a running task.
+    pub(super) fn conditions(&self, id: &str) -> BTreeSet<String> {
+        self.placement(id).map_or_else(BTreeSet::new, |at| self.ingest.conditions(at.key))
     }
 
-    /// Looks at a running task after all points given before.
-    pub(crate) async fn look<T: Send + 'static>(
+    /// Inspects a running task after it has processed the points that are now in its queue.
+    pub(super) async fn look<T: Send + 'static>(
         &self,
         id: &str,
         look: impl FnOnce(&Running) -> T + Send + 'static,
     ) -> Option<T> {
-        let place = self.place(id)?;
-        place.worker.look(place.key, look).await
+        let at = self.placement(id)?;
+        at.worker.look(at.key, look).await
     }
 
-    /// Looks at those of these tasks that run, whatever points wait for them; by id.
+    /// Inspects those of the tasks that are running, without waiting for their queues.
     pub(crate) async fn look_at<T: Send + 'static>(
         &self,
         ids: &[impl AsRef<str>],
         look: impl Fn(&Running) -> T + Copy + Send + 'static,
     ) -> BTreeMap<Str, T> {
         let mut all = BTreeMap::new();
-        for ids in ids.chunks(LOOKED_AT) {
+        for ids in ids.chunks(INSPECT_CHUNK) {
             let mut keys = vec![Vec::new(); self.workers.len()];
-            {
-                let places = self.places();
-                for place in ids.iter().filter_map(|id| places.get(id.as_ref())) {
-                    keys[self.worker_of(place.key)].push(place.key);
-                }
+            for at in ids.iter().filter_map(|id| self.placement(id.as_ref())) {
+                keys[self.worker_index(at.key)].push(at.key);
             }
-            let looks = self.workers.iter().zip(keys);
-            let looks: Vec<_> = looks.map(|(worker, keys)| worker.look_at(keys, look)).collect();
-            for seen in looks {
-                all.extend(seen.await.unwrap_or_default());
-            }
+            let looks =
+                self.workers.iter().zip(keys).map(|(worker, keys)| worker.look_at(keys, look));
+            all.extend(futures::future::join_all(looks).await.into_iter().flatten().flatten());
         }
         all
     }
 
-    /// What an `httpOut` node of a running task serves; `None` without such a node.
+    /// Returns the data of an `httpOut` node, or `None` if no such node is running.
     pub(crate) async fn http_out(&self, id: &str, endpoint: &str) -> Option<Vec<u8>> {
         let endpoint = endpoint.to_owned();
         self.look(id, move |running| running.task.http_out(&endpoint)).await?.map(Into::into)
     }
 
-    /// Ends the worker threads; no task can be started any more.
+    /// Ends the worker threads. No task can start after this.
     pub(crate) fn end_workers(&self) {
-        for worker in &self.workers {
-            worker.give(Job::End);
-        }
+        self.workers.iter().for_each(|worker| worker.give(Job::End));
     }
 
-    /// Ids of the tasks that run.
+    /// Returns the ids of the running tasks.
     pub(crate) fn running(&self) -> Vec<String> {
-        self.places().keys().cloned().collect()
+        self.placements.lock().keys().cloned().collect()
     }
-}
-
-/// Databases with their retention policies.
-type Dbrps = Vec<(Str, Str)>;
-
-fn pairs(dbrps: &[Dbrp]) -> Dbrps {
-    dbrps.iter().map(|d| (d.db.as_str().into(), d.rp.as_str().into())).collect()
 }

@@ -1,268 +1,203 @@
 //! Tasks and templates that all members of a cluster have (`[cluster] share-definitions`).
 //!
-//! What the API changes is written to the map that members replicate, and what changes in the map is defined here. Definitions of the load directory belong to the member
-//! that has the directory: they are in no map, and nothing in the map replaces them.
+//! Changes from the API are written to the map that members replicate, and changes in the map are
+//! applied here. Definitions from the load directory belong to the member that has the directory:
+//! they are not in the map, and the map never replaces them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::sync::{Mutex, PoisonError};
 
-use member::Command;
+use member::{Command, Member};
 use model::{Str, Time};
+use parking_lot::Mutex;
 use rpc::SpecKey;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::sync::Notify;
 
-use super::definition::{Definition, Status, Template};
-use super::loaded;
-use super::{Refused, RunState, TASKS, TEMPLATES, Tasks, script};
-use crate::store::{Change, StoreError, Table};
-use crate::workers::alive;
+use super::definition::{TaskDefinition, TaskStatus, TaskTemplate};
+use super::{Edit, TaskError, TaskResult, Tasks, loaded, script};
 
-/// The definitions of one kind among those that changed, by id, and what the store must change for them.
-fn read<T: Serialize + DeserializeOwned>(
-    wanted: &[Shared],
-    id_of: fn(&SpecKey) -> Option<&Str>,
-    table: Table<T>,
-    changes: &mut Vec<Change>,
-) -> Result<Vec<(String, Option<T>)>, StoreError> {
-    let mut found = Vec::new();
-    for (key, text) in wanted {
-        let Some(id) = id_of(key) else { continue };
-        let definition = text.as_ref().map(|text| serde_json::from_str(text)).transpose();
-        let definition: Option<T> = match definition {
-            Ok(definition) => definition,
-            Err(error) => {
-                tracing::error!(service = "task_store", %error, "failed to read the shared {key}");
-                continue;
-            }
-        };
-        changes.push(match &definition {
-            Some(definition) => Change::put(table, id, definition)?,
-            None => Change::delete(table, id),
-        });
-        found.push((id.to_string(), definition));
-    }
-    Ok(found)
-}
-
-/// Shared definitions that have changed, and are not taken over here yet.
+/// The keys of shared definitions that have changed in the map, and are not applied here yet.
 #[derive(Default)]
 pub(crate) struct SharedChanges {
     keys: Mutex<BTreeSet<SpecKey>>,
-    came: Notify,
+    added: Notify,
 }
 
 impl SharedChanges {
-    /// The member's map has something else under this key.
     pub(crate) fn add(&self, key: SpecKey) {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
-        self.came.notify_one();
+        self.keys.lock().insert(key);
+        self.added.notify_one();
     }
 
-    fn take(&self) -> Vec<SpecKey> {
-        let keys = mem::take(&mut *self.keys.lock().unwrap_or_else(PoisonError::into_inner));
-        keys.into_iter().collect()
+    fn take(&self) -> BTreeSet<SpecKey> {
+        mem::take(&mut self.keys.lock())
     }
 }
 
-/// A definition as members tell it to each other.
-pub(super) type Shared = (SpecKey, Option<Str>);
+/// An entry of the replicated map. `None` is a deletion.
+type MapEntry = (SpecKey, Option<Str>);
 
-pub(super) fn task(task: &Definition) -> Shared {
-    (SpecKey::task(&task.id), Some(text(task)))
+impl Edit {
+    pub(super) fn encode(&self) -> MapEntry {
+        match self {
+            Self::PutTask(task) => (SpecKey::task(&task.id), Some(to_text(task))),
+            Self::DeleteTask(id) => (SpecKey::task(id), None),
+            Self::PutTemplate(template) => {
+                (SpecKey::template(&template.id), Some(to_text(template)))
+            }
+            Self::DeleteTemplate(id) => (SpecKey::template(id), None),
+        }
+    }
+
+    /// Logs and skips an entry that is invalid, or stored under the key of another definition.
+    fn decode((key, text): MapEntry) -> Option<Self> {
+        let edit = match (&key, text) {
+            (SpecKey::Task { id }, None) => Ok(Self::DeleteTask(id.to_string())),
+            (SpecKey::Task { .. }, Some(text)) => serde_json::from_str(&text).map(Self::PutTask),
+            (SpecKey::Template { id }, None) => Ok(Self::DeleteTemplate(id.to_string())),
+            (SpecKey::Template { .. }, Some(t)) => serde_json::from_str(&t).map(Self::PutTemplate),
+            _ => return None,
+        };
+        if let Err(error) = &edit {
+            tracing::error!(service = "task_store", %error, "failed to read the shared {key}");
+        }
+        edit.ok().filter(|edit| edit.encode().0 == key)
+    }
 }
 
-pub(super) fn template(template: &Template) -> Shared {
-    (SpecKey::template(&template.id), Some(text(template)))
+fn to_text(definition: &impl Serialize) -> Str {
+    serde_json::to_string(definition).expect("a definition has only string keys").into()
 }
 
-fn text(definition: &impl Serialize) -> Str {
-    serde_json::to_string(definition).expect("a definition has no keys but strings").into()
-}
-
-/// A shared task as `POST /tasks` takes it.
+/// Converts a shared task to a body for `POST /tasks`.
 pub(crate) fn as_task(text: &str) -> Option<String> {
-    let task: Definition = serde_json::from_str(text).ok()?;
+    let task: TaskDefinition = serde_json::from_str(text).ok()?;
     let mut request =
         json!({"id": task.id, "script": task.script, "vars": task.vars, "status": task.status});
-    // Unless the script says it.
-    if script::check_dbrps(&task.script).is_empty() {
+    if script::declared_dbrps(&task.script).is_empty() {
         request["dbrps"] = json!(task.dbrps);
     }
     Some(request.to_string())
 }
 
-/// A shared template as `POST /templates` takes it.
+/// Converts a shared template to a body for `POST /templates`.
 pub(crate) fn as_template(text: &str) -> Option<String> {
-    let template: Template = serde_json::from_str(text).ok()?;
+    let template: TaskTemplate = serde_json::from_str(text).ok()?;
     Some(json!({"id": template.id, "script": template.script}).to_string())
 }
 
-/// What is shared as far as a member knows, and when it was written, in order.
-pub(crate) fn written(member: &member::Member) -> Vec<(SpecKey, Time)> {
+/// Returns the time at which each definition in the map was written.
+pub(crate) fn written(member: &Member) -> BTreeMap<SpecKey, Time> {
     let specs = member.specs().iter().filter(|(key, _)| key.is_definition());
     specs.map(|(key, state)| (key.clone(), Time(state.written))).collect()
 }
 
 impl Tasks {
-    /// Returns when a change may be made. What other members have changed is taken over before.
+    /// Locks the definitions for a change, after applying the changes of other members.
     pub(super) async fn begin_change(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        let change = self.change.lock().await;
+        let changing = self.changing.lock().await;
         if let Some(changes) = &self.shared {
-            self.take_shared(changes.take()).await;
+            self.pull(changes.take()).await;
         }
-        change
+        changing
     }
 
-    /// Gives all members these definitions; `None` deletes one. They are stored here afterwards, so what cannot be shared
-    /// changes nothing.
-    pub(super) async fn share(&self, mut definitions: Vec<Shared>) -> Result<(), Refused> {
-        if self.shared.is_none() {
-            return Ok(());
-        }
-        let loaded = loaded::made(&self.store)?;
-        definitions.retain(|(key, _)| !loaded.contains(key));
-        let shared = self.runner.member.command(Command::Share(definitions)).await;
-        shared.map(drop).map_err(|why| Refused::Failed(why.to_string()))
-    }
-
-    /// What is defined here under a key.
-    fn own(&self, key: &SpecKey) -> Option<Str> {
-        let known = self.known();
-        match key {
-            SpecKey::Task { id } => known.tasks.get(&**id).map(|(task, _)| text(task)),
-            SpecKey::Template { id } => known.templates.get(&**id).map(text),
-            _ => None,
-        }
-    }
-
-    /// Brings this member and the map together, after a start and a load: the later change holds. The map lacks what was
-    /// defined before `share-definitions` was set. `written`: what was in it when the member started.
-    pub(crate) async fn compare_with_shared(&self, written: Option<Vec<(SpecKey, Time)>>) {
-        let Some(changes) = &self.shared else { return };
-        let now = self.runner.member.look(self::written).await.unwrap_or_default();
-        let written = written.unwrap_or_else(|| now.clone());
-        let _change = self.change.lock().await;
-        let mut newer = Vec::new();
-        for (key, theirs) in self.shared_now(self.newer_than(&written)).await {
-            if !self.is_the_same(&key, theirs.as_deref()) {
-                let own = self.own(&key);
-                newer.push((key, own));
-            }
-        }
-        if let Err(refused) = self.share(newer).await {
-            tracing::error!(service = "task_store", "not all is shared: {}", refused.text());
-        }
-        let all: BTreeSet<SpecKey> = written.into_iter().chain(now).map(|(key, _)| key).collect();
-        self.take_shared(all.into_iter().chain(changes.take()).collect()).await;
-    }
-
-    /// What was changed here after it was written to the map, or is not there.
-    fn newer_than(&self, written: &[(SpecKey, Time)]) -> Vec<SpecKey> {
-        let known = self.known();
-        let tasks = known.tasks.values().map(|(task, _)| (SpecKey::task(&task.id), task.modified));
-        let templates = known.templates.values().map(|t| (SpecKey::template(&t.id), t.modified));
-        let is_newer = |(key, modified): &(SpecKey, Time)| {
-            let at = written.binary_search_by(|(known, _)| known.cmp(key));
-            at.map_or(true, |at| written[at].1 < *modified)
-        };
-        tasks.chain(templates).filter(is_newer).map(|(key, _)| key).collect()
-    }
-
-    /// Whether a task here differs from the shared one in the time of its change only: all members have loaded the same
-    /// template.
-    fn is_the_same(&self, key: &SpecKey, theirs: Option<&str>) -> bool {
-        let own = key.task_id().and_then(|id| self.task(id));
-        let theirs = theirs.and_then(|text| serde_json::from_str::<Definition>(text).ok());
-        own.zip(theirs).is_some_and(|((own, _), theirs)| {
-            Definition { modified: own.modified, ..theirs } == own
-        })
-    }
-
-    /// Follows what other members change.
+    /// Applies the changes of other members as they arrive.
     pub(crate) async fn follow_shared(&self) {
         while let Some(changes) = &self.shared {
-            changes.came.notified().await;
+            changes.added.notified().await;
             drop(self.begin_change().await);
         }
     }
 
-    /// What the map has under these keys.
-    async fn shared_now(&self, keys: Vec<SpecKey>) -> Vec<Shared> {
-        let look = move |member: &member::Member| {
-            let value = |key: SpecKey| {
-                let value = member.specs().value(&key).cloned();
-                (key, value)
-            };
-            keys.into_iter().map(value).collect()
+    /// Writes entries to the map, except those of the load directory.
+    pub(super) async fn share(&self, mut entries: Vec<MapEntry>) -> TaskResult {
+        if self.shared.is_none() {
+            return Ok(());
+        }
+        let loaded = loaded::keys(&self.store)?;
+        entries.retain(|(key, _)| !loaded.contains(key));
+        let shared = self.runner.member.command(Command::Share(entries)).await;
+        shared.map(drop).map_err(|error| TaskError::Failed(error.to_string()))
+    }
+
+    /// Reconciles this member with the map after a start or a load: the later change wins. The map
+    /// lacks definitions from before `share-definitions` was set. `written` is the map's state at
+    /// the start of the member.
+    pub(crate) async fn compare_with_shared(&self, written: Option<BTreeMap<SpecKey, Time>>) {
+        let Some(changes) = &self.shared else { return };
+        let now = self.runner.member.look(self::written).await.unwrap_or_default();
+        let written = written.unwrap_or_else(|| now.clone());
+        let _changing = self.changing.lock().await;
+        let tasks = self.tasks().into_iter().map(|(t, _)| (SpecKey::task(&t.id), t.modified));
+        let templates =
+            self.templates().into_iter().map(|t| (SpecKey::template(&t.id), t.modified));
+        let newer =
+            tasks.chain(templates).filter(|(key, modified)| written.get(key) < Some(modified));
+        let newer = self.read_map(newer.map(|(key, _)| key).collect()).await.into_iter();
+        let newer = newer.filter(|entry| !self.differs_only_in_time(entry));
+        if let Err(error) = self.share(newer.map(|(key, _)| self.local(&key)).collect()).await {
+            tracing::error!(service = "task_store", %error, "failed to share definitions");
+        }
+        self.pull(written.into_keys().chain(now.into_keys()).chain(changes.take()).collect()).await;
+    }
+
+    /// Returns the local definition in the form of the map.
+    fn local(&self, key: &SpecKey) -> MapEntry {
+        let known = self.known.lock();
+        let text = match key {
+            SpecKey::Task { id } => known.tasks.get(&**id).map(|(task, _)| to_text(task)),
+            SpecKey::Template { id } => known.templates.get(&**id).map(to_text),
+            _ => None,
+        };
+        (key.clone(), text)
+    }
+
+    /// True if a local task equals the shared one except for `modified`. This happens when all
+    /// members load the same change of its template.
+    fn differs_only_in_time(&self, entry: &MapEntry) -> bool {
+        let Some(Edit::PutTask(theirs)) = Edit::decode(entry.clone()) else { return false };
+        let own = self.task(&theirs.id);
+        own.is_some_and(|(own, _)| TaskDefinition { modified: own.modified, ..theirs } == own)
+    }
+
+    async fn read_map(&self, keys: BTreeSet<SpecKey>) -> Vec<MapEntry> {
+        let look = move |member: &Member| {
+            keys.iter().map(|key| (key.clone(), member.specs().value(key).cloned())).collect()
         };
         self.runner.member.look(look).await.unwrap_or_default()
     }
 
-    /// Defines here what the map has under these keys.
-    async fn take_shared(&self, mut keys: Vec<SpecKey>) {
-        if keys.is_empty() {
-            return;
-        }
-        let taken = async {
-            let loaded = loaded::made(&self.store)?;
-            keys.retain(|key| !loaded.contains(key));
-            let mut wanted = self.shared_now(keys).await;
-            wanted.retain(|(key, text)| self.own(key) != *text);
-            self.define_shared(&wanted).await
-        };
-        if let Err(error) = taken.await {
-            tracing::error!(service = "task_store", %error, "failed to take over shared definitions");
+    /// Applies the map's entries for these keys.
+    async fn pull(&self, keys: BTreeSet<SpecKey>) {
+        if !keys.is_empty()
+            && let Err(error) = self.try_pull(keys).await
+        {
+            tracing::error!(service = "task_store", %error, "failed to apply shared definitions");
         }
     }
 
-    async fn define_shared(&self, wanted: &[Shared]) -> Result<(), StoreError> {
-        let mut changes = Vec::new();
-        let templates = read(wanted, SpecKey::template_id, TEMPLATES, &mut changes)?;
-        let tasks = read(wanted, SpecKey::task_id, TASKS, &mut changes)?;
-        let deleted = tasks.iter().filter(|(_, task)| task.is_none());
-        changes.extend(deleted.map(|(id, _)| alive::forget(id)));
-        tokio::task::block_in_place(|| self.store.write(&changes))?;
-        for (id, template) in templates {
-            match template {
-                Some(template) => drop(self.known().templates.insert(id, template)),
-                None => drop(self.known().templates.remove(&id)),
-            }
+    async fn try_pull(&self, keys: BTreeSet<SpecKey>) -> TaskResult {
+        let entries = self.read_map(&keys - &loaded::keys(&self.store)?).await.into_iter();
+        let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
+        let edits: Vec<Edit> = changed.filter_map(Edit::decode).collect();
+        let mut statuses = Vec::new();
+        for edit in &edits {
+            let Edit::PutTask(new) = edit else { continue };
+            // A task that was restarted on the other member is restarted here, too.
+            let old = self.task(&new.id).filter(|(_, state)| state.executing);
+            let goes_on = old.is_some_and(|(old, _)| old.last_enabled == new.last_enabled);
+            let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };
+            statuses.push((new.id.clone(), before));
         }
-        for (id, task) in tasks {
-            match task {
-                Some(task) => self.follow_task(task).await,
-                None => {
-                    self.known().tasks.remove(&id);
-                    self.runner.stop(&id, true).await;
-                }
+        self.apply(edits).await?;
+        for (task, before) in statuses {
+            if let Err(error) = self.follow_status(&task, before).await {
+                tracing::error!(service = "task_store", %task, %error, "failed to start the task");
             }
         }
         Ok(())
-    }
-
-    /// Takes a task as another member has it. It is started when it was started there.
-    async fn follow_task(&self, task: Definition) {
-        let (id, status, enabled) = (task.id.clone(), task.status, task.last_enabled);
-        let before = self.task(&id);
-        let run_state = before.as_ref().map(|(_, state)| state.clone()).unwrap_or_default();
-        let was_enabled = before.and_then(|(before, _)| before.last_enabled);
-        let is_running = run_state.executing;
-        self.known().tasks.insert(id.clone(), (task, run_state));
-        match status {
-            Status::Enabled if !is_running || enabled != was_enabled => {
-                if let Err(error) = self.run(&id).await {
-                    tracing::error!(service = "task_store", task = %id, %error, "failed to start the task");
-                }
-            }
-            Status::Disabled if is_running => {
-                self.runner.stop(&id, false).await;
-                self.set_run_state(&id, RunState::default());
-            }
-            _ => {}
-        }
     }
 }

@@ -1,138 +1,94 @@
-//! Vars of tasks and templates as JSON: `{"NAME": {"type": T, "value": V, "description": D}}`.
+//! Converts vars to and from JSON: `{"NAME": {"type": T, "value": V, "description": D}}`.
 
 use std::collections::BTreeMap;
 
 use model::Duration;
 use serde_json::{Map, Value as Json, json};
 use tick::limit::MAX_REGEXES;
-use tick::{Lambda, Pattern, Value, Var, VarType};
+use tick::{Pattern, Value, Var, VarType};
 
-/// Vars by name.
-pub(crate) type Vars = BTreeMap<String, Var>;
+use super::{TaskError, TaskResult, script};
 
-/// Why vars from a request are refused, in the order in which a request is checked.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum VarError {
-    /// An unknown type, or a value of the wrong JSON kind; the whole text.
-    Shape(String),
-    /// A JSON kind that no var has; the whole text.
-    Unsupported(String),
-    /// The text of a regex or lambda does not parse; follows `invalid TICKscript: `.
-    Script(String),
+type Vars = BTreeMap<String, Var>;
+
+pub(super) fn from_json(vars: &Map<String, Json>) -> TaskResult<Vars> {
+    let mut budget = MAX_REGEXES;
+    vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, &mut budget)?))).collect()
 }
 
-/// Reads the `vars` of a request.
-pub(crate) fn from_json(vars: &Map<String, Json>) -> Result<Vars, VarError> {
-    let mut regexes = MAX_REGEXES;
-    let var =
-        |(name, var): (&String, _)| Ok((name.clone(), var_from_json(name, var, &mut regexes)?));
-    vars.iter().map(var).collect()
-}
-
-/// `regexes` is what further regular expressions may take, in bytes.
-fn var_from_json(name: &str, var: &Json, regexes: &mut usize) -> Result<Var, VarError> {
-    let shape = |text: String| VarError::Shape(format!("invalid var {name}: {text}"));
-    let var = var
-        .as_object()
-        .ok_or_else(|| shape(format!(r#"want {{"type": …, "value": …}}, got {var}"#)))?;
-    let word = var.get("type").unwrap_or(&Json::Null);
-    let kind = word.as_str().and_then(VarType::parse).ok_or_else(|| {
+/// `budget` is the memory that is left for regular expressions, in bytes.
+fn read_var(name: &str, var: &Json, budget: &mut usize) -> TaskResult<Var> {
+    let invalid = |why: String| TaskError::Invalid(format!("invalid var {name}: {why}"));
+    if !var.is_object() {
+        return Err(invalid(format!(r#"expected {{"type": …, "value": …}}, got {var}"#)));
+    }
+    let kind = var["type"].as_str().and_then(VarType::parse).ok_or_else(|| {
         let known: Vec<_> = VarType::ALL.iter().map(|kind| kind.word()).collect();
-        shape(format!("its type must be one of {}, got {word}", known.join(", ")))
+        invalid(format!("its type must be one of {}, got {}", known.join(", "), var["type"]))
     })?;
-    let description = match var.get("description") {
-        None | Some(Json::Null) => String::new(),
-        Some(Json::String(text)) => text.clone(),
-        Some(other) => return Err(shape(format!("its description must be text, got {other}"))),
+    let description = match &var["description"] {
+        Json::Null => String::new(),
+        Json::String(text) => text.clone(),
+        other => return Err(invalid(format!("its description must be a string, got {other}"))),
     };
-    let value = var.get("value").unwrap_or(&Json::Null);
-    let value = value_from_json(name, kind, value, regexes)?;
-    Ok(Var { kind, value: Some(value), description })
-}
-
-fn value_from_json(
-    name: &str,
-    kind: VarType,
-    value: &Json,
-    regexes: &mut usize,
-) -> Result<Value, VarError> {
-    let no_such = || {
-        let text = format!("invalid var {name}: {value} is no value of type {}", kind.word());
-        VarError::Shape(text)
-    };
-    let script =
-        |what: &str, e: String| VarError::Script(format!("invalid var {name}: {what}: {e}"));
-    match (kind, value) {
-        (VarType::Star, _) => Ok(Value::Star),
-        (_, Json::Null) => Err(unsupported(name, "<nil>")),
-        (VarType::Bool, Json::Bool(b)) => Ok(Value::Bool(*b)),
-        (VarType::Int, Json::Number(n)) => whole(n).map(Value::Int).ok_or_else(no_such),
-        (VarType::Float, Json::Number(n)) => n.as_f64().map(Value::Float).ok_or_else(no_such),
-        (VarType::Duration, Json::Number(n)) => {
-            whole(n).map(|ns| Value::Duration(Duration(ns))).ok_or_else(no_such)
-        }
-        (VarType::Duration, Json::String(text)) => {
-            Duration::parse_influx(text).map(Value::Duration).ok_or_else(no_such)
-        }
-        (VarType::String, Json::String(text)) => Ok(Value::String(text.as_str().into())),
-        (VarType::Regex, Json::String(text)) => Pattern::parse_within(text, regexes)
-            .map(Value::Regex)
-            .map_err(|e| script("invalid regex pattern", e)),
-        (VarType::Lambda, Json::String(text)) => tick::parse_lambda_within(text, regexes)
-            .map(Value::Lambda)
-            .map_err(|e| script("invalid lambda expression", e.to_string())),
-        (VarType::List, Json::Array(items)) => items
-            .iter()
-            .map(|item| item_from_json(name, item, regexes))
-            .collect::<Result<_, _>>()
-            .map(Value::List),
+    let unparsable = |noun, e: String| script::invalid(invalid(format!("invalid {noun}: {e}")));
+    let value = match (kind, &var["value"]) {
+        (VarType::Star, _) => Some(Value::Star),
+        (_, Json::Null) => return Err(invalid("unsupported Var type <nil>.".into())),
         (VarType::String | VarType::Regex | VarType::Lambda, Json::Number(_)) => {
-            Err(unsupported(name, "json.Number"))
+            return Err(invalid("unsupported Var type json.Number.".into()));
         }
-        _ => Err(no_such()),
-    }
-}
-
-fn item_from_json(name: &str, item: &Json, regexes: &mut usize) -> Result<Value, VarError> {
-    match var_from_json(name, item, regexes)? {
-        Var { kind: VarType::String | VarType::Star, value: Some(value), .. } => Ok(value),
-        Var { kind, .. } => {
-            let text = format!("a list holds texts and stars, got type {}", kind.word());
-            Err(VarError::Shape(format!("invalid var {name}: {text}")))
+        (VarType::Bool, value) => value.as_bool().map(Value::Bool),
+        (VarType::Int, value) => integer(value).map(Value::Int),
+        (VarType::Float, value) => value.as_f64().map(Value::Float),
+        (VarType::Duration, Json::String(text)) => {
+            Duration::parse_influx(text).map(Value::Duration)
         }
-    }
+        (VarType::Duration, value) => integer(value).map(|ns| Value::Duration(Duration(ns))),
+        (VarType::String, Json::String(text)) => Some(Value::String(text.as_str().into())),
+        (VarType::Regex, Json::String(text)) => {
+            let pattern = Pattern::parse_within(text, budget);
+            Some(Value::Regex(pattern.map_err(|e| unparsable("regex pattern", e))?))
+        }
+        (VarType::Lambda, Json::String(text)) => {
+            let lambda = tick::parse_lambda_within(text, budget);
+            Some(Value::Lambda(lambda.map_err(|e| unparsable("lambda expression", e.to_string()))?))
+        }
+        (VarType::List, Json::Array(items)) => {
+            let item = |item| match read_var(name, item, budget)? {
+                Var { kind: VarType::String | VarType::Star, value: Some(value), .. } => Ok(value),
+                other => {
+                    Err(invalid(format!("expected strings or stars, got {}", other.kind.word())))
+                }
+            };
+            Some(Value::List(items.iter().map(item).collect::<TaskResult<_>>()?))
+        }
+        _ => None,
+    };
+    let mismatch = || invalid(format!("expected type {}, got {}", kind.word(), var["value"]));
+    Ok(Var { kind, value: Some(value.ok_or_else(mismatch)?), description })
 }
 
-fn unsupported(name: &str, go_type: &str) -> VarError {
-    VarError::Unsupported(format!("invalid var {name}: unsupported Var type {go_type}."))
+/// Accepts an integer, or a float without a fraction.
+fn integer(value: &Json) -> Option<i64> {
+    let float = value.as_f64().filter(|f| f.fract() == 0.0 && f.abs() < 9.2e18);
+    value.as_i64().or(float.map(|f| f as i64))
 }
 
-/// An integer, or a float without a fraction.
-fn whole(n: &serde_json::Number) -> Option<i64> {
-    n.as_i64().or_else(|| {
-        let f = n.as_f64()?;
-        (f.fract() == 0.0 && f.abs() < 9.2e18).then_some(f as i64)
-    })
-}
-
-/// Writes vars for an answer. Of a template, a var without default has the value `null`.
-pub(crate) fn to_json(vars: &Vars, of_template: bool) -> Map<String, Json> {
-    vars.iter()
-        .map(|(name, var)| {
-            let value = var.value.as_ref().map_or(Json::Null, |v| value_to_json(v, of_template));
-            (
-                name.clone(),
-                json!({
-                    "type": var.kind.word(),
-                    "value": value,
-                    "description": var.description,
-                }),
-            )
-        })
-        .collect()
+/// Converts vars for a response. A template's var without a default has the value `null`.
+pub(super) fn to_json(vars: &Vars, of_template: bool) -> Map<String, Json> {
+    let convert = |Var { kind, value, description }: &Var| {
+        let value = value.as_ref().map(|value| value_to_json(value, of_template));
+        json!({"type": kind.word(), "value": value, "description": description})
+    };
+    vars.iter().map(|(name, var)| (name.clone(), convert(var))).collect()
 }
 
 fn value_to_json(value: &Value, of_template: bool) -> Json {
+    let item = |item: &Value| {
+        let kind = item.var_type().map_or("string", VarType::word);
+        json!({"type": kind, "value": value_to_json(item, of_template), "description": ""})
+    };
     match value {
         Value::Bool(b) => json!(b),
         Value::Int(n) => json!(n),
@@ -140,28 +96,18 @@ fn value_to_json(value: &Value, of_template: bool) -> Json {
         Value::String(text) => json!(&**text),
         Value::Duration(d) => json!(d.0),
         Value::Regex(pattern) => json!(&**pattern.source()),
-        Value::Lambda(lambda) => json!(lambda_text(lambda)),
-        Value::List(items) => items
-            .iter()
-            .map(|item| {
-                let kind = item.var_type().map_or("string", VarType::word);
-                json!({"type": kind, "value": value_to_json(item, of_template), "description": ""})
-            })
-            .collect(),
+        Value::Lambda(lambda) => json!(lambda.to_string()),
+        Value::List(items) => items.iter().map(item).collect(),
         Value::Star if of_template => json!({"typeOf": "star"}),
         _ => Json::Null,
     }
-}
-
-fn lambda_text(lambda: &Lambda) -> String {
-    lambda.to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(var: &Json) -> Result<Json, VarError> {
+    fn read(var: &Json) -> TaskResult<Json> {
         let vars = from_json(json!({"x": var}).as_object().expect("an object"))?;
         Ok(to_json(&vars, false)["x"]["value"].clone())
     }
@@ -186,23 +132,21 @@ mod tests {
 
     #[test]
     fn wrong_kinds_are_refused_with_what_is_wrong() {
-        let unsupported = |t: &str| {
-            Err(VarError::Unsupported(format!("invalid var x: unsupported Var type {t}.")))
-        };
-        let shape = |text: &str| Err(VarError::Shape(format!("invalid var x: {text}")));
+        let shape = |text: &str| Err(TaskError::Invalid(format!("invalid var x: {text}")));
+        let unsupported = |go_type: &str| shape(&format!("unsupported Var type {go_type}."));
         let types = "bool, int, float, string, regex, duration, lambda, list, star";
         for (kind, value, error) in [
             ("text", json!("a"), shape(&format!("its type must be one of {types}, got \"text\""))),
-            ("int", json!("5"), shape("\"5\" is no value of type int")),
-            ("int", json!(5.5), shape("5.5 is no value of type int")),
+            ("int", json!("5"), shape("expected type int, got \"5\"")),
+            ("int", json!(5.5), shape("expected type int, got 5.5")),
             ("int", json!(null), unsupported("<nil>")),
             ("string", json!(5), unsupported("json.Number")),
-            ("duration", json!("xyz"), shape("\"xyz\" is no value of type duration")),
-            ("list", json!("x"), shape("\"x\" is no value of type list")),
+            ("duration", json!("xyz"), shape("expected type duration, got \"xyz\"")),
+            ("list", json!("x"), shape("expected type list, got \"x\"")),
             (
                 "list",
                 json!([{"type": "int", "value": 5}]),
-                shape("a list holds texts and stars, got type int"),
+                shape("expected strings or stars, got int"),
             ),
         ] {
             assert_eq!(read(&json!({"type": kind, "value": value})), error, "{kind}");

@@ -1,271 +1,205 @@
-//! Tasks and templates as the API shows them.
+//! Renders tasks and templates for the API.
 
 use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError};
 
-use engine::TaskStats;
+use engine::{NodeStats, TaskStats};
 use model::Time;
 use serde_json::{Map, Value as Json, json};
 
-use super::definition::{Definition, Status, Template};
-use super::{RunState, Tasks, script, vars};
+use super::definition::{TaskStatus, TaskTemplate};
+use super::{RunState, Tasks, script};
 use crate::clock;
 use crate::link::Link;
 use crate::workers::Running;
 
-/// How scripts and graphs are shown.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Look {
+pub(crate) struct ViewOptions {
     /// `script-format=raw`
     pub(crate) raw: bool,
     /// `dot-view=labels`
     pub(crate) labels: bool,
 }
 
-/// Fields of a task in a list, in the order of the manual.
-pub(crate) const TASK_FIELDS: [&str; 15] = [
-    "link",
-    "id",
-    "template-id",
-    "type",
-    "dbrps",
-    "script",
-    "vars",
-    "dot",
-    "status",
-    "executing",
-    "error",
-    "stats",
-    "created",
-    "modified",
-    "last-enabled",
-];
-
-/// Fields of a template.
-pub(crate) const TEMPLATE_FIELDS: [&str; 9] =
-    ["link", "id", "type", "script", "vars", "dot", "error", "created", "modified"];
-
-/// Tasks that were looked for.
+/// The result of a search for tasks.
 #[derive(Default)]
-pub(crate) struct Found {
-    /// The first of them.
+pub(crate) struct FoundTasks {
+    /// The first matching tasks.
     pub(crate) ids: Vec<String>,
-    /// How many were wanted.
     pub(crate) matching: usize,
-    /// How many tasks there are at all.
     pub(crate) total: usize,
-    /// How many of all have an error.
+    /// Tasks with an error, matching or not.
     pub(crate) failing: usize,
 }
 
-/// What the worker of a running task tells of it, as far as that is to be shown.
-#[derive(Default)]
-struct Live {
-    stats: Option<TaskStats>,
-    dot: Option<String>,
+/// The requested fields that only the worker of a running task knows: statistics and graph.
+type LiveFields = (Option<TaskStats>, Option<String>);
+
+fn live_fields(
+    options: ViewOptions,
+    fields: &[&str],
+) -> impl Fn(&Running) -> LiveFields + Copy + use<> {
+    let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
+    move |Running { id, task, .. }| {
+        let now = clock::now();
+        (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, options.labels, now)))
+    }
 }
 
-impl Live {
-    fn of(look: Look, fields: &[&str]) -> impl Fn(&Running) -> Self + Copy + Send + 'static {
-        let (stats, dot) = (fields.contains(&"stats"), fields.contains(&"dot"));
-        move |Running { id, task, .. }| {
-            let now = clock::now();
-            Self {
-                stats: stats.then(|| task.stats(now)),
-                dot: dot.then(|| task.dot_running(id, look.labels, now)),
-            }
-        }
-    }
+fn wants(fields: &[&str], field: &str) -> bool {
+    fields.is_empty() || fields.contains(&field)
 }
 
 impl Tasks {
-    /// A task with all fields, in the order of the original, and what the index takes of its conditions.
-    pub(crate) async fn show(&self, id: &str, look: Look) -> Option<Map<String, Json>> {
-        let live = self.runner.look(id, Live::of(look, &TASK_FIELDS)).await.unwrap_or_default();
-        let mut shown = self.view(id, live, look, &TASK_FIELDS, false)?;
+    /// Renders a task with all fields, plus the conditions by which the index finds it.
+    pub(crate) async fn show(&self, id: &str, options: ViewOptions) -> Option<Json> {
+        let live = self.runner.look(id, live_fields(options, &[])).await.unwrap_or_default();
+        let mut task = self.task_json(id, live, options, &[])?;
+        if task["stats"].is_null() {
+            task["stats"] = json!({});
+        }
         let conditions = self.runner.conditions(id);
         if !conditions.is_empty() {
-            shown.insert("index".to_owned(), json!(conditions));
+            task["index"] = json!(conditions);
         }
-        Some(shown)
+        Some(task)
     }
 
-    /// Ids of the tasks that are wanted by id and error, those with an error first.
-    pub(crate) fn find(&self, limit: usize, is_wanted: impl Fn(&[&str]) -> bool) -> Found {
-        let known = self.known();
-        let problems = self.problems();
-        let none = String::new();
-        let all = known.tasks.iter().map(|(id, (_, RunState { error, .. }))| {
-            let error = if error.is_empty() { problems.get(id).unwrap_or(&none) } else { error };
-            (error.is_empty() && self.runner.trouble(id).is_none(), id, error)
-        });
-        let mut all: Vec<_> = all.collect();
-        all.sort();
-        let failing = all.partition_point(|(works, ..)| !works);
-        all.retain(|(_, id, error)| is_wanted(&[id, error]));
-        let ids = all.iter().take(limit).map(|(_, id, _)| (*id).clone()).collect();
-        Found { ids, matching: all.len(), total: known.tasks.len(), failing }
-    }
-
-    fn problems(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
-        self.problems.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Takes what the list of problems says of tasks, by id.
-    pub(crate) fn set_problems(&self, problems: BTreeMap<String, String>) {
-        *self.problems() = problems;
-    }
-
-    /// Enabled tasks that do not run, and why.
-    pub(crate) fn stopped(&self) -> Vec<(String, String)> {
-        let known = self.known();
-        let stopped = known.tasks.iter().filter_map(|(id, (_, state))| {
-            let error = Some(state.error.clone()).filter(|error| !error.is_empty());
-            Some((id.clone(), error.or_else(|| self.runner.trouble(id))?))
-        });
-        stopped.collect()
-    }
-
-    /// Something else after each change of a task.
-    pub(crate) fn last_change(&self) -> (usize, Option<Time>) {
-        let known = self.known();
-        (known.tasks.len(), known.tasks.values().map(|(task, _)| task.modified).max())
-    }
-
-    /// Tasks with the given fields. In lists a task that does not run has stats `null`, and no `template-id` unless it
-    /// has one.
+    /// Renders tasks. Expensive fields stay empty unless `fields` names them or is empty.
     pub(crate) async fn list(
         &self,
         ids: &[String],
-        look: Look,
+        options: ViewOptions,
         fields: &[&str],
-    ) -> Vec<Map<String, Json>> {
+    ) -> Vec<Json> {
         let mut live = BTreeMap::new();
-        if fields.contains(&"stats") || fields.contains(&"dot") {
-            live = self.runner.look_at(ids, Live::of(look, fields)).await;
+        if wants(fields, "stats") || wants(fields, "dot") {
+            live = self.runner.look_at(ids, live_fields(options, fields)).await;
         }
-        let view = |id: &String| {
-            self.view(id, live.remove(id.as_str()).unwrap_or_default(), look, fields, true)
+        let render = |id: &String| {
+            self.task_json(id, live.remove(&**id).unwrap_or_default(), options, fields)
         };
-        tokio::task::block_in_place(|| ids.iter().filter_map(view).collect())
+        tokio::task::block_in_place(|| ids.iter().filter_map(render).collect())
     }
 
-    fn view(
+    fn task_json(
         &self,
         id: &str,
-        mut live: Live,
-        look: Look,
+        live: LiveFields,
+        options: ViewOptions,
         fields: &[&str],
-        in_list: bool,
-    ) -> Option<Map<String, Json>> {
-        let (task, run_state) = self.task(id)?;
-        if !run_state.executing {
-            live = Live::default();
-        }
-        let trouble = self.runner.trouble(id);
-        let mut value = |field: &str| match field {
-            "link" => json!(Link::to(format_args!("/tasks/{id}"))),
-            "id" => json!(id),
-            "template-id" => json!(task.template_id),
-            "type" => json!(task.kind),
-            "dbrps" => json!(task.dbrps),
-            "script" => shown_script(&task.script, look).into(),
-            "vars" => json!(task.vars),
-            "dot" => {
-                live.dot.take().unwrap_or_else(|| self.graph(&task).unwrap_or_default()).into()
-            }
-            "status" => json!(task.status),
-            "executing" => json!(run_state.executing && trouble.is_none()),
-            "error" => match &trouble {
-                Some(trouble) if run_state.error.is_empty() => json!(trouble),
-                // Its template may have changed.
-                _ if task.status == Status::Disabled => {
-                    json!(self.graph(&task).err().unwrap_or_default())
-                }
-                _ if run_state.error.is_empty() => {
-                    json!(self.problems().get(id).cloned().unwrap_or_default())
-                }
-                _ => json!(run_state.error),
-            },
-            "stats" => match &live.stats {
-                Some(of_task) => stats(of_task),
-                None if in_list => Json::Null,
-                None => json!({}),
-            },
-            "created" => json!(task.created.to_string()),
-            "modified" => json!(task.modified.to_string()),
-            "last-enabled" => json!(time_or_never(task.last_enabled)),
-            _ => Json::Null,
+    ) -> Option<Json> {
+        let ((task, state), trouble) = (self.task(id)?, self.runner.trouble(id));
+        let (live_stats, live_dot) = if state.executing { live } else { (None, None) };
+        let static_dot = || Some(self.check_script(&task).ok()?.plan.dot(id));
+        let dot = live_dot.or_else(|| wants(fields, "dot").then(static_dot).flatten());
+        let executing = state.executing && trouble.is_none();
+        let error = if task.status == TaskStatus::Enabled {
+            self.run_error(id, &state).or_else(|| self.problems.lock().get(id).cloned())
+        } else {
+            // Its vars may not fit its template any more.
+            wants(fields, "error")
+                .then(|| Some(self.check_script(&task).err()?.to_string()))
+                .flatten()
         };
-        let is_shown =
-            |field: &&&str| !(in_list && **field == "template-id" && task.template_id.is_empty());
-        let fields = fields.iter().filter(is_shown);
-        Some(fields.map(|field| ((*field).to_owned(), value(field))).collect())
+        Some(json!({
+            "link": Link::to(format_args!("/tasks/{id}")),
+            "id": id,
+            "template-id": task.template_id,
+            "type": task.kind,
+            "dbrps": task.dbrps,
+            "script": if wants(fields, "script") { options.script(&task.script) } else { String::new() },
+            "vars": task.vars,
+            "dot": dot.unwrap_or_default(),
+            "status": task.status,
+            "executing": executing,
+            "error": error.unwrap_or_default(),
+            "stats": live_stats.as_ref().map(stats),
+            "created": task.created.to_string(),
+            "modified": task.modified.to_string(),
+            // Go's zero time.
+            "last-enabled": task.last_enabled.map_or("0001-01-01T00:00:00Z".into(), |t| t.to_string()),
+        }))
     }
 
-    /// The graph of a task that does not run, or why it could not.
-    fn graph(&self, task: &Definition) -> Result<String, String> {
-        let vars = vars::from_json(&task.vars).unwrap_or_default();
-        let checked = script::check(&task.script, &vars, &self.functions());
-        checked.map(|c| c.plan.dot(&task.id)).map_err(|refused| refused.text().to_owned())
-    }
-}
-
-/// A template with the given fields.
-pub(crate) fn template(
-    template: &Template,
-    functions: &engine::Functions,
-    look: Look,
-    fields: &[&str],
-) -> Map<String, Json> {
-    let value = |field: &str| match field {
-        "link" => json!(Link::to(format_args!("/templates/{}", template.id))),
-        "id" => json!(template.id),
-        "type" => json!(template.kind),
-        "script" => json!(shown_script(&template.script, look)),
-        "vars" => json!(template.vars),
-        "dot" => {
-            let checked = script::check_template(&template.script, functions);
-            json!(checked.map(|c| c.plan.dot(&template.id)).unwrap_or_default())
-        }
-        "error" => json!(""),
-        "created" => json!(template.created.to_string()),
-        "modified" => json!(template.modified.to_string()),
-        _ => Json::Null,
-    };
-    fields.iter().map(|field| ((*field).to_owned(), value(field))).collect()
-}
-
-/// The `stats` member of a running task.
-pub(crate) fn stats(stats: &TaskStats) -> Json {
-    let nodes: Map<String, Json> = stats
-        .nodes
-        .iter()
-        .map(|node| {
-            let mut shown = Map::new();
-            shown.insert("avg_exec_time_ns".to_owned(), json!(node.avg_exec_time_ns));
-            shown.insert("collected".to_owned(), json!(node.collected));
-            shown.insert("emitted".to_owned(), json!(node.emitted));
-            shown.insert("errors".to_owned(), json!(node.errors));
-            shown.insert("working_cardinality".to_owned(), json!(node.working_cardinality));
-            for (name, value) in &node.extra {
-                shown.insert((*name).to_owned(), json!(value));
-            }
-            (node.name.to_string(), Json::Object(shown))
+    pub(crate) fn template_json(&self, template: &TaskTemplate, options: ViewOptions) -> Json {
+        let checked = script::check_template(&template.script, &self.functions());
+        json!({
+            "link": Link::to(format_args!("/templates/{}", template.id)),
+            "id": template.id,
+            "type": template.kind,
+            "script": options.script(&template.script),
+            "vars": template.vars,
+            "dot": checked.map(|checked| checked.plan.dot(&template.id)).unwrap_or_default(),
+            "error": "",
+            "created": template.created.to_string(),
+            "modified": template.modified.to_string(),
         })
-        .collect();
+    }
+
+    /// Searches the ids and errors of tasks. Tasks with an error come first.
+    pub(crate) fn find(&self, limit: usize, matches: impl Fn(&[&str]) -> bool) -> FoundTasks {
+        let (known, problems) = (self.known.lock(), self.problems.lock());
+        let error = |id, state| self.run_error(id, state).or_else(|| problems.get(id).cloned());
+        let mut all: Vec<_> = known.tasks.iter().map(|(id, (_, s))| (id, error(id, s))).collect();
+        all.sort_by_key(|(_, error)| error.is_none());
+        let failing = all.partition_point(|(_, error)| error.is_some());
+        all.retain(|(id, error)| matches(&[id, error.as_deref().unwrap_or_default()]));
+        let ids = all.iter().take(limit).map(|(id, _)| (*id).clone()).collect();
+        FoundTasks { ids, matching: all.len(), total: known.tasks.len(), failing }
+    }
+
+    /// Returns the reason why an enabled task is not processing points.
+    fn run_error(&self, id: &str, state: &RunState) -> Option<String> {
+        if state.error.is_empty() { self.runner.trouble(id) } else { Some(state.error.clone()) }
+    }
+
+    /// Returns the id and the error of each enabled task that is not processing points.
+    pub(crate) fn stopped(&self) -> Vec<(String, String)> {
+        let tasks = &self.known.lock().tasks;
+        tasks.iter().filter_map(|(id, (_, s))| Some((id.clone(), self.run_error(id, s)?))).collect()
+    }
+
+    /// Sets the texts from the list of problems, by task id.
+    pub(crate) fn set_problems(&self, problems: BTreeMap<String, String>) {
+        *self.problems.lock() = problems;
+    }
+
+    /// Returns a value that changes with every change of a task.
+    pub(crate) fn last_change(&self) -> (usize, Option<Time>) {
+        let tasks = &self.known.lock().tasks;
+        (tasks.len(), tasks.values().map(|(task, _)| task.modified).max())
+    }
+}
+
+impl ViewOptions {
+    /// Formats a script, unless the raw text is requested or it no longer parses.
+    fn script(self, stored: &str) -> String {
+        (!self.raw)
+            .then(|| tick::format(stored).ok())
+            .flatten()
+            .unwrap_or_else(|| stored.to_owned())
+    }
+}
+
+/// Renders the `stats` field of a running task.
+pub(crate) fn stats(stats: &TaskStats) -> Json {
+    let node = |node: &NodeStats| {
+        let values = json!({
+            "avg_exec_time_ns": node.avg_exec_time_ns, "collected": node.collected,
+            "emitted": node.emitted,
+        });
+        (node.name.to_string(), with_node_counters(values, node))
+    };
+    let nodes: Map<String, Json> = stats.nodes.iter().map(node).collect();
     json!({"task-stats": {"throughput": stats.throughput}, "node-stats": nodes})
 }
 
-/// The script as it was sent, or formatted; one that no longer parses is shown as it was sent.
-fn shown_script(stored: &str, look: Look) -> String {
-    if look.raw {
-        return stored.to_owned();
+/// Adds the counters of a node that both `/tasks` and `/debug/vars` show.
+pub(crate) fn with_node_counters(mut values: Json, node: &NodeStats) -> Json {
+    values["errors"] = node.errors.into();
+    values["working_cardinality"] = node.working_cardinality.into();
+    for (name, value) in &node.extra {
+        values[name] = json!(value);
     }
-    tick::format(stored).unwrap_or_else(|_| stored.to_owned())
-}
-
-/// A time as Go prints it; one that never was is the year 1.
-pub(crate) fn time_or_never(time: Option<Time>) -> String {
-    time.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |t| t.to_string())
+    values
 }

@@ -48,7 +48,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, Running) {
     let (wants, provides, options) = (engine::Edge::Stream, engine::Edge::Stream, BTreeMap::new());
     let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
-    let plan = script::check(script, &BTreeMap::new(), &functions).expect("a script").plan;
+    let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
     let settings = Settings {
         task_id: id.into(),
         dbrps: Vec::new(),

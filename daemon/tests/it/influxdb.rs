@@ -155,7 +155,7 @@ async fn a_task_that_can_get_no_points_or_send_no_alerts_gets_a_note() {
         ("[[influxdb]]", "urls", &*urls),
     ];
     let member = Daemon::with(&settings).await;
-    let excluded = "from() asks for points of database \"telegraph\", but the task only gets those of telegraf.autogen: \
+    let excluded = "from() selects points of database \"telegraph\", but the task only gets those of telegraf.autogen: \
                     correct the script, or the task's dbrp";
     let no_policy =
         "InfluxDB has no retention policy \"week\" in database \"telegraf\": it has autogen";

@@ -231,7 +231,7 @@ async fn a_template_and_its_tasks_change_together() {
             daemon.restart().await;
             let found = mistakes(&daemon).await;
             let [(file, error)] = &found[..] else { panic!("{found:?}") };
-            assert!(file == "templates/tpl.tick" && error.contains("by-hand stays as it was"));
+            assert!(file == "templates/tpl.tick" && error.contains("by-hand is unchanged"));
         } else {
             daemon.handle().reload().await;
             assert_eq!(mistakes(&daemon).await, []);

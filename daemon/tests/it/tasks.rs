@@ -55,16 +55,13 @@ async fn a_wrong_request_is_refused_in_the_words_of_the_original_and_changes_not
         (json!("no object"), "invalid JSON"),
         (
             json!({"id": "x", "type": "nope"}),
-            "invalid request: unknown variant `nope`, expected `stream` or `batch` at line 1 column 23",
+            "invalid request: type: unknown variant `nope`, expected `stream` or `batch`",
         ),
         (
             json!({"id": "x", "status": "on"}),
-            "invalid request: unknown variant `on`, expected `disabled` or `enabled` at line 1 column 23",
+            "invalid request: status: unknown variant `on`, expected `disabled` or `enabled`",
         ),
-        (
-            json!({"id": "x", "dbrps": [{"rp": "r"}]}),
-            "invalid request: missing field `db` at line 1 column 29",
-        ),
+        (json!({"id": "x", "dbrps": [{"rp": "r"}]}), "invalid request: dbrps: missing field `db`"),
         (
             json!({"id": "a b", "script": MIRROR}),
             "task ID must contain only letters, numbers, '-', '.' and '_'. \"a b\"",

@@ -7,7 +7,7 @@ use model::{Duration, Time};
 use serde_json::Value as Json;
 
 use super::cause::Cause;
-use super::{Alert, ClusterProblem, Level, Overview, SHOWN, Status, Task};
+use super::{Alert, ClusterProblem, Level, Overview, SHOWN, Task, TaskStatus};
 
 /// Characters of a text that a row shows.
 const LONGEST: usize = 2000;
@@ -386,8 +386,8 @@ fn state(word: &str, is_good: bool) -> Markup {
 fn run_state(task: &Task) -> Markup {
     match (task.executing, task.status) {
         (true, _) => state("runs", true),
-        (false, Status::Enabled) => state("does not run", false),
-        (false, Status::Disabled) => html! { "disabled" },
+        (false, TaskStatus::Enabled) => state("does not run", false),
+        (false, TaskStatus::Disabled) => html! { "disabled" },
     }
 }
 

@@ -52,7 +52,7 @@ fn alert(level: Level, topic: &str, text: &str) -> Alert {
     Alert { event, silenced: None, handlers: vec![told] }
 }
 
-fn task(id: &str, status: Status, executing: bool, error: &str) -> Task {
+fn task(id: &str, status: TaskStatus, executing: bool, error: &str) -> Task {
     Task {
         id: id.to_owned(),
         kind: "stream".to_owned(),
@@ -165,8 +165,8 @@ fn the_page_says_in_words_what_is_wrong() {
         (
             with(|of| {
                 (of.tasks_total, of.tasks_found, of.tasks_failing) = (2, 2, 1);
-                of.tasks.push(task("a", Status::Enabled, false, "no such function"));
-                of.tasks.push(task("b", Status::Disabled, false, ""));
+                of.tasks.push(task("a", TaskStatus::Enabled, false, "no such function"));
+                of.tasks.push(task("b", TaskStatus::Disabled, false, ""));
             }),
             &["1 task fails", ">does not run<", ">no such function<", "</a> disabled<"],
         ),
@@ -191,7 +191,7 @@ fn nothing_from_outside_becomes_markup() {
     EVIL.clone_into(&mut of.query);
     of.alerts.push(alert(Level::Critical, EVIL, EVIL));
     of.problems.push(problem(EVIL));
-    of.tasks.push(task(EVIL, Status::Enabled, false, EVIL));
+    of.tasks.push(task(EVIL, TaskStatus::Enabled, false, EVIL));
     of.cluster.members[0].addresses.api = EVIL.into();
     let pages = [html::overview(&of), html::task(&of.tasks[0], NOW)];
     for page in pages.map(maud::Markup::into_string) {
@@ -230,7 +230,7 @@ fn a_search_finds_what_the_row_of_an_alert_shows() {
 
 #[test]
 fn a_task_shows_its_vars() {
-    let mut task = task("a", Status::Enabled, false, "");
+    let mut task = task("a", TaskStatus::Enabled, false, "");
     let list = json!([{"type": "string", "value": "x"}, {"type": "star", "value": null}]);
     for (name, kind, value) in [
         ("limit", "float", json!(50.5)),
