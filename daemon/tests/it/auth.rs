@@ -209,7 +209,7 @@ async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
         ready["warnings"][0].as_str().map(str::to_owned).ok_or_else(|| ready.to_string())
     })
     .await;
-    assert!(said.contains("user 1 (cy) has a wrong value for permissions"), "{said}");
+    assert!(said.contains("user 1 (cy) has an invalid value for permissions"), "{said}");
     assert_eq!(status("cy:hunter2").await, 200, "the last good one holds");
 }
 
