@@ -5,6 +5,7 @@
 pub(crate) mod chronograf;
 mod files;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -110,18 +111,19 @@ impl Writer {
                 // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
                 thread::sleep(PAUSE);
             }
-            let (mut lines, mut count, mut flushed) = (Vec::new(), 0, Vec::new());
+            let (mut updates, mut flushed) = (Vec::new(), Vec::new());
             for job in std::iter::once(first).chain(inbox.try_iter().take(WAITING)) {
                 match job {
-                    Job::Record(update) => {
-                        log(&update);
-                        let record = AlertRecord::new(&update.body, update.deliveries);
-                        serde_json::to_writer(&mut lines, &record).expect("plain data");
-                        lines.push(b'\n');
-                        count += 1;
-                    }
+                    Job::Record(update) => updates.push(update),
                     Job::Flush(written) => flushed.push(written),
                 }
+            }
+            updates.iter().for_each(log);
+            let (mut lines, mut count) = (Vec::new(), 0);
+            for record in records(&updates) {
+                serde_json::to_writer(&mut lines, &record).expect("plain data");
+                lines.push(b'\n');
+                count += 1;
                 if lines.len() >= self.files.batch() {
                     self.write(&lines, count);
                     (lines, count) = (Vec::new(), 0);
@@ -144,6 +146,19 @@ impl Writer {
         }
         self.is_failing = written.is_err();
     }
+}
+
+/// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves the work and the space.
+fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
+    let (mut records, mut index) = (Vec::<AlertRecord>::new(), BTreeMap::new());
+    for AlertUpdate { body, deliveries, .. } in updates {
+        let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
+        match records.get_mut(at) {
+            Some(record) => record.update(deliveries.clone()),
+            None => records.push(AlertRecord::new(body, deliveries.clone())),
+        }
+    }
+    records
 }
 
 /// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.

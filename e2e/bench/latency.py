@@ -87,9 +87,9 @@ def report(a, count, members, begun, points, seen, cpu):
     lost = [n for n in range(points) if n not in arrivals]
     copies = {n: w for n, w in arrivals.items() if len(w) > 1}
     print('members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; %d alerts, %d lost, %d with copies; '
-          'CPU of all members %.0f us per alert; the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
+          'CPU of all members %.0f us per alert, %.1f of them for the history; the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
           % (count, at(took, .5), at(took, .99), at(took, .999), took[-1] if took else float('nan'), points, len(lost), len(copies),
-             sum(c.total() for c in cpu) * 1e6 / points, at(late, .99), late[-1] if late else 0,
+             sum(c.total() for c in cpu) * 1e6 / points, sum(c['history'] for c in cpu) * 1e6 / points, at(late, .99), late[-1] if late else 0,
              said(members, points)), flush=True)
     if copies or lost or a.verbose:
         for n, w in list(copies.items())[:10]:

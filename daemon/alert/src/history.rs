@@ -152,7 +152,12 @@ impl AlertRecord {
     /// Merges another record of the same alert into this one.
     pub fn merge(&mut self, other: Self) {
         self.raised = self.raised.min(other.raised);
-        for new in other.deliveries {
+        self.update(other.deliveries);
+    }
+
+    /// Adds news of deliveries, which replaces the states that it makes obsolete.
+    pub fn update(&mut self, deliveries: Vec<DeliveryRecord>) {
+        for new in deliveries {
             let is_same =
                 |old: &DeliveryRecord| old.topic == new.topic && old.handler == new.handler;
             if new.is_end() {
