@@ -95,12 +95,10 @@ impl Passwords {
         }
         let stored = user.map(|user| user.password.clone());
         let (given, dummy_hash) = (password.clone(), self.dummy_hash.clone());
-        let compare = move || {
-            // Held until bcrypt has finished, even if the client disconnects.
-            let _turn = turn;
-            matches(stored.as_ref(), &given, &dummy_hash)
-        };
-        let is_correct = tokio::task::spawn_blocking(compare).await.unwrap_or(false);
+        // The turn is held until bcrypt has finished, even if the client disconnects.
+        let compare = move || (matches(stored.as_ref(), &given, &dummy_hash), turn);
+        let is_correct =
+            tokio::task::spawn_blocking(compare).await.is_ok_and(|(is_correct, _)| is_correct);
         drop(first_in_queue);
         if let Some(user) = user.filter(|_| is_correct) {
             self.remember(user, &password);
