@@ -249,7 +249,11 @@ impl Summary {
     }
 
     pub(crate) fn passed(&self) -> bool {
-        let is_rare = |(name, max)| self.irregular.get(name) * 1000 <= max * self.events;
+        // Fifty seeds yield about ten such events, so allow for two standard deviations of sampling noise.
+        let is_rare = |(name, max)| {
+            let allowed: u64 = max * self.events / 1000;
+            self.irregular.get(name) <= allowed + 2 * allowed.isqrt()
+        };
         self.failures.is_empty()
             && self.unused.is_empty()
             && (self.events < MIN_EVENTS || MAX_PER_THOUSAND.into_iter().all(is_rare))
