@@ -48,7 +48,7 @@ impl Clients {
 }
 
 /// The clients that are in use now.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct InfluxDbs {
     clients: RwLock<Arc<Clients>>,
     /// Batch queries that may run at a time, by InfluxDB: one that does not answer delays no other.
@@ -57,11 +57,6 @@ pub(crate) struct InfluxDbs {
 }
 
 impl InfluxDbs {
-    /// None yet.
-    pub(crate) fn new() -> Self {
-        Self { clients: RwLock::default(), queries: Mutex::default(), outages: Mutex::default() }
-    }
-
     /// Replaces all of them.
     pub(crate) fn set(&self, clients: Clients) {
         *self.clients.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(clients);
@@ -98,7 +93,7 @@ impl InfluxDbs {
     fn of(sections: &str) -> Self {
         let text = format!("data_dir = \"/d\"\n{sections}");
         let config = crate::config::parse(std::path::Path::new("k.conf"), &text).expect("valid");
-        let influxdbs = Self::new();
+        let influxdbs = Self::default();
         influxdbs.set(Clients::open(&config.influxdb, &config.guard).expect("a client"));
         influxdbs
     }

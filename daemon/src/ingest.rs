@@ -146,10 +146,10 @@ impl Ingest {
             Some(matches) => matches,
             None => &nobody,
         };
-        let mut interner = self.lock_interners().pop().unwrap_or_default();
+        let mut interner = self.interners.lock().pop().unwrap_or_default();
         let selection = line::select(body, now, precision, &mut interner, database, policy, wanted);
         drop(routes);
-        let mut kept = self.lock_interners();
+        let mut kept = self.interners.lock();
         if kept.len() < INTERNERS {
             kept.push(interner);
         }
@@ -182,10 +182,6 @@ impl Ingest {
         let nobody = |_: &Str| false;
         line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &nobody)
             .map(|_| ())
-    }
-
-    fn lock_interners(&self) -> std::sync::MutexGuard<'_, Vec<Interner>> {
-        self.interners.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Gives points to the tasks that want them. `bytes` is about what all of them came as: long lines make

@@ -51,14 +51,9 @@ impl Keys {
         credentials: Arc<Credentials>,
         permission: Arc<AdminAccess>,
     ) -> Self {
-        Self {
-            member,
-            credentials,
-            permission,
-            files: Mutex::new(Files::new(&config.cluster)),
-            changes: AtomicU64::new(0),
-            failures: AtomicU64::new(0),
-        }
+        let files = Mutex::new(Files::new(&config.cluster));
+        let (changes, failures) = Default::default();
+        Self { member, credentials, permission, files, changes, failures }
     }
 
     /// A name for each cluster key, from which nobody learns the key, to compare with those of others.
@@ -82,7 +77,7 @@ impl Keys {
 
     /// Takes everything about keys from a configuration that was read again.
     pub(crate) fn set(&self, config: &Config) {
-        let mut files = self.files();
+        let mut files = self.files.lock();
         let (before, now) = (&files.cluster, &config.cluster);
         let same = before.keys == now.keys && before.admin_keys == now.admin_keys;
         *files = Files::new(&config.cluster);
@@ -104,7 +99,7 @@ impl Keys {
     }
 
     fn look(&self) {
-        let mut files = self.files();
+        let mut files = self.files.lock();
         if let Some(path) = files.keys.changed() {
             match cluster_keys(&path, &files.cluster) {
                 Ok(keys) if keys == files.cluster.keys => {}
@@ -142,10 +137,6 @@ impl Keys {
     fn use_keys(&self, cluster: &Cluster) {
         self.credentials.set_configured(configured(cluster));
         self.member.tell(Input::Keys(KeyRing::sealed(configured(cluster))));
-    }
-
-    fn files(&self) -> MutexGuard<'_, Files> {
-        self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -16,8 +16,8 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::str::FromStr;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::fs::FileType;
@@ -75,12 +75,11 @@ const OURS: [&str; 15] = [
 
 /// How much is logged; each level includes those after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(u8)]
 pub enum Level {
-    Debug = 0,
-    Info = 1,
-    Warn = 2,
-    Error = 3,
+    Debug,
+    Info,
+    Warn,
+    Error,
 }
 
 /// Not one of DEBUG, INFO, WARN, ERROR.
@@ -122,15 +121,6 @@ impl Level {
             Self::Error => LevelFilter::ERROR,
         }
     }
-
-    fn from_u8(n: u8) -> Self {
-        match n {
-            0 => Self::Debug,
-            1 => Self::Info,
-            2 => Self::Warn,
-            _ => Self::Error,
-        }
-    }
 }
 
 /// Form of a line.
@@ -147,7 +137,7 @@ pub struct Log {
 }
 
 struct Shared {
-    level: AtomicU8,
+    level: RwLock<Level>,
     format: Format,
     target: Target,
     sink: Mutex<Sink>,
@@ -187,7 +177,7 @@ pub fn start(config: &Logging) -> Result<Log, LogError> {
 /// A subscriber for `tracing` and the handle that steers it.
 pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, Log), LogError> {
     let shared = Shared {
-        level: AtomicU8::new(config.level as u8),
+        level: RwLock::new(config.level),
         format: config.format,
         target: config.target.clone(),
         sink: Mutex::new(Sink::open(&config.target)?),
@@ -195,17 +185,17 @@ pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, 
         followers: Followers::default(),
     };
     let log = Log { shared: Arc::new(shared) };
-    Ok((Registry::default().with(Lines { shared: log.shared.clone() }), log))
+    Ok((Registry::default().with(log.clone()), log))
 }
 
 impl Log {
     pub fn level(&self) -> Level {
-        Level::from_u8(self.shared.level.load(Ordering::Relaxed))
+        *self.shared.level.read()
     }
 
     /// Changes the level at once, for every thread.
     pub fn set_level(&self, level: Level) {
-        self.shared.level.store(level as u8, Ordering::Relaxed);
+        *self.shared.level.write() = level;
         tracing::callsite::rebuild_interest_cache();
     }
 
@@ -252,18 +242,12 @@ impl Log {
 
 impl Sink {
     fn open(target: &Target) -> Result<Self, LogError> {
-        let failed = |name: &Path, source| LogError { path: name.to_owned(), source };
-        match target {
-            Target::Stderr => {
-                Self::of(io::stderr()).map_err(|source| failed(Path::new("STDERR"), source))
-            }
-            Target::Stdout => {
-                Self::of(io::stdout()).map_err(|source| failed(Path::new("STDOUT"), source))
-            }
-            Target::File(path) => {
-                open_file(path).map(Self::File).map_err(|source| failed(path, source))
-            }
-        }
+        let (name, opened) = match target {
+            Target::Stderr => (Path::new("STDERR"), Self::of(io::stderr())),
+            Target::Stdout => (Path::new("STDOUT"), Self::of(io::stdout())),
+            Target::File(path) => (path.as_path(), open_file(path).map(Self::File)),
+        };
+        opened.map_err(|source| LogError { path: name.to_owned(), source })
     }
 
     /// A stream that the process was given, which may lead to a file or to somebody.
@@ -290,20 +274,10 @@ fn open_file(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// The layer that writes one line per event.
-struct Lines {
-    shared: Arc<Shared>,
-}
-
-impl Lines {
-    /// The level of the log itself.
-    fn level(&self) -> LevelFilter {
-        Level::from_u8(self.shared.level.load(Ordering::Relaxed)).filter()
-    }
-
+impl Log {
     /// The level at which somebody sees a line.
     fn seen_level(&self) -> LevelFilter {
-        if self.shared.followers.are_there() { LevelFilter::DEBUG } else { self.level() }
+        if self.shared.followers.are_there() { LevelFilter::DEBUG } else { self.level().filter() }
     }
 
     fn shows(metadata: &Metadata<'_>, level: LevelFilter) -> bool {
@@ -313,7 +287,7 @@ impl Lines {
     }
 }
 
-impl<S: Subscriber> Layer<S> for Lines {
+impl<S: Subscriber> Layer<S> for Log {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if Self::shows(metadata, self.seen_level()) {
             Interest::always()
@@ -338,7 +312,7 @@ impl<S: Subscriber> Layer<S> for Lines {
             // Lines that only they saw cost nothing from now on.
             tracing::callsite::rebuild_interest_cache();
         }
-        if !Self::shows(event.metadata(), self.level()) {
+        if !Self::shows(event.metadata(), self.level().filter()) {
             return;
         }
         let line = line.render(self.shared.format, now);

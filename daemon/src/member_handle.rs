@@ -140,9 +140,7 @@ impl MemberHandle {
 
     /// Returns when all events raised before have been taken; they may have waited for the disk.
     pub(crate) async fn raised(&self) {
-        let (taken, all_taken) = oneshot::channel();
-        let _ = self.mail.send(Message::Raised(taken));
-        let _ = all_taken.await;
+        let _ = self.ask(Message::Raised).await;
     }
 
     /// Ends the thread after everything given before; what is given later goes nowhere.
@@ -152,23 +150,18 @@ impl MemberHandle {
 
     /// Has a command carried out; durable when it returns.
     pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
-        let (answer, answered) = oneshot::channel();
-        let _ = self.mail.send(Message::Command(command, answer));
+        let answered = self.ask(|answer| Message::Command(command, answer));
         answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
     /// Has a call of a peer answered.
     pub(crate) async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
-        let (answer, answered) = oneshot::channel();
-        let _ = self.mail.send(Message::Request(header, request, answer));
-        answered.await.map_err(|_| Gone)
+        self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
     }
 
     /// Has a peer's push/pull answered; an error means: close the stream.
     pub(crate) async fn sync(&self, from: SocketAddr, bytes: Vec<u8>) -> Result<Vec<u8>, Gone> {
-        let (answer, answered) = oneshot::channel();
-        let _ = self.mail.send(Message::Sync(from, bytes, answer));
-        answered.await.map_err(|_| Gone)
+        self.ask(|answer| Message::Sync(from, bytes, answer)).await.map_err(|_| Gone)
     }
 
     /// Looks at the machine, after everything given before.
@@ -202,8 +195,13 @@ impl MemberHandle {
 
     /// Has what still matters of journal records written again; true when that is durable.
     fn rewrite(&self, records: Vec<Vec<u8>>) -> oneshot::Receiver<bool> {
+        self.ask(|answer| Message::Rewrite(records, answer))
+    }
+
+    /// Sends a message that carries a channel for the result.
+    fn ask<T>(&self, message: impl FnOnce(oneshot::Sender<T>) -> Message) -> oneshot::Receiver<T> {
         let (answer, answered) = oneshot::channel();
-        let _ = self.mail.send(Message::Rewrite(records, answer));
+        let _ = self.mail.send(message(answer));
         answered
     }
 
@@ -211,12 +209,7 @@ impl MemberHandle {
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
     ) -> oneshot::Receiver<T> {
-        let (answer, answered) = oneshot::channel();
-        let look = Box::new(move |member: &Member| {
-            let _ = answer.send(look(member));
-        });
-        let _ = self.mail.send(Message::Look(look));
-        answered
+        self.ask(|answer| Message::Look(Box::new(move |member| _ = answer.send(look(member)))))
     }
 }
 
@@ -269,25 +262,19 @@ impl<E: Executor> Driver<E> {
             if self.ended {
                 return;
             }
-            let message = if self.may_raise() {
-                inbox.try_recv().map_err(|_| RecvTimeoutError::Timeout)
-            } else {
-                let wait = self.member.next_timeout().map(|at| at.saturating_sub(clock::elapsed()));
-                match wait {
-                    Some(wait) => inbox.recv_timeout(wait),
-                    None => inbox.recv().map_err(|_| RecvTimeoutError::Disconnected),
-                }
+            let wait = match self.member.next_timeout() {
+                _ if self.may_raise() => Duration::ZERO,
+                Some(at) => at.saturating_sub(clock::elapsed()),
+                None => Duration::MAX,
             };
+            let message = inbox.recv_timeout(wait);
             self.events_until = clock::elapsed() + EVENTS_TIME;
             match message {
                 Ok(message) => self.take(message),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            for _ in 0..ROUND {
-                let Ok(message) = inbox.try_recv() else { break };
-                self.take(message);
-            }
+            inbox.try_iter().take(ROUND).for_each(|message| self.take(message));
             self.events_until = clock::elapsed() + EVENTS_TIME;
             self.raise_waiting();
             let now = now();

@@ -4,30 +4,22 @@ use std::path::Path;
 use std::sync::Arc;
 
 use gossip::Key;
-use model::{ClusterId, MemberId, Str};
+use model::{ClusterId, Str};
 use rpc::{ClusterState, SpecKey};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
-use crate::config::Config;
+use crate::app::App;
 use crate::keys::new_cluster;
-use crate::member_handle::MemberHandle;
 use crate::outputs::Notice;
-use crate::store::Store;
 use crate::store::files::write_whole;
-use crate::subscribe::{Subscriptions, warn_of_mode};
-use crate::tasks::{ClusterInfo, Tasks, shared};
+use crate::subscribe::warn_of_mode;
+use crate::tasks::{Cluster, shared};
 
-/// The parts it turns to.
 #[derive(Clone)]
 pub(crate) struct MemberNotices {
-    pub(crate) config: Arc<Config>,
-    pub(crate) store: Arc<Store>,
-    pub(crate) handle: MemberHandle,
-    pub(crate) tasks: Arc<Tasks>,
-    pub(crate) subscriptions: Arc<Subscriptions>,
-    pub(crate) member: MemberId,
+    pub(crate) app: Arc<App>,
 }
 
 impl MemberNotices {
@@ -41,7 +33,7 @@ impl MemberNotices {
         let (changes, changed) = watch::channel(None);
         let mut follower = JoinSet::new();
         follower.spawn(self.clone().follow(changed));
-        let tasks = self.tasks.clone();
+        let tasks = self.app.tasks.clone();
         follower.spawn(async move { tasks.follow_shared().await });
         let mut stopped = Some(stopped);
         while let Some(notice) = notices.recv().await {
@@ -51,7 +43,7 @@ impl MemberNotices {
                 }
                 Notice::SaveSpecs(specs) => self.save(&specs),
                 Notice::NeedCluster => {
-                    self.handle.tell(member::Input::NextCluster(new_cluster()));
+                    self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }
                 Notice::Stopped => {
                     if let Some(stopped) = stopped.take() {
@@ -74,22 +66,23 @@ impl MemberNotices {
 
     async fn cluster_changed(&self, cluster: ClusterId, state: ClusterState, key: &Key) {
         tracing::info!(service = "cluster", cluster = %cluster, %state, "cluster changed");
-        let written =
-            tokio::task::block_in_place(|| self.store.identity().write(self.member, cluster, key));
+        let App { config, tasks, subscriptions, member_id, .. } = &*self.app;
+        let files = tasks.store().identity();
+        let written = tokio::task::block_in_place(|| files.write(*member_id, cluster, key));
         if let Err(error) = written {
             tracing::error!(service = "cluster", %error, "the database has the cluster id, the file not");
         }
-        let mut server = (*self.tasks.runner.cluster().server).clone();
+        let mut server = (*tasks.runner.cluster().server).clone();
         server.cluster_id = cluster.to_string().into();
-        let align_windows = state == ClusterState::Initialized && self.config.cluster.align_windows;
-        let aligned_before = self.tasks.runner.cluster().align_windows;
-        self.tasks.runner.set_cluster(ClusterInfo { server: Arc::new(server), align_windows });
+        let align_windows = state == ClusterState::Initialized && config.cluster.align_windows;
+        let aligned_before = tasks.runner.cluster().align_windows;
+        tasks.runner.set_cluster(Cluster { server: Arc::new(server), align_windows });
         if aligned_before != align_windows {
             // Windows must count as those of the other members do.
-            self.tasks.restart_running().await;
+            tasks.restart_running().await;
         }
-        warn_of_mode(&self.config, state);
-        self.subscriptions.set_cluster(cluster, state);
+        warn_of_mode(config, state);
+        subscriptions.set_cluster(cluster, state);
     }
 
     /// Keeps what the cluster shared that removed us, as files a user can define again.
@@ -110,7 +103,7 @@ impl MemberNotices {
                 }
             };
             let Some(json) = json else { continue };
-            let file = self.config.data_dir.join(folder).join(name + ".json");
+            let file = self.app.config.data_dir.join(folder).join(name + ".json");
             match tokio::task::block_in_place(|| write(&file, &json)) {
                 Ok(()) => count += 1,
                 Err(error) => tracing::error!(
@@ -118,7 +111,7 @@ impl MemberNotices {
                 ),
             }
         }
-        let dir = self.config.data_dir.display();
+        let dir = self.app.config.data_dir.display();
         tracing::info!(
             service = "cluster", count, %dir, "removed from the cluster; its definitions were saved"
         );

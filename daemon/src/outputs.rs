@@ -2,10 +2,9 @@
 //! and reports back with an input. Nothing here waits.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use gossip::Key;
-use member::{CallId, Input, LogLine, Output, Severity};
+use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
 use rpc::{ClusterState, SpecKey};
 use tokio::runtime::Handle;
@@ -71,7 +70,11 @@ impl Executor for OutputExecutor {
                 });
             }
             Output::Probe { id, service, address, member, deadline } => {
-                self.probe(id, service, address, member, deadline);
+                let (handle, dialer) = (self.member.clone(), self.dialer.clone());
+                self.runtime.spawn(async move {
+                    let result = dialer.probe(service, &address, member, deadline).await;
+                    handle.tell(Input::Probed { id, result });
+                });
             }
             Output::Attempt { attempt, handler } => self.deliverer.attempt(attempt, handler),
             Output::ClusterChanged { cluster, state } => {
@@ -125,43 +128,18 @@ impl OutputExecutor {
     fn sync(&self, to: gossip::Destination, bytes: Vec<u8>) {
         let handle = self.member.clone();
         self.runtime.spawn(async move {
-            let reply = match stream::exchange(&to.address, &bytes).await {
-                Ok(reply) => Some(reply),
-                Err(error) => {
-                    tracing::debug!(service = "gossip", to = %to.address, %error, "push/pull failed");
-                    None
-                }
-            };
-            handle.tell(Input::GossipSyncReply(reply));
-        });
-    }
-
-    fn probe(
-        &self,
-        id: CallId,
-        service: gossip::Service,
-        address: Str,
-        member: model::MemberId,
-        deadline: Duration,
-    ) {
-        let (handle, dialer) = (self.member.clone(), self.dialer.clone());
-        self.runtime.spawn(async move {
-            let result = dialer.probe(service, &address, member, deadline).await;
-            handle.tell(Input::Probed { id, result });
+            let reply = stream::exchange(&to.address, &bytes).await;
+            if let Err(error) = &reply {
+                tracing::debug!(service = "gossip", to = %to.address, %error, "push/pull failed");
+            }
+            handle.tell(Input::GossipSyncReply(reply.ok()));
         });
     }
 }
 
 fn log(line: &LogLine) {
-    let mut details = String::new();
-    for (key, value) in &line.fields {
-        if !details.is_empty() {
-            details.push(' ');
-        }
-        details.push_str(key);
-        details.push('=');
-        details.push_str(value);
-    }
+    let fields: Vec<_> = line.fields.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let details = fields.join(" ");
     let message = line.message;
     match line.severity {
         Severity::Debug => tracing::debug!(service = "cluster", details, "{message}"),

@@ -18,26 +18,17 @@ use tokio::time::timeout;
 
 use crate::app::App;
 use crate::http::write::take;
-use crate::ingest::Ingest;
 use crate::listener::ConnectionInfo;
-use crate::listener::bodies::{self, Bodies};
-use crate::listener::rejections::Rejections;
+use crate::listener::bodies;
+use crate::listener::refused::Refused;
 use crate::member_handle::MemberHandle;
 use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
-use crate::net::credentials::Credentials;
 use crate::problems::{PROBLEMS, Problems};
 
 /// What the port works with.
 #[derive(Clone)]
 pub(crate) struct Port {
-    pub(crate) member: MemberHandle,
-    pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Rejections>,
-    /// Writes count here as those of the HTTP API do.
-    pub(crate) bodies: Arc<Bodies>,
-    pub(crate) ingest: Arc<Ingest>,
-    /// Answers the questions of other daemons.
     pub(crate) app: Arc<App>,
     pub(crate) problems: Arc<Problems>,
 }
@@ -51,7 +42,7 @@ struct Caller {
 /// The router of the RPC port.
 pub(crate) fn router(port: Port) -> Router {
     let places = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
-    let measure = from_fn_with_state(port.bodies.clone(), bodies::measure);
+    let measure = from_fn_with_state(port.app.bodies.clone(), bodies::measure);
     let writes = Router::new().route(Call::Write.path(), any(answer)).route_layer(measure);
     writes.fallback(answer).with_state((port, places))
 }
@@ -68,7 +59,7 @@ async fn answer(
     let caller = Caller { address, visit };
     let answer = match admitted(&port, &places, call, &caller, request).await {
         Ok((_place, body)) => {
-            let answer = match read(&port.member, &port.refused, call, &caller, body) {
+            let answer = match read(&port.app.member, &port.app.refused, call, &caller, body) {
                 Ok((header, request)) => port.answered(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
             };
@@ -80,7 +71,7 @@ async fn answer(
                 Refusal::Malformed(_) => "malformed",
                 _ => "key",
             };
-            port.refused.note(reason, &address, call.path());
+            port.app.refused.note(reason, &address, call.path());
             rpc::encode_answer(&Err(refusal))
         }
     };
@@ -100,7 +91,7 @@ async fn admitted<'a>(
     caller: &Caller,
     request: axum::extract::Request,
 ) -> Result<(Option<SemaphorePermit<'a>>, Bytes), Refusal> {
-    if !port.credentials.permits(call, caller.visit.certificates()) {
+    if !port.app.credentials.permits(call, caller.visit.certificates()) {
         return Err(Refusal::Unauthenticated);
     }
     let busy = |_| Refusal::Busy { retry_after_ms: RETRY_AFTER_MS };
@@ -123,13 +114,13 @@ impl Port {
             Request::Ask(given) => question = Some((header.from, given.clone())),
             _ => {}
         }
-        let answer = self.member.request(header, request).await;
+        let answer = self.app.member.request(header, request).await;
         let answer = answer.unwrap_or_else(|_| Err(Refusal::NotNow("going down".into())));
         if let Err(Refusal::Removed { .. }) = &answer {
-            self.refused.note("removed", &caller.address, path);
+            self.app.refused.note("removed", &caller.address, path);
         }
         if let (Ok(_), Some(write)) = (&answer, write) {
-            let taken = take(&self.bodies, &self.ingest, write).await;
+            let taken = take(&self.app.bodies, &self.app.ingest, write).await;
             taken.map_err(|refusal| Refusal::NotNow(refusal.text.into()))?;
         }
         if let (Ok(_), Some((from, address))) = (&answer, joiner) {
@@ -164,10 +155,10 @@ impl Port {
             return Err(Refusal::NotNow(why.into()));
         }
         let going = |_| Refusal::NotNow("going down".into());
-        if !self.member.look(member::Member::has_cluster).await.map_err(going)? {
+        if !self.app.member.look(member::Member::has_cluster).await.map_err(going)? {
             return Err(Refusal::NoCluster);
         }
-        let added = self.member.command(Command::AddMember { rpc_address }).await;
+        let added = self.app.member.command(Command::AddMember { rpc_address }).await;
         added.map(drop).map_err(|why| Refusal::NotNow(why.to_string().into()))
     }
 }
@@ -185,13 +176,8 @@ fn read(
         refused.note("busy", &caller.address, call.path());
         return Err(Refusal::Busy { retry_after_ms: RETRY_AFTER_MS });
     }
-    let (header, request) = match rpc::decode_request(call.path(), &body) {
-        Ok(read) => read,
-        Err(error) => {
-            refused.note("undecodable", &caller.address, &error.to_string());
-            return Err(error.into());
-        }
-    };
+    let (header, request) = rpc::decode_request(call.path(), &body)
+        .inspect_err(|error| refused.note("undecodable", &caller.address, &error.to_string()))?;
     caller.visit.at_end(|| {
         let (handle, member) = (member.clone(), header.from);
         move || handle.tell(Input::HungUp { member })

@@ -23,7 +23,7 @@ pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
             Ok(file) => file,
             Err(error) => {
                 member.stop().await;
-                return Err(error.into());
+                return Err(error);
             }
         };
         loop {

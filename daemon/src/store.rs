@@ -22,7 +22,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use identity::{IdentityError, IdentityFiles};
+pub use identity::IdentityFiles;
 pub use journal::{Journal, JournalError, Position};
 pub use open::{OpenError, Store};
 pub(crate) use private::{FILE_MODE, create_dir};

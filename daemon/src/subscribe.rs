@@ -147,10 +147,8 @@ impl Subscriptions {
     /// The member belongs to another cluster now.
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
         let in_cluster = state == ClusterState::Initialized;
-        {
-            let mut names = self.names.write().unwrap_or_else(PoisonError::into_inner);
-            *names = Names { cluster, in_cluster, joining: false, ..*names };
-        }
+        let member = self.names().member;
+        *self.names.write() = Names { cluster, member, in_cluster, joining: false };
         for ask in self.asks().values() {
             // Where so many passes are asked for that there is no room, one of them is this one.
             let _ = ask.try_send(Ask::Pass(oneshot::channel().0));
@@ -264,21 +262,18 @@ impl SubscriptionSync {
             if let Some(answer) = asked.take() {
                 let _ = answer.send(result.as_ref().map(|_| ()).map_err(ToString::to_string));
             }
+            let mut wait = self.config.subscriptions_sync_interval;
             if result.is_ok() {
+                pause = FIRST_PAUSE;
                 let name = self.desired(all.names()).name;
                 let unheard = self.transfers.failing(&self.client, &name).await;
                 if let Some(health) = all.health_mut().get_mut(&self.config.name) {
                     health.unheard = unheard;
                 }
-            }
-            let wait = if result.is_ok() {
-                pause = FIRST_PAUSE;
-                self.config.subscriptions_sync_interval
             } else {
-                let now = pause;
+                wait = wait.min(pause);
                 pause = LAST_PAUSE.min(pause * 2);
-                now.min(self.config.subscriptions_sync_interval)
-            };
+            }
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 ask = asks.recv() => match ask {

@@ -32,11 +32,12 @@ use crate::workers::{Asker, Host, Job, Running, Written};
 const ROOM_LOOK: Duration = Duration::from_millis(20);
 
 /// The host of all workers.
+#[derive(Clone)]
 pub(crate) struct TaskHost {
     member: MemberHandle,
     services: Arc<Services>,
     influxdbs: Arc<InfluxDbs>,
-    outlet: Arc<Outlet>,
+    pub(crate) outlet: Arc<Outlet>,
     runtime: Handle,
     written: mpsc::UnboundedSender<(Written, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
@@ -64,6 +65,29 @@ impl TaskHost {
         runtime.spawn(alive::write(changes, Arc::downgrade(store)));
         Self { member, services, influxdbs, outlet, runtime, written, loopback_quota, alive }
     }
+
+    /// Performs a task's request. Keep the reservation for as long as the result is in use.
+    async fn answer(&self, request: Request) -> (Answer, Room) {
+        let answer = match request {
+            Request::HttpPost(request) => post(&self.services, *request).await,
+            Request::Query(request) => match query(&self.influxdbs, *request).await {
+                Ok((series, room)) => return (Answer::Series(series), room),
+                Err(why) => Err(why),
+            },
+            // Only the member that writes the task's points sets replica counts.
+            Request::Scale(scale)
+                if scale.replicas.is_some() && !is_turn(&self.member, &scale.task).await =>
+            {
+                Ok(Answer::Replicas(None))
+            }
+            Request::Scale(scale) => {
+                let clusters = &self.services.overrides.in_effect().kubernetes;
+                let count = kubernetes::scale(clusters, &scale, &self.services.guard).await;
+                count.map(|count| Answer::Replicas(Some(count)))
+            }
+        };
+        (answer.unwrap_or_else(Answer::Failed), Room::default())
+    }
 }
 
 /// Gives points that tasks wrote back to ingest, in order.
@@ -75,40 +99,11 @@ async fn take_back(mut coming: mpsc::UnboundedReceiver<(Written, usize)>, ingest
     }
 }
 
-/// Does what a task asks for. The answer takes this room.
-async fn answer(
-    member: MemberHandle,
-    services: Arc<Services>,
-    influxdbs: Arc<InfluxDbs>,
-    request: NodeRequest,
-) -> (Answer, Room) {
-    let answer = match request {
-        NodeRequest::HttpPost(request) => post(&services, *request).await,
-        NodeRequest::Query(request) => match query(&influxdbs, *request).await {
-            Ok((series, room)) => return (Answer::Series(series), room),
-            Err(why) => Err(why),
-        },
-        // One member sets a count, the one that also writes the points of the task.
-        NodeRequest::Scale(scale)
-            if scale.replicas.is_some() && !is_turn(&member, &scale.task).await =>
-        {
-            Ok(Answer::Replicas(None))
-        }
-        NodeRequest::Scale(scale) => {
-            let clusters = &services.overrides.in_effect().kubernetes;
-            let count = kubernetes::scale(clusters, &scale, &services.guard).await;
-            count.map(|count| Answer::Replicas(Some(count)))
-        }
-    };
-    (answer.unwrap_or_else(Answer::Failed), Room::default())
-}
-
 /// What a task in a replay needs, whose thread may wait.
 impl TaskHost {
     /// The answer to a request.
-    pub(crate) fn wait_for_answer(&self, request: NodeRequest) -> Answer {
-        let (services, influxdbs) = (Arc::clone(&self.services), Arc::clone(&self.influxdbs));
-        self.runtime.block_on(answer(self.member.clone(), services, influxdbs, request)).0
+    pub(crate) fn wait_for_answer(&self, request: Request) -> Answer {
+        self.runtime.block_on(self.answer(request)).0
     }
 
     /// Takes an event, and waits while too many of `backlog` wait for the member.
@@ -142,11 +137,6 @@ impl TaskHost {
             // The receiver lives as long as the member does.
             let _ = self.written.send((written, bytes));
         }
-    }
-
-    /// Creates a database before what is written there from now on.
-    pub(crate) fn create_database_for(&self, to: &Arc<Destination>) {
-        self.outlet.create_database(to);
     }
 
     /// Tells the member that a task begins, ends, or changes a topic.
@@ -187,11 +177,10 @@ impl World for TaskHost {
 }
 
 impl Host for TaskHost {
-    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>) {
-        let services = Arc::clone(&self.services);
-        let (influxdbs, member) = (Arc::clone(&self.influxdbs), self.member.clone());
+    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>) {
+        let host = self.clone();
         self.runtime.spawn(async move {
-            let (answer, room) = answer(member, services, influxdbs, request).await;
+            let (answer, room) = host.answer(request).await;
             let _ = reply.send(Job::Answer { asker, answer, room });
         });
     }
@@ -224,7 +213,7 @@ impl Host for TaskHost {
     }
 
     fn create_database(&self, to: &Arc<Destination>) {
-        self.create_database_for(to);
+        self.outlet.create_database(to);
     }
 
     fn remember(&self, task: &Running) {

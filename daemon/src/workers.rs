@@ -11,7 +11,7 @@ mod written;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -240,33 +240,19 @@ impl Loop {
 
     fn run(mut self, inbox: &Receiver<Job>) {
         while !self.ended {
-            let busy = self.run_slices();
-            if busy {
+            let is_busy = self.run_slices();
+            let wait = match self.timeouts.first() {
+                _ if is_busy => Duration::ZERO,
+                Some((due, _)) => due.since(clock::now()).to_std(),
+                None => Duration::MAX,
+            };
+            // Timeouts that are due run before jobs.
+            if wait.is_zero() {
                 self.wake_tasks();
-                while let Ok(job) = inbox.try_recv() {
-                    self.take(job);
-                }
-                continue;
-            }
-            match self.next_job(inbox) {
-                Some(Ok(job)) => self.take(job),
-                Some(Err(RecvTimeoutError::Timeout)) => self.wake_tasks(),
-                Some(Err(RecvTimeoutError::Disconnected)) | None => return,
-            }
-            while let Ok(job) = inbox.try_recv() {
+            } else if let Ok(job) = inbox.recv_timeout(wait) {
                 self.take(job);
             }
-        }
-    }
-
-    /// Waits for a job, or for the first timeout of a task; one that has come goes before jobs.
-    fn next_job(&self, inbox: &Receiver<Job>) -> Option<Result<Job, RecvTimeoutError>> {
-        match self.timeouts.first() {
-            None => inbox.recv().ok().map(Ok),
-            Some((due, _)) => match due.since(clock::now()).to_std() {
-                Duration::ZERO => Some(Err(RecvTimeoutError::Timeout)),
-                wait => Some(inbox.recv_timeout(wait)),
-            },
+            inbox.try_iter().for_each(|job| self.take(job));
         }
     }
 
@@ -291,9 +277,8 @@ impl Loop {
                 }
             }
             Job::Answer { asker: Asker { key, run, token }, answer, room: _room } => {
-                let host = Arc::clone(&self.host);
                 if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
-                    running.task.handle_answer(clock::now(), token, answer, &*host);
+                    running.task.handle_answer(clock::now(), token, answer, &*self.host);
                     self.settle(key);
                 }
             }
@@ -322,10 +307,9 @@ impl Loop {
         let now = clock::now();
         let due = self.timeouts.iter().take_while(|(time, _)| *time <= now);
         let keys: Vec<TaskKey> = due.map(|(_, key)| *key).collect();
-        let host = Arc::clone(&self.host);
         for key in keys {
             if let Some(running) = self.tasks.get_mut(&key) {
-                running.task.handle_timeout(now, &*host);
+                running.task.handle_timeout(now, &*self.host);
                 self.settle(key);
             }
         }
@@ -344,9 +328,8 @@ impl Loop {
 
     /// Gives a task what its agents said; whether they said something.
     fn hear_agents(&mut self, key: TaskKey) -> bool {
-        let host = Arc::clone(&self.host);
         let Some(running) = self.tasks.get_mut(&key) else { return false };
-        if running.agents.is_empty() || !running.task.has_room() || !host.has_room(running) {
+        if running.agents.is_empty() || !running.task.has_room() || !self.host.has_room(running) {
             return false;
         }
         let mut heard = false;
@@ -354,7 +337,7 @@ impl Loop {
             let said = agent.take();
             if !said.is_empty() {
                 heard = true;
-                running.task.handle_agent(clock::now(), &agent.node, said, &*host);
+                running.task.handle_agent(clock::now(), &agent.node, said, &*self.host);
             }
         }
         if heard {
@@ -365,17 +348,16 @@ impl Loop {
 
     /// One slice of one task; whether there was one.
     fn run_slice(&mut self, key: TaskKey) -> bool {
-        let host = Arc::clone(&self.host);
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         if !running.task.wants_points()
-            || !host.has_room(running)
+            || !self.host.has_room(running)
             || !running.agents.iter().all(Agent::has_room)
         {
             return false;
         }
         let Some((points, from, bytes)) = running.inbox.front_mut() else { return false };
         let to = points.len().min(*from + SLICE);
-        *from += running.task.handle_points(clock::now(), &points[*from..to], &*host);
+        *from += running.task.handle_points(clock::now(), &points[*from..to], &*self.host);
         if *from == points.len() {
             let bytes = *bytes;
             running.inbox.pop_front();
@@ -415,9 +397,7 @@ impl Loop {
                     running.alive.insert(node, alive);
                     remembers = true;
                 }
-                Effect::Restore { topic, id, state } => {
-                    self.host.restore(topic, id, state);
-                }
+                Effect::Restore { topic, id, state } => self.host.restore(topic, id, state),
                 Effect::Agent { node, message } => {
                     if let Some(agent) = running.agents.iter().find(|agent| agent.node == node) {
                         agent.give(message);

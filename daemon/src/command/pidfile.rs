@@ -2,29 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
+
 /// The written file; dropping it removes it.
 #[derive(Debug)]
 pub(crate) struct Pidfile {
     path: PathBuf,
 }
 
-/// The file cannot be written.
-#[derive(Debug, thiserror::Error)]
-#[error("failed to write pid file {}: {source}", path.display())]
-pub(crate) struct PidfileError {
-    path: PathBuf,
-    source: std::io::Error,
-}
-
 impl Pidfile {
     /// Writes the id of this process; makes missing directories.
-    pub(crate) fn write(path: &Path) -> Result<Self, PidfileError> {
-        let written = path
-            .parent()
-            .filter(|p| !p.as_os_str().is_empty())
-            .map_or(Ok(()), std::fs::create_dir_all)
-            .and_then(|()| std::fs::write(path, std::process::id().to_string()));
-        written.map_err(|source| PidfileError { path: path.to_owned(), source })?;
+    pub(crate) fn write(path: &Path) -> anyhow::Result<Self> {
+        let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+        let written = created.and_then(|()| std::fs::write(path, std::process::id().to_string()));
+        written.with_context(|| format!("failed to write pid file {}", path.display()))?;
         Ok(Self { path: path.to_owned() })
     }
 }

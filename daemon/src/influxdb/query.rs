@@ -1,9 +1,13 @@
 //! Queries of batch tasks, each asked on its own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use connect::response::Room;
 use engine::{Query, Series, SeriesList};
+use influx::Client;
+use model::Str;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::InfluxDbs;
 
@@ -18,15 +22,9 @@ pub(crate) async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
 ) -> Result<(Vec<Series>, Room), String> {
-    let Query { influxdb, statement } = query;
-    let clients = influxdbs.now();
-    let Some((name, client)) = clients.get(&influxdb) else {
-        return Err(no_influxdb(&influxdb));
-    };
-    let queries = influxdbs.queries_of(name);
-    let _turn = queries.acquire().await.map_err(|e| e.to_string())?;
-    let answer = client.select(&statement).await;
-    influxdbs.note_answer(name, &answer);
+    let (name, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
+    let answer = client.select(&query.statement).await;
+    influxdbs.note_answer(&name, &answer);
     let (SeriesList(series), room) = answer.map_err(|e| e.to_string())?;
     Ok((series, room))
 }
@@ -37,14 +35,8 @@ pub(crate) async fn query_in_parts(
     query: Query,
     mut take: impl FnMut(Series) -> Result<(), String>,
 ) -> Result<(), String> {
-    let Query { influxdb, statement } = query;
-    let clients = influxdbs.now();
-    let Some((name, client)) = clients.get(&influxdb) else {
-        return Err(no_influxdb(&influxdb));
-    };
-    let queries = influxdbs.queries_of(name);
-    let _turn = queries.acquire().await.map_err(|e| e.to_string())?;
-    let mut answer = client.select_in_parts(&statement).await.map_err(|e| e.to_string())?;
+    let (_, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
+    let mut answer = client.select_in_parts(&query.statement).await.map_err(|e| e.to_string())?;
     loop {
         let late = |_| format!("InfluxDB sent no more of its answer within {PART_LIMIT:?}");
         let part = tokio::time::timeout(PART_LIMIT, answer.next()).await.map_err(late)?;
@@ -54,8 +46,16 @@ pub(crate) async fn query_in_parts(
     }
 }
 
-fn no_influxdb(name: &str) -> String {
-    format!("there is no [[influxdb]] {name:?}")
+/// Looks up an InfluxDB and waits until it may be queried.
+async fn acquire(
+    influxdbs: &InfluxDbs,
+    name: &str,
+) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), String> {
+    let clients = influxdbs.now();
+    let (name, client) =
+        clients.get(name).ok_or_else(|| format!("there is no [[influxdb]] {name:?}"))?;
+    let permit = influxdbs.queries_of(name).acquire_owned().await.map_err(|e| e.to_string())?;
+    Ok((name.clone(), client.clone(), permit))
 }
 
 #[cfg(test)]

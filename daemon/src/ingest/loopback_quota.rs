@@ -28,8 +28,7 @@ impl LoopbackQuota {
         }
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.lost.fetch_add(points as u64, Ordering::Relaxed);
-        let told = self.told.lock().map(|mut told| told.note(clock::elapsed(), ()));
-        if let Ok(Some(times)) = told {
+        if let Some(times) = self.told.lock().note(clock::elapsed(), ()) {
             tracing::error!(
                 service = "kapacitor",
                 task,

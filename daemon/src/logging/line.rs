@@ -134,10 +134,6 @@ impl Visit for Fields {
         self.put(field, FieldValue::Text(cut(value.to_owned())));
     }
 
-    fn record_error(&mut self, field: &Field, value: &(dyn std::error::Error + 'static)) {
-        self.put(field, FieldValue::Text(cut(value.to_string())));
-    }
-
     fn record_bool(&mut self, field: &Field, value: bool) {
         self.put(field, FieldValue::Plain(value.to_string()));
     }
@@ -161,8 +157,7 @@ impl Visit for Fields {
 
 fn cut(mut text: String) -> String {
     if text.len() > FIELD_LIMIT {
-        let end = (0..=FIELD_LIMIT).rev().find(|i| text.is_char_boundary(*i)).unwrap_or(0);
-        text.truncate(end);
+        text.truncate(text.floor_char_boundary(FIELD_LIMIT));
         text.push('…');
     }
     text

@@ -94,9 +94,7 @@ impl Writer {
     fn run(mut self, inbox: &Receiver<Vec<(WriteNumber, Write)>>) {
         self.store.journal().prepare();
         while let Ok(mut batch) = inbox.recv() {
-            while let Ok(more) = inbox.try_recv() {
-                batch.extend(more);
-            }
+            batch.extend(inbox.try_iter().flatten());
             let bytes = batch.iter().map(|(_, write)| weight(write)).sum();
             let highest = batch.last().map(|(number, _)| *number).unwrap_or_default();
             let commit = fault::commit(&batch);

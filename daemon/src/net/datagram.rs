@@ -19,9 +19,7 @@ pub(crate) async fn receive(socket: Arc<UdpSocket>, member: MemberHandle) {
     let mut buffer = [0; PACKET_BYTES];
     loop {
         match socket.recv_from(&mut buffer).await {
-            Ok((n, from)) => {
-                member.packet(from, buffer[..n].to_vec());
-            }
+            Ok((n, from)) => member.packet(from, buffer[..n].to_vec()),
             // An ICMP "port unreachable" for a packet sent earlier; the machine finds out by itself.
             Err(error) => tracing::debug!(service = "gossip", %error, "failed to receive"),
         }

@@ -49,16 +49,12 @@ impl Forwarder {
             let (caller, request) = (self.caller.clone(), Request::Write(write.clone()));
             calls.spawn(async move {
                 let called = caller.call(&address, &header, &request, Call::Write.deadline());
-                let problem = match called.await {
-                    Ok(Ok(_)) => None,
-                    Ok(Err(refusal)) => Some(refusal.to_string()),
-                    Err(error) => Some(error.to_string()),
-                };
-                (member, problem)
+                let answer = called.await.map_err(|error| error.to_string());
+                (member, answer.and_then(|answer| answer.map_err(|refusal| refusal.to_string())))
             });
         }
         while let Some(ended) = calls.join_next().await {
-            if let Ok((member, Some(problem))) = ended {
+            if let Ok((member, Err(problem))) = ended {
                 self.miss(member, points, &problem);
             }
         }

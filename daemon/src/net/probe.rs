@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use connect::{Guard, Trust, http_client_builder};
 use gossip::Service;
-use member::Unanswered;
+use member::{CallError, Unanswered};
 use model::MemberId;
 use rpc::{Header, Reply, Request};
 use tokio::io::AsyncReadExt as _;
@@ -46,14 +46,33 @@ impl Dialer {
         let dial = async {
             match service {
                 Service::Gossip => gossip(address).await,
-                Service::Rpc => rpc(&self.caller, address, member, &self.header, deadline)
-                    .await
-                    .map_err(Unanswered::Failed),
+                Service::Rpc => {
+                    self.hello(address, member, deadline).await.map_err(Unanswered::Failed)
+                }
                 Service::Api => http(&self.api, address).await.map_err(Unanswered::Failed),
             }
         };
         let late = |_| Err(Unanswered::Silent(format!("no answer within {deadline:?}")));
         timeout(deadline, dial).await.unwrap_or_else(late)
+    }
+
+    async fn hello(
+        &self,
+        address: &str,
+        member: MemberId,
+        deadline: Duration,
+    ) -> Result<(), String> {
+        match self.caller.call(address, &self.header, &Request::Hello, deadline).await {
+            Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => Ok(()),
+            Ok(Ok(Reply::Hello(reply))) => {
+                Err(format!("the address belongs to member {}", reply.hello.member))
+            }
+            Ok(Ok(_)) => Err("unexpected type of response".to_owned()),
+            Ok(Err(refusal)) => Err(refusal.to_string()),
+            Err(CallError::Unreachable(why) | CallError::Lost(why) | CallError::NotRpc(why)) => {
+                Err(why)
+            }
+        }
     }
 }
 
@@ -77,27 +96,6 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
         }
     }
     Ok(())
-}
-
-async fn rpc(
-    caller: &Caller,
-    address: &str,
-    member: MemberId,
-    header: &Header,
-    deadline: Duration,
-) -> Result<(), String> {
-    let answer = caller.call(address, header, &Request::Hello, deadline).await;
-    match answer {
-        Ok(Ok(Reply::Hello(reply))) if reply.hello.member == member => Ok(()),
-        Ok(Ok(Reply::Hello(reply))) => Err(format!("member {} answers there", reply.hello.member)),
-        Ok(Ok(_)) => Err("it answers something else".to_owned()),
-        Ok(Err(refusal)) => Err(refusal.to_string()),
-        Err(
-            member::CallError::Unreachable(why)
-            | member::CallError::Lost(why)
-            | member::CallError::NotRpc(why),
-        ) => Err(why),
-    }
 }
 
 async fn http(api: &reqwest::Client, address: &str) -> Result<(), String> {

@@ -3,9 +3,8 @@
 
 use std::fs::{OpenOptions, Permissions};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex};
 
 use redb::{
     Database as Redb, Durability, ReadableDatabase as _, ReadableTable as _, TableDefinition,
@@ -42,7 +41,7 @@ const BOLT_MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();
 pub(super) struct Database {
     path: PathBuf,
     /// `None` after the disk failed, until it opens again.
-    open: RwLock<Option<Arc<Redb>>>,
+    open: Mutex<Option<Arc<Redb>>>,
 }
 
 impl Database {
@@ -54,31 +53,22 @@ impl Database {
             let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
         }
         let redb = if existed { open_checked(path)? } else { create(path)? };
-        let database = Self { path: path.to_owned(), open: RwLock::new(Some(Arc::new(redb))) };
+        let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
         let meta = database.rows(META).map_err(|e| e.to_string())?;
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
-            Some(version) if version > SCHEMA => {
-                return Err(format!(
-                    "it was written by a newer release (schema {version}, this one knows {SCHEMA}); \
-                     start that release, or restore the data directory from a backup made before"
-                ));
-            }
-            Some(_) => {}
-            None => return Err("it is no database of kapacitord".to_owned()),
+            Some(..=SCHEMA) => Ok(database),
+            Some(version) => Err(format!(
+                "it was written by a newer release (schema {version}, this one knows {SCHEMA}); \
+                 start that release, or restore the data directory from an earlier backup"
+            )),
+            None => Err("it is not a kapacitord database".to_owned()),
         }
-        Ok(database)
     }
 
     /// Makes all `changes` durable, or none.
     pub(super) fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
-        let redb = self.handle().map_err(StoreError::Write)?;
-        let result = write_once(&redb, changes);
-        drop(redb);
-        result.map_err(|e| {
-            self.close_after(&e);
-            StoreError::Write(e.to_string())
-        })
+        self.with(|redb| write_once(redb, changes)).map_err(StoreError::Write)
     }
 
     /// All rows of a table in the order of their keys; none if the table does not exist.
@@ -163,13 +153,12 @@ impl Database {
 
     /// They are.
     pub(super) fn forget_saved_journal(&self) -> Result<(), StoreError> {
-        let redb = self.handle().map_err(StoreError::Write)?;
-        let delete = || -> Result<(), redb::Error> {
+        let deleted = self.with(|redb| {
             let write = redb.begin_write()?;
             write.delete_table(Bytes::new(SAVED_JOURNAL))?;
             Ok(write.commit()?)
-        };
-        delete().map_err(|e| StoreError::Write(e.to_string()))
+        });
+        deleted.map_err(StoreError::Write)
     }
 
     /// The last position of the journal that a clean stop has noted.
@@ -185,40 +174,26 @@ impl Database {
     /// Notes a clean stop.
     pub(super) fn close(&self, journal: u64) -> Result<(), StoreError> {
         self.write(&[put_meta(JOURNAL_KEY, journal)])?;
-        self.open.write().unwrap_or_else(PoisonError::into_inner).take();
+        self.open.lock().take();
         Ok(())
     }
 
     fn read<T>(&self, read: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, StoreError> {
-        let redb = self.handle().map_err(StoreError::Read)?;
-        let result = read(&redb);
+        self.with(read).map_err(StoreError::Read)
+    }
+
+    /// Runs `call` on the database. After an I/O error redb rejects everything, so the next call reopens the file.
+    fn with<T>(&self, call: impl Fn(&Redb) -> Result<T, redb::Error>) -> Result<T, String> {
+        let redb = match &mut *self.open.lock() {
+            Some(redb) => redb.clone(),
+            closed => closed.insert(Arc::new(open_checked(&self.path)?)).clone(),
+        };
+        let result = call(&redb);
         drop(redb);
-        result.map_err(|e| {
-            self.close_after(&e);
-            StoreError::Read(e.to_string())
-        })
-    }
-
-    fn handle(&self) -> Result<Arc<Redb>, String> {
-        let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(redb) = open.as_ref() {
-            return Ok(redb.clone());
+        if let Err(redb::Error::Io(_) | redb::Error::PreviousIo) = result {
+            self.open.lock().take();
         }
-        drop(open);
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-        if let Some(redb) = open.as_ref() {
-            return Ok(redb.clone());
-        }
-        let redb = Arc::new(open_checked(&self.path)?);
-        *open = Some(redb.clone());
-        Ok(redb)
-    }
-
-    /// After an error of the disk redb refuses everything until it is opened again.
-    fn close_after(&self, error: &redb::Error) {
-        if matches!(error, redb::Error::Io(_) | redb::Error::PreviousIo) {
-            self.open.write().unwrap_or_else(PoisonError::into_inner).take();
-        }
+        result.map_err(|e| e.to_string())
     }
 }
 
@@ -272,7 +247,6 @@ fn create(path: &Path) -> Result<Redb, String> {
 /// flipped bit must not become a changed task. redb may panic on bytes it did not write, so this
 /// happens on a thread of its own whose panics are caught here, the one place that does so.
 fn open_checked(path: &Path) -> Result<Redb, String> {
-    const NONSENSE: &str = "its content makes no sense";
     let owned = path.to_owned();
     let look = move || {
         let size = std::fs::metadata(&owned).map_err(|e| e.to_string())?.len();
@@ -286,14 +260,8 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
         read_through(&redb).map_err(|e| e.to_string())?;
         Ok(redb)
     };
-    let guarded =
-        move || catch_unwind(AssertUnwindSafe(look)).unwrap_or_else(|_| Err(NONSENSE.to_owned()));
-    std::thread::Builder::new()
-        .name(QUIET_THREAD.to_owned())
-        .spawn(guarded)
-        .map_err(|e| e.to_string())?
-        .join()
-        .unwrap_or_else(|_| Err(NONSENSE.to_owned()))
+    let thread = std::thread::Builder::new().name(QUIET_THREAD.to_owned()).spawn(look);
+    thread.map_err(|e| e.to_string())?.join().unwrap_or_else(|_| Err("it is corrupt".to_owned()))
 }
 
 fn open_file(path: &Path, check: bool) -> Result<Redb, redb::DatabaseError> {

@@ -5,6 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context as _, Result, anyhow};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossip::Key;
@@ -25,22 +26,6 @@ const TOKEN_BYTES: usize = 32;
 /// More than any of the files has.
 const READ_LIMIT: u64 = 1024;
 
-/// Why an identity file cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum IdentityError {
-    #[error("failed to {verb} {}: {source}", path.display())]
-    Io { verb: &'static str, path: PathBuf, source: std::io::Error },
-    #[error(
-        "{} holds {content:?}, which is no UUID; put the right id there, or remove the file to get a new one",
-        path.display()
-    )]
-    NoUuid { path: PathBuf, content: String },
-    #[error("{0}; remove the file to get a new one")]
-    Key(String),
-    #[error("failed to get random bytes from the system")]
-    Entropy,
-}
-
 /// The identity files of one data directory.
 #[derive(Clone, Debug)]
 pub struct IdentityFiles {
@@ -53,46 +38,35 @@ impl IdentityFiles {
     }
 
     /// The id in `server.id`, if the file exists.
-    pub fn member(&self) -> Result<Option<MemberId>, IdentityError> {
+    pub fn member(&self) -> Result<Option<MemberId>> {
         self.read(SERVER_ID)
     }
 
     /// The id in `cluster.id`, if the file exists.
-    pub fn cluster(&self) -> Result<Option<ClusterId>, IdentityError> {
+    pub fn cluster(&self) -> Result<Option<ClusterId>> {
         self.read(CLUSTER_ID)
     }
 
     /// The key in `cluster.key`, if the file exists. It has the form of `[cluster] keys-file`.
-    pub fn key(&self) -> Result<Option<Key>, IdentityError> {
+    pub fn key(&self) -> Result<Option<Key>> {
         let path = self.dir.join(CLUSTER_KEY);
         if !path.exists() {
             return Ok(None);
         }
-        let keys = read_cluster_keys(&path).map_err(IdentityError::Key)?;
+        let keys = read_cluster_keys(&path)
+            .map_err(|e| anyhow!("{e}; remove the file to generate a new key"))?;
         Ok(keys.first().map(|key| Key::new(*key.expose())))
     }
 
     /// Writes the files where they differ; a start that cannot do so must fail.
-    pub fn write(
-        &self,
-        member: MemberId,
-        cluster: ClusterId,
-        key: &Key,
-    ) -> Result<(), IdentityError> {
+    pub fn write(&self, member: MemberId, cluster: ClusterId, key: &Key) -> Result<()> {
         for (name, text) in [
             (SERVER_ID, member.to_string()),
             (CLUSTER_ID, cluster.to_string()),
             (CLUSTER_KEY, STANDARD.encode(key.expose()) + "\n"),
         ] {
-            let path = self.dir.join(name);
-            let same =
-                read_if_there(&path, READ_LIMIT).is_ok_and(|old| old.as_deref() == Some(&text));
-            if !same {
-                write_whole(&path, text.as_bytes()).map_err(|source| IdentityError::Io {
-                    verb: "write",
-                    path,
-                    source,
-                })?;
+            if self.read_text(name).ok().flatten().as_ref() != Some(&text) {
+                self.write_text(name, &text)?;
             }
         }
         Ok(())
@@ -100,35 +74,39 @@ impl IdentityFiles {
 
     /// The token that lets its holder change membership; made at the first call. Only the owner of
     /// the file can read it.
-    pub fn admin_token(&self) -> Result<Secret, IdentityError> {
-        let path = self.dir.join(ADMIN_TOKEN);
-        let io = |verb| {
-            let path = path.clone();
-            move |source| IdentityError::Io { verb, path, source }
-        };
-        if let Some(text) = read_if_there(&path, READ_LIMIT).map_err(io("read"))?
+    pub fn admin_token(&self) -> Result<Secret> {
+        if let Some(text) = self.read_text(ADMIN_TOKEN)?
             && !text.trim().is_empty()
         {
             return Ok(Secret::new(text.trim()));
         }
         let mut bytes = [0; TOKEN_BYTES];
-        getrandom::fill(&mut bytes).map_err(|_| IdentityError::Entropy)?;
+        getrandom::fill(&mut bytes).ok().context("failed to get random bytes from the system")?;
         let token = URL_SAFE_NO_PAD.encode(bytes);
-        write_whole(&path, format!("{token}\n").as_bytes()).map_err(io("write"))?;
+        self.write_text(ADMIN_TOKEN, &format!("{token}\n"))?;
         Ok(Secret::new(token))
     }
 
-    fn read<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, IdentityError> {
+    fn read<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>> {
+        let Some(text) = self.read_text(name)? else { return Ok(None) };
+        let id = text.trim().parse().ok().with_context(|| {
+let (path, content) = (self.dir.join(name), &text[..text.floor_char_boundary(64)]);
+format!(
+                "invalid UUID {content:?} in {}: correct the id, or remove the file to generate a new one",
+path.display())
+});
+        id.map(Some)
+    }
+
+    fn read_text(&self, name: &str) -> Result<Option<String>> {
         let path = self.dir.join(name);
-        let text = read_if_there(&path, READ_LIMIT).map_err(|source| IdentityError::Io {
-            verb: "read",
-            path: path.clone(),
-            source,
-        })?;
-        let Some(text) = text else { return Ok(None) };
-        match text.trim().parse() {
-            Ok(id) => Ok(Some(id)),
-            Err(_) => Err(IdentityError::NoUuid { path, content: text.chars().take(64).collect() }),
-        }
+        read_if_there(&path, READ_LIMIT)
+            .map_err(|e| anyhow!("failed to read {}: {e}", path.display()))
+    }
+
+    fn write_text(&self, name: &str, text: &str) -> Result<()> {
+        let path = self.dir.join(name);
+        write_whole(&path, text.as_bytes())
+            .map_err(|e| anyhow!("failed to write {}: {e}", path.display()))
     }
 }

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use super::database::Database;
 use super::identity::IdentityFiles;
 use super::journal::{Journal, OpenJournalError, Position, SEGMENT_BYTES};
-use super::lock::{Lock, LockError};
+use super::lock::lock;
 use super::private::{self, FILE_MODE};
 use super::table::{Change, Row, StoreError, Table, decode};
 
@@ -29,7 +29,7 @@ pub struct Store {
     trouble: Mutex<Option<String>>,
     /// One backup is made at a time.
     backup: Mutex<()>,
-    _lock: Lock,
+    _lock: File,
 }
 
 /// Why a member cannot start on its data directory. Each says what to do.
@@ -76,10 +76,7 @@ impl Store {
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
             other => other.map_err(data)?,
         }
-        let lock = Lock::take(data_dir).map_err(|e| match e {
-            LockError::Taken(pid) => OpenError::InUse { dir: data_dir.to_owned(), pid },
-            LockError::Io(source) => data(source),
-        })?;
+        let lock = lock(data_dir)?;
         let path = database.to_owned();
         let database = Database::open(&path)
             .map_err(|reason| OpenError::Database { path: path.clone(), reason })?;

@@ -60,9 +60,6 @@ impl Feed {
     }
 
     async fn wait_for_room(&self, bytes: usize, until: Instant) -> bool {
-        if self.fits(bytes) {
-            return true;
-        }
         let room = async {
             loop {
                 let drained = self.drained.notified();

@@ -9,20 +9,17 @@ pub(crate) fn log_line(
     prefix: &str,
     text: &str,
 ) {
+    let prefix = Some(prefix).filter(|prefix| !prefix.is_empty());
     macro_rules! line {
         ($level:ident) => {
-            if prefix.is_empty() {
-                tracing::$level!(service = "kapacitor", task_master = master, task, node, "{text}");
-            } else {
-                tracing::$level!(
-                    service = "kapacitor",
-                    task_master = master,
-                    task,
-                    node,
-                    prefix,
-                    "{text}"
-                );
-            }
+            tracing::$level!(
+                service = "kapacitor",
+                task_master = master,
+                task,
+                node,
+                prefix,
+                "{text}"
+            )
         };
     }
     match level {
