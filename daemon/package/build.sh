@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes a Debian package of built programs and prints its path. Paths and user are those of the original's package, which it replaces.
+# Builds a Debian package from compiled programs and prints its path. It replaces the original's package and
+# uses the same paths and user.
 #   build.sh PROGRAMS OUT [amd64|arm64]    PROGRAMS: a folder with static kapacitord, kapacitorctl and kapacitor
 set -euo pipefail
 programs=$1 out=$2 arch=${3:-amd64}
@@ -20,7 +21,7 @@ for tool in kapacitor kapacitorctl; do
 done
 install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}
 echo /etc/logrotate.d/kapacitor >"$root/DEBIAN/conffiles"
-# The epoch makes it newer than any version of the original, whose place it takes.
+# The epoch makes it newer than any version of the original, which it replaces.
 cat >"$root/DEBIAN/control" <<END
 Package: kapacitor
 Version: 1:$version
@@ -33,7 +34,7 @@ Depends: passwd
 Recommends: ca-certificates, logrotate, tzdata
 Description: alerting on time series for InfluxDB, as a cluster
  Runs TICKscript tasks on the points of InfluxDB 1.x. Several members share the work: each alert is
- delivered once, whoever of them dies.
+ delivered once, even if a member fails.
 END
 mkdir -p "$out"
 package="$out/kapacitor_${version}_$arch.deb"

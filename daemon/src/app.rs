@@ -1,4 +1,4 @@
-//! The parts of a running member, as the HTTP API, the RPC port and the search for problems see them.
+//! The parts of a running member, shared by the HTTP API, the RPC port and problem detection.
 
 use std::sync::Arc;
 
@@ -29,7 +29,6 @@ use crate::subscribe::{SubscriptionSyncs, Subscriptions};
 use crate::tasks::Tasks;
 use crate::udp::Packets;
 
-/// The parts of a running member.
 pub(crate) struct App {
     pub(crate) config: Arc<Config>,
     pub(crate) member: MemberHandle,
@@ -46,19 +45,19 @@ pub(crate) struct App {
     pub(crate) services: Arc<Services>,
     pub(crate) auth: Arc<Auth>,
     pub(crate) permission: Arc<AdminAccess>,
-    /// What everybody may do on this host.
+    /// The rights that every API user has on this host.
     pub(crate) host: HostRight,
     pub(crate) keys: Arc<Keys>,
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Rejections>,
-    /// At the HTTP API with `https-enabled`.
-    pub(crate) refused_http: Arc<Rejections>,
+    pub(crate) refused: Arc<Refused>,
+    /// Rejected TLS connections to the HTTP API.
+    pub(crate) refused_http: Arc<Refused>,
     pub(crate) dialer: Dialer,
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) forwarder: Forwarder,
     pub(crate) responses: Tally<u16>,
     pub(crate) origins: Origins,
-    /// Connections of both ports.
+    /// Counts closed connections on both ports.
     pub(crate) ended: Arc<ClosedConnections>,
     pub(crate) log: Log,
     pub(crate) disk: Arc<DiskHealth>,
@@ -67,7 +66,7 @@ pub(crate) struct App {
 }
 
 impl App {
-    /// What to do with the database of the original, while this member has taken nothing from it.
+    /// Returns migration advice if a database of the original Kapacitor exists and no tasks are defined yet.
     pub(crate) fn old_database(&self) -> Option<String> {
         let file = &self.config.storage.boltdb;
         if self.tasks.has_any() || !file.is_file() {
@@ -75,13 +74,13 @@ impl App {
         }
         let file = file.display();
         Some(format!(
-            "{file} is the database of a Kapacitor before this one, and is not read: start that one \
-             on another port, and take over what it has with `kapacitor import http://HOST:PORT` \
+            "{file} belongs to an earlier Kapacitor installation and is ignored: start that Kapacitor \
+             on another port and import its data with `kapacitor import http://HOST:PORT` \
              (docs/coming-from-kapacitor.md)"
         ))
     }
 
-    /// Why the disk does not take writes: events, or definitions.
+    /// The current error from writing events or definitions, if any.
     pub(crate) fn disk_trouble(&self) -> Option<String> {
         self.disk.trouble().or_else(|| self.tasks.store().trouble())
     }

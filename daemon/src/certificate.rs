@@ -1,4 +1,4 @@
-//! A certificate and its key, read again when their files change: a renewal needs no restart.
+//! A certificate and its key, reloaded when their files change, so that a renewal needs no restart.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -14,8 +14,8 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::text_file;
 
-/// What is shown in handshakes. Looks at the files in each one, which costs little beside the handshake
-/// itself; what cannot be used, such as half of a pair, leaves what was shown before.
+/// Checks the files for changes on every handshake, which is cheap by comparison. If the new files are
+/// invalid (for example, only one has been replaced so far), the previous certificate stays in use.
 #[derive(Debug)]
 pub(crate) struct Certificate {
     chain: PathBuf,
@@ -29,11 +29,11 @@ struct Taken {
     pair: Arc<CertifiedKey>,
 }
 
-/// What tells a file from what it was before.
+/// Modification time and size, to detect changes.
 type Stamp = (SystemTime, u64);
 
 impl Certificate {
-    /// Reads both files, which must fit each other.
+    /// Reads both files. The key must match the certificate.
     pub(crate) fn read(certificate: &Path, key: &Path) -> anyhow::Result<Arc<Self>> {
         let stamps = [stamp(certificate), stamp(key)];
         let taken = Mutex::new(Taken { stamps, pair: pair(certificate, key)? });
@@ -50,9 +50,11 @@ impl Certificate {
                 Ok(pair) => {
                     taken.pair = pair;
                     let file = self.chain.display();
-                    tracing::info!(service = "http", "the certificate in {file} has changed");
+                    tracing::info!(service = "http", "reloaded the certificate from {file}");
                 }
-                Err(why) => tracing::error!(service = "http", "the certificate stays: {why:#}"),
+                Err(why) => {
+                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}")
+                }
             }
         }
         taken.pair.clone()
@@ -81,13 +83,13 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
     Ok(Arc::new(pair))
 }
 
-/// The certificates in a file, at least one.
+/// Reads all certificates in a file. Fails if there are none.
 fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let about = |e: &dyn Display| anyhow::anyhow!("failed to read {}: {e}", path.display());
     let file = text_file::read(path).map_err(|e| about(&e))?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file).collect();
     let all = all.map_err(|e| about(&e))?;
-    anyhow::ensure!(!all.is_empty(), "{} holds no certificate", path.display());
+    anyhow::ensure!(!all.is_empty(), "{} contains no certificate", path.display());
     Ok(all)
 }
 
@@ -95,14 +97,14 @@ fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
 mod tests {
     use super::*;
 
-    /// A certificate and its key, PEM.
+    /// A certificate and its key, in PEM format.
     fn made() -> (String, String) {
         let made = rcgen::generate_simple_self_signed(["a".to_owned()]).expect("a certificate");
         (made.cert.pem(), made.signing_key.serialize_pem())
     }
 
     #[test]
-    fn a_pair_is_taken_when_it_is_whole() {
+    fn a_new_certificate_is_used_once_its_key_matches() {
         let dir = tempfile::tempdir().expect("a directory");
         let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
         let put = |path: &Path, text: &str| std::fs::write(path, text).expect("written");
@@ -119,7 +121,7 @@ mod tests {
         shown(&old.0);
         put(&certificate, &new.0);
         shown(&old.0);
-        // Another length: within a tick of the clock that alone tells it from the old one.
+        // Change the size too: the modification time may be the same.
         put(&key, &format!("{}\n", new.1));
         shown(&new.0);
         std::fs::remove_file(&key).expect("removed");
@@ -127,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_pair_is_named() {
+    fn errors_name_the_invalid_file() {
         let dir = tempfile::tempdir().expect("a directory");
         let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
         let (one, other) = (made(), made());

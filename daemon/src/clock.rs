@@ -1,4 +1,4 @@
-//! The clocks of the daemon; the core gets their readings as values.
+//! The daemon's clocks. The core receives their readings as values.
 
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -15,13 +15,13 @@ pub(crate) fn now() -> Time {
     Time(nanos.saturating_add(fault::skew()))
 }
 
-/// The zone of `hour()`, of `cron` and of times in messages: that of `TZ`, else the host's.
+/// The time zone for `hour()`, `cron` and times in messages: `TZ` if set, otherwise the host's.
 pub(crate) fn zone() -> TimeZone {
     TimeZone::try_system().unwrap_or_else(|_| {
         if let Some(name) = std::env::var_os("TZ") {
             tracing::warn!(
                 service = "run",
-                "TZ={}: there is no such time zone, UTC is used; write a name such as Europe/Berlin",
+                "TZ={}: unknown time zone, using UTC; use a name such as Europe/Berlin",
                 name.display()
             );
         }
@@ -29,7 +29,7 @@ pub(crate) fn zone() -> TimeZone {
     })
 }
 
-/// Elapsed time since the process first asked; never goes back.
+/// Monotonic time since the first call.
 pub(crate) fn elapsed() -> Duration {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();
     ORIGIN.get_or_init(Instant::now).elapsed()
@@ -37,7 +37,7 @@ pub(crate) fn elapsed() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    /// An image has no files of time zones.
+    /// Container images have no time zone files.
     #[test]
     fn time_zones_are_part_of_the_program() {
         assert!(jiff::tz::TimeZoneDatabase::bundled().get("Asia/Tokyo").is_ok());

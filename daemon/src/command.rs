@@ -1,6 +1,6 @@
-//! The command line of kapacitord: `run` (also without a word), `config`, `version`, `health`, `help`.
+//! The command line of kapacitord: `run` (the default), `config`, `version`, `health`, `help`.
 //!
-//! Flags are Go's: `-name value` or `-name=value`, with one dash or two, anywhere after the command.
+//! Flags follow Go's syntax: `-name value` or `-name=value`, with one or two dashes, anywhere after the command.
 
 mod arguments;
 mod health;
@@ -14,32 +14,31 @@ use crate::logging::{self, Log};
 
 pub use arguments::{Command, Invalid, parse};
 
-/// What `kapacitord help` prints.
 const USAGE: &str = "\
 Usage: kapacitord [command] [flags]
 
 Commands:
-  run       start the member; also without a command
-  config    print the configuration, documented; of a file with -config, else the defaults
-  health    ask the member on this host whether it is ready; `health ping` whether it lives
+  run       start the member (default)
+  config    print the documented default configuration, or the one loaded with -config
+  health    check that the local member is ready; `health ping` checks that it is alive
   version   print the version
   help      print this text
 
-Flags of run:
-  -config F              file to read; /dev/null for none. Else KAPACITOR_CONFIG_PATH,
+Flags for run:
+  -config F              configuration file, or /dev/null for none. Default: KAPACITOR_CONFIG_PATH,
                          ~/.kapacitor/kapacitor.conf, /etc/kapacitor/kapacitor.conf
-  -hostname H            in place of hostname
+  -hostname H            overrides hostname
   -pidfile F             write the process id to a file
-  -log-file F            in place of [logging] file
-  -log-level L           DEBUG, INFO, WARN or ERROR, in place of [logging] level
-  -disable-handlers K,K  kinds of handlers that must not be used
-  -blacklist-cidrs C,C   networks not to connect to, except to other members; `private` for all private ones
+  -log-file F            overrides [logging] file
+  -log-level L           DEBUG, INFO, WARN or ERROR; overrides [logging] level
+  -disable-handlers K,K  handler kinds to disable
+  -blacklist-cidrs C,C   networks to block (other members are exempt); `private` means all private networks
 
-Every option of the file can be set by environment: KAPACITOR_SECTION_KEY.
+Every configuration option can also be set with an environment variable: KAPACITOR_SECTION_KEY.
 ";
 
-/// Runs the command that `args` (without the program's name) ask for. `serve` runs a member until it
-/// is told to stop; the configuration is checked and the log is open when it is called.
+/// Runs the command in `args` (without the program name). `serve` runs a member until it is stopped. It is
+/// called with a validated configuration and an open log.
 pub fn run(
     args: impl IntoIterator<Item = String>,
     serve: impl FnOnce(Config, Log) -> anyhow::Result<()>,
@@ -47,7 +46,7 @@ pub fn run(
     match parse(args) {
         Ok(Command::Run { flags }) => match config::load(&flags, &Environment::of_process()) {
             Ok(config) => start(config, serve),
-            Err(problems) => fail("run", &format!("the configuration is not valid:\n{problems}")),
+            Err(problems) => fail("run", &format!("invalid configuration:\n{problems}")),
         },
         Ok(Command::Config { flags }) => print_config(&flags),
         Ok(Command::Health { flags, question }) => health::ask_configured(&flags, question),
@@ -89,7 +88,7 @@ fn start(config: Config, serve: impl FnOnce(Config, Log) -> anyhow::Result<()>) 
     log.flush();
     match served {
         Ok(()) => ExitCode::SUCCESS,
-        // The reason must be seen on the terminal as well when the log is a file.
+        // Also print the error to the terminal if the log goes to a file.
         Err(error) if to_file => fail("run", &error),
         Err(_) => ExitCode::FAILURE,
     }
@@ -101,7 +100,7 @@ fn print_config(flags: &config::Flags) -> ExitCode {
     }
     match config::load(flags, &Environment::of_process()) {
         Ok(config) => print(&config::render(&config.settings)),
-        Err(problems) => fail("config", &format!("the configuration is not valid:\n{problems}")),
+        Err(problems) => fail("config", &format!("invalid configuration:\n{problems}")),
     }
 }
 

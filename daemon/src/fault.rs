@@ -1,21 +1,21 @@
-//! Faults on demand, for tests: death at a named step, and a wall clock that is wrong. Only builds with
-//! debug assertions contain them; in release programs every function here is empty and its names are
-//! gone (`e2e/tests/processes/faults/steps.rs` looks).
+//! Fault injection for tests: a crash at a named step, and a skewed wall clock. Only builds with debug
+//! assertions contain it. In release builds every function here is empty and the names are absent (checked by
+//! `e2e/tests/processes/faults/steps.rs`).
 //!
-//! `KAPACITOR_FAULT_POINT=FILE`: once the file holds `STEP` or `STEP@N`, SIGKILL to oneself when the step is
-//! reached for the N-th time from then on (else the first). Steps:
+//! `KAPACITOR_FAULT_POINT=FILE`: once the file contains `STEP` or `STEP@N`, the process sends itself SIGKILL
+//! the N-th time it reaches that step (by default the first time). Steps:
 //!
 //! | step | reached |
 //! |---|---|
-//! | `raise` | a task's event is about to be given to the member |
+//! | `raise` | a task's event is about to be passed to the member |
 //! | `write:RECORD`, `written:RECORD` | before and after the journal's commit of such a record (`event`, `done`, `state`), or of a `row` |
-//! | `send:CALL`, `sent:CALL` | before a call to a peer leaves, and when its answer is there (`frame`, `join`, `sync`, …) |
-//! | `recv:CALL` | a peer's call came, nothing was done with it |
+//! | `send:CALL`, `sent:CALL` | before a call to a peer is sent, and after its response arrives (`frame`, `join`, `sync`, …) |
+//! | `recv:CALL` | a peer's call has arrived but has not been handled |
 //! | `send:MESSAGE`, `sent:MESSAGE`, `recv:MESSAGE` | the same for each message in a frame (`offer`, `progress`) |
-//! | `attempt`, `attempted` | before an attempt of a handler, and when it has ended and its result is not recorded |
+//! | `attempt`, `attempted` | before a delivery attempt, and after it but before its result is recorded |
 //!
-//! `KAPACITOR_FAULT_CLOCK=FILE`: the file holds seconds that are added to the wall clock, looked at every
-//! 50 ms; none while there is no file.
+//! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It is read
+//! every 50 ms. A missing file means no skew.
 
 #[cfg(debug_assertions)]
 pub(crate) use armed::{answered, calling, commit, point, received, skew};
@@ -57,22 +57,22 @@ mod armed {
     use rpc::Request;
     use rustix::process::{Signal, getpid, kill_process};
 
-    /// Time between two looks at the clock's file.
+    /// How often the clock file is read.
     const LOOK: Duration = Duration::from_millis(50);
 
-    /// What the file held when it was looked at last, and how often the step is still to be passed.
+    /// The file's last content, and how many more times the step must be reached.
     struct Armed {
         order: String,
         left: u64,
     }
 
-    /// The file that arms; none for most processes.
+    /// The file named by `KAPACITOR_FAULT_POINT`, if set.
     fn orders() -> Option<&'static PathBuf> {
         static FILE: OnceLock<Option<PathBuf>> = OnceLock::new();
         FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from)).as_ref()
     }
 
-    /// Dies if this is the step and the time.
+    /// Kills the process if this step is armed and has been reached often enough.
     fn reached(kind: &str, name: &str) {
         static ARMED: Mutex<Armed> = Mutex::new(Armed { order: String::new(), left: 0 });
         let Some(order) = orders().and_then(|file| std::fs::read_to_string(file).ok()) else {
@@ -102,17 +102,17 @@ mod armed {
         reached(step, "");
     }
 
-    /// A call to a peer, with the messages in it, is about to leave.
+    /// A call to a peer is about to be sent.
     pub(crate) fn calling(request: &Request) {
         each("send", request);
     }
 
-    /// A call to a peer has been answered, or has failed.
+    /// A call to a peer has completed or failed.
     pub(crate) fn answered(request: &Request) {
         each("sent", request);
     }
 
-    /// A call of a peer, with the messages in it.
+    /// A call from a peer has arrived.
     pub(crate) fn received(request: &Request) {
         each("recv", request);
     }
@@ -127,17 +127,17 @@ mod armed {
         }
     }
 
-    /// What was written by a commit.
+    /// The names of the records in a commit.
     pub(crate) struct Commit(Vec<&'static str>);
 
     impl Commit {
-        /// The commit has ended, nobody was told.
+        /// The commit is durable but has not been reported yet.
         pub(crate) fn durable(self) {
             self.0.iter().for_each(|name| reached("written", name));
         }
     }
 
-    /// Writes that go to the disk together, before they do.
+    /// A batch is about to be written.
     pub(crate) fn commit(batch: &[(member::WriteNumber, member::Write)]) -> Commit {
         if orders().is_none() {
             return Commit(Vec::new());
@@ -149,7 +149,7 @@ mod armed {
         Commit(names)
     }
 
-    /// How wrong the wall clock is, nanoseconds.
+    /// The skew of the wall clock, in nanoseconds.
     pub(crate) fn skew() -> i64 {
         static FILE: OnceLock<Option<PathBuf>> = OnceLock::new();
         static ORIGIN: OnceLock<Instant> = OnceLock::new();

@@ -1,18 +1,18 @@
-//! Whether the disk takes writes.
+//! Tracks failures to write to the disk.
 
 use std::sync::{Mutex, PoisonError};
 
-/// The last word of the disk; shown in `/ready` and metrics.
+/// The result of the last write, shown in `/ready` and in metrics.
 #[derive(Debug, Default)]
 pub(crate) struct DiskHealth(Mutex<Option<String>>);
 
 impl DiskHealth {
-    /// Why writes fail, if they do.
+    /// The error, while writes fail.
     pub(crate) fn trouble(&self) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Notes a change; true when it is news.
+    /// Records a result. Returns true if writes have just started or stopped failing.
     pub(crate) fn set(&self, trouble: Option<String>) -> bool {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let news = known.is_some() != trouble.is_some();

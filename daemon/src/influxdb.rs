@@ -1,6 +1,6 @@
-//! The InfluxDBs of the configuration: a client for each, by the name that scripts use.
+//! A client for each configured InfluxDB, under the name that scripts use.
 //!
-//! Subscriptions, writes of tasks and batch queries share them. They change with the configuration.
+//! Subscriptions, task writes and batch queries share the clients. They are replaced when the configuration changes.
 
 pub(crate) mod inventory;
 pub(crate) mod outage;
@@ -28,7 +28,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    /// Builds them; nothing is contacted yet. The error names what cannot work.
+    /// Builds the clients without contacting any server.
     pub(crate) fn open(configs: &[InfluxDb], guard: &Guard) -> Result<Self, anyhow::Error> {
         let mut clients = Self::default();
         for config in configs.iter().filter(|config| config.enabled) {
@@ -41,40 +41,38 @@ impl Clients {
         Ok(clients)
     }
 
-    /// The name of an enabled `[[influxdb]]` and its client; an empty name means the default one.
+    /// Looks up an enabled `[[influxdb]]`. An empty name means the default one.
     pub(crate) fn get(&self, name: &str) -> Option<(&Str, &Arc<Client>)> {
         self.by_name.get_key_value(if name.is_empty() { &*self.default } else { name })
     }
 }
 
-/// The clients that are in use now.
+/// The clients currently in use.
 #[derive(Debug, Default)]
 pub(crate) struct InfluxDbs {
     clients: RwLock<Arc<Clients>>,
-    /// Batch queries that may run at a time, by InfluxDB: one that does not answer delays no other.
+    /// Limits concurrent batch queries per InfluxDB, so that one that hangs does not delay the others.
     queries: Mutex<BTreeMap<Str, Arc<Semaphore>>>,
     outages: Mutex<BTreeMap<Str, Outage>>,
 }
 
 impl InfluxDbs {
-    /// Replaces all of them.
     pub(crate) fn set(&self, clients: Clients) {
         *self.clients.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(clients);
     }
 
-    /// All of them.
     pub(crate) fn now(&self) -> Arc<Clients> {
         self.clients.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The batch queries that this InfluxDB may still be asked.
+    /// The semaphore that limits concurrent batch queries to this InfluxDB.
     fn queries_of(&self, name: &Str) -> Arc<Semaphore> {
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Arc::new(Semaphore::new(query::MAX_QUERIES));
         Arc::clone(queries.entry(name.clone()).or_insert_with(new))
     }
 
-    /// The names that scripts may use; the empty one, for the default, among them.
+    /// The names that scripts may use, including the empty name for the default.
     pub(crate) fn names(&self) -> BTreeSet<Str> {
         let clients = self.now();
         let default = clients.get("").map(|_| Str::from(""));
@@ -84,12 +82,12 @@ impl InfluxDbs {
 
 #[cfg(test)]
 impl InfluxDbs {
-    /// One, at this address.
+    /// A single InfluxDB at this URL.
     fn at(url: &str) -> Self {
         Self::of(&format!("[[influxdb]]\nurls = [\"{url}\"]"))
     }
 
-    /// Those of these sections.
+    /// The InfluxDBs of these configuration sections.
     fn of(sections: &str) -> Self {
         let text = format!("data_dir = \"/d\"\n{sections}");
         let config = crate::config::parse(std::path::Path::new("k.conf"), &text).expect("valid");

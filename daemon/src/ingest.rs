@@ -1,4 +1,4 @@
-//! From a write to the tasks that want its points.
+//! Routes written points to the tasks that want them.
 
 pub(crate) mod loopback_quota;
 
@@ -15,10 +15,10 @@ use crate::clock;
 use crate::workers::feed::{Feed, WRITE_TIMEOUT};
 use crate::workers::{Job, POINT_BYTES, Worker, Written};
 
-/// Interners kept for later writes: one for each write that may run at once without a wait.
+/// Size of the interner pool: one for each write that is likely to run concurrently.
 const INTERNERS: usize = 8;
 
-/// (database, retention policy, measurement) counted apart; further ones count under `""`.
+/// Maximum number of (database, retention policy, measurement) counters. Further measurements count under `""`.
 const COUNTED: usize = 10_000;
 
 /// Where the points of a running task go.
@@ -35,9 +35,8 @@ pub(crate) struct Ingest {
     routes: RwLock<Routes>,
     interners: Mutex<Vec<Interner>>,
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
-    /// Databases of which it was said that their points reach no task.
+    /// Databases for which the warning about a missing retention policy has been logged.
     told: Mutex<BTreeSet<Str>>,
-    /// What tasks write back.
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
 }
 
@@ -55,7 +54,7 @@ impl Ingest {
         Self { default_retention_policy: default_retention_policy.to_owned(), ..Self::default() }
     }
 
-    /// From now on the task gets the points it wants.
+    /// Starts routing matching points to a task.
     pub(crate) fn connect(
         &self,
         key: TaskKey,
@@ -68,20 +67,20 @@ impl Ingest {
         routes.targets.insert(key, target);
     }
 
-    /// The task gets no more points.
+    /// Stops routing points to a task.
     pub(crate) fn disconnect(&self, key: TaskKey) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.index.remove(key);
         routes.targets.remove(&key);
     }
 
-    /// By which conditions on tags the task is found.
+    /// The tag conditions under which the task is indexed.
     pub(crate) fn conditions(&self, key: TaskKey) -> BTreeSet<String> {
         self.routes.read().unwrap_or_else(PoisonError::into_inner).index.conditions(key)
     }
 
-    /// Takes a body of line protocol; how many points it held. One bad line refuses all of it. Points without a time get
-    /// `now`.
+    /// Ingests a body of line protocol and returns the number of points. One invalid line rejects the whole
+    /// body. Points without a timestamp get `now`.
     pub(crate) async fn write(
         &self,
         database: &str,
@@ -99,7 +98,7 @@ impl Ingest {
             self.parse(&database, &policy, precision, now, body.as_ref())?;
         let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
         let bytes = body.as_ref().len() * points.len() / taken.max(1);
-        // Tasks may have to be waited for: the body need not.
+        // Free the body before waiting for slow tasks.
         drop(body);
         self.count(&database, &policy, measurements.iter().map(|m| (&m.name, m.lines)));
         if retention_policy.is_empty()
@@ -111,8 +110,8 @@ impl Ingest {
         Ok(taken)
     }
 
-    /// What to say once of a database whose points come without a retention policy, while its tasks want
-    /// those of another one.
+    /// Returns a warning, once per database, if points without a retention policy reach no task because the
+    /// tasks use a different policy.
     fn missed(&self, database: &Str, policy: &Str) -> Option<String> {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         if routes.index.matches(database, policy).is_some() {
@@ -125,13 +124,13 @@ impl Ingest {
             return None;
         }
         Some(format!(
-            "points for database {database:?} come without a retention policy and count as {policy:?}: no task \
-             gets them, for its tasks take those of {wanted:?}. Write with rp={one}, or set \
+            "points for database {database:?} have no retention policy and default to {policy:?}, but its tasks \
+             only read {wanted:?}. Write with rp={one}, or set \
              default-retention-policy = {one:?} at the top of kapacitor.conf"
         ))
     }
 
-    /// Builds only points that a task wants. Tasks that are defined meanwhile wait for it.
+    /// Builds only the points that some task wants. Defining a task blocks until parsing is done.
     fn parse(
         &self,
         database: &Str,
@@ -156,7 +155,7 @@ impl Ingest {
         selection
     }
 
-    /// Takes points that a task writes back.
+    /// Ingests points from `kapacitorLoopback`.
     pub(crate) async fn take_back(&self, written: Written, bytes: usize) {
         let Written { database, retention_policy, points } = written;
         let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
@@ -164,18 +163,18 @@ impl Ingest {
         self.distribute(&database, &retention_policy, points, bytes).await;
     }
 
-    /// Whether any task gets points of this pair.
+    /// True if any task reads this database and retention policy.
     pub(crate) fn is_wanted(&self, database: &Str, policy: &Str) -> bool {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         routes.index.matches(database, policy).is_some()
     }
 
-    /// Takes points that the member makes itself; they are not counted as received.
+    /// Ingests points that the member generates itself. They are not counted as received.
     pub(crate) async fn take_own(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) {
         self.distribute(database, policy, points, 0).await;
     }
 
-    /// Whether a body would be taken: for a write that is refused for another reason.
+    /// Validates a body without ingesting it.
     pub(crate) fn check(body: &[u8]) -> Result<(), LineErrors> {
         let nowhere = Str::from("");
         let (precision, mut interner) = (Precision::default(), Interner::new());
@@ -184,8 +183,8 @@ impl Ingest {
             .map(|_| ())
     }
 
-    /// Gives points to the tasks that want them. `bytes` is about what all of them came as: long lines make
-    /// large points.
+    /// Passes points to the tasks that want them. `bytes` is their approximate size as line protocol, which
+    /// is used to estimate their size in memory.
     async fn distribute(
         &self,
         database: &Str,
@@ -195,7 +194,7 @@ impl Ingest {
     ) {
         let (each, until) =
             (POINT_BYTES.max(bytes / points.len().max(1)), Instant::now() + WRITE_TIMEOUT);
-        // Tasks that keep up get theirs before anybody waits for those that do not.
+        // Serve the tasks that keep up before waiting for those that do not.
         let mut full = Vec::new();
         for (target, key, points) in self.shares(database, policy, points) {
             let bytes = points.len() * each;
@@ -212,7 +211,7 @@ impl Ingest {
         }
     }
 
-    /// Which task gets which of the points.
+    /// Splits the points by task.
     fn shares(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) -> Vec<Share> {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         let Some(matches) = routes.index.matches(database, policy) else { return Vec::new() };
@@ -248,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn points_without_a_policy_that_miss_their_tasks_are_told_once_for_each_database() {
+    fn a_missing_retention_policy_is_reported_once_per_database() {
         let ingest = Ingest::new("");
         let pair = |db: &str, policy: &str| (Str::from(db), Str::from(policy));
         let wanted = [engine::Filter::default()];

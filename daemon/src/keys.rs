@@ -1,5 +1,5 @@
-//! The cluster's keys while the member runs. Key files are read again when they change, so that keys are rolled
-//! without a restart.
+//! The cluster keys and admin keys of a running member. Key files are reloaded when they change, so that keys
+//! can be rotated without a restart.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::member_handle::MemberHandle;
 use crate::net::credentials::Credentials;
 use crate::watched::{LOOK, Watched};
 
-/// Keys and those who use them.
+/// Passes key changes on to the parts that use the keys.
 pub(crate) struct Keys {
     member: MemberHandle,
     credentials: Arc<Credentials>,
@@ -27,14 +27,14 @@ pub(crate) struct Keys {
     failures: AtomicU64,
 }
 
-/// What metrics show of the keys; never a key.
+/// Statistics for metrics. Contains no key material.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileSnapshot {
     /// Cluster keys in use.
     pub(crate) keys: usize,
-    /// Changes that were taken since the start.
+    /// Changes applied since start-up.
     pub(crate) changes: u64,
-    /// Changes of a key file that could not be taken.
+    /// Key file changes that could not be applied.
     pub(crate) failures: u64,
 }
 
@@ -56,7 +56,7 @@ impl Keys {
         Self { member, credentials, permission, files, changes, failures }
     }
 
-    /// A name for each cluster key, from which nobody learns the key, to compare with those of others.
+    /// A fingerprint of each cluster key, safe to compare with other members.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let name = |key: &Key| {
             let digest = ring::digest::digest(&ring::digest::SHA256, key.expose());
@@ -66,7 +66,6 @@ impl Keys {
         self.credentials.keys().iter().map(name).collect()
     }
 
-    /// How the keys are.
     pub(crate) fn snapshot(&self) -> FileSnapshot {
         FileSnapshot {
             keys: self.credentials.keys().len(),
@@ -75,7 +74,7 @@ impl Keys {
         }
     }
 
-    /// Takes everything about keys from a configuration that was read again.
+    /// Applies the keys of a reloaded configuration.
     pub(crate) fn set(&self, config: &Config) {
         let mut files = self.files.lock();
         let (before, now) = (&files.cluster, &config.cluster);
@@ -88,7 +87,7 @@ impl Keys {
         }
     }
 
-    /// Watches the key files for ever.
+    /// Watches the key files forever.
     pub(crate) async fn watch(self: Arc<Self>) {
         let mut looks = tokio::time::interval(LOOK);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -131,7 +130,7 @@ impl Keys {
 
     fn failed(&self, kind: &str, error: &str) {
         self.failures.fetch_add(1, Ordering::Relaxed);
-        tracing::error!(service = "cluster", %error, "the {kind} keys stay");
+        tracing::error!(service = "cluster", %error, "keeping the previous {kind} keys");
     }
 
     fn use_keys(&self, cluster: &Cluster) {
@@ -150,13 +149,13 @@ impl Files {
     }
 }
 
-/// The keys of the configuration itself, then those of the file.
+/// The inline keys of the configuration, followed by those in the file.
 fn cluster_keys(path: &Path, cluster: &Cluster) -> Result<Vec<ClusterKey>, String> {
     let mut keys = cluster.keys[..cluster.own_keys].to_vec();
     keys.extend(read_cluster_keys(path)?);
     if keys.is_empty() {
-        // Who empties a file by mistake must not lose the cluster.
-        return Err(format!("key file {} holds no key", path.display()));
+        // Emptying the file by mistake must not cut the member off from the cluster.
+        return Err(format!("key file {} contains no key", path.display()));
     }
     Ok(keys)
 }
@@ -167,19 +166,19 @@ fn admin_keys(path: &Path, cluster: &Cluster) -> Result<Vec<AdminKey>, String> {
     Ok(keys)
 }
 
-/// A cluster id and a key that nobody has.
+/// Generates a random cluster id and key.
 pub(crate) fn new_cluster() -> NewCluster {
     NewCluster { id: ClusterId::from_uuid(uuid::Uuid::new_v4()), key: new_key() }
 }
 
-/// A key that nobody has.
+/// Generates a random key.
 pub(crate) fn new_key() -> Key {
     let mut key = [0; 32];
     getrandom::fill(&mut key).expect("the system gives random bytes while it runs");
     Key::new(key)
 }
 
-/// The keys of a configuration; without any the cluster's own is used.
+/// The configured keys. If there are none, the cluster uses its generated key.
 pub(crate) fn configured(cluster: &Cluster) -> Vec<Key> {
     cluster.keys.iter().map(|key| Key::new(*key.expose())).collect()
 }

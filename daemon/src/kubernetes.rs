@@ -1,5 +1,6 @@
-//! Reads and sets how many replicas a workload of Kubernetes has, by the API's subresource `scale`: what
-//! `k8sAutoscale` nodes ask for. Token and authority are read each time: they are renewed while a member runs.
+//! Reads and sets the replica count of a Kubernetes workload through the `scale` subresource, for
+//! `k8sAutoscale`. The token and the CA are read for every request, because they are rotated while the member
+//! runs.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,19 +15,18 @@ use serde_json::json;
 use crate::config::kubernetes::{Account, Kubernetes};
 use crate::tls::read_pem;
 
-/// Longest time of a request.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Said of every file that does not work, as the API can name any.
+/// The same error for every unusable file, so that API users cannot probe the file system.
 const UNUSABLE: &str = "ca-path must name a PEM file with certificates that the daemon can read";
 
-/// Memory that an answer may take.
+/// Memory limit for a response.
 const ANSWER_MEMORY: usize = 1 << 20;
 
-/// Where a pod finds the account that it runs as.
+/// The service account directory in a pod.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// The `[[kubernetes]]` that a script means: that of the name, or the only one if it names none.
+/// Finds the `[[kubernetes]]` section with this id, or the only one if the id is empty.
 pub(crate) fn find<'a>(all: &'a [Kubernetes], id: &str) -> Result<&'a Kubernetes, String> {
     let named = all.iter().find(|it| it.id == id);
     let only = if let ([only], "") = (all, id) { Some(only) } else { None };
@@ -37,14 +37,14 @@ pub(crate) fn find<'a>(all: &'a [Kubernetes], id: &str) -> Result<&'a Kubernetes
     })
 }
 
-/// How many replicas the resource has, after it was given as many as `scale` says.
+/// Sets the replica count if `scale` has one, and returns the current count.
 pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale, guard: &Guard) -> Result<i64, String> {
     let access = Access::of(&find(all, &scale.cluster)?.account)?;
     let tls = access.trust.clone().into();
     let builder = connect::http_client_builder(&tls, "kapacitord", guard);
     let builder = builder.map_err(|_| UNUSABLE.to_owned())?;
     let client = builder.timeout(TIMEOUT).build().map_err(|e| causes(&e))?;
-    let mut failed = "it has no address".to_owned();
+    let mut failed = "no address is configured".to_owned();
     for server in &access.servers {
         let url = address(server, &scale.resource)?;
         guard.check_url(url.as_str()).await?;
@@ -59,20 +59,20 @@ pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale, guard: &Guard) -> R
             if access.token.is_empty() { request } else { request.bearer_auth(&access.token) };
         match request.send().await {
             Ok(response) => return replicas_in(response).await,
-            // The next one may be there.
+            // Try the next server.
             Err(error) => failed = causes(&error.without_url()),
         }
     }
-    Err(format!("no answer of the API server: {failed}"))
+    Err(format!("no response from the API server: {failed}"))
 }
 
-/// The subresource `scale` of a resource. Names were checked by the node.
+/// The URL of a resource's `scale` subresource. The node has already validated the names.
 fn address(server: &str, resource: &Resource) -> Result<Url, String> {
     let Resource { namespace, kind, name } = resource;
     let group = if &**kind == "replicationcontrollers" { "api/v1" } else { "apis/apps/v1" };
     let root = server.trim_end_matches('/');
     let address = format!("{root}/{group}/namespaces/{namespace}/{kind}/{name}/scale");
-    Url::parse(&address).map_err(|e| format!("{server:?} is no URL: {e}"))
+    Url::parse(&address).map_err(|e| format!("invalid URL {server:?}: {e}"))
 }
 
 async fn replicas_in(response: Response) -> Result<i64, String> {
@@ -92,14 +92,16 @@ async fn replicas_in(response: Response) -> Result<i64, String> {
     let answer = body
         .and_then(|body| serde_json::from_slice::<Answer>(&body.text).map_err(|e| e.to_string()));
     if status.is_success() {
-        return answer.map(|it| it.spec.replicas).map_err(|e| format!("no scale came: {e}"));
+        return answer
+            .map(|it| it.spec.replicas)
+            .map_err(|e| format!("invalid response from the API server: {e}"));
     }
     let message = answer.unwrap_or_default().message;
     let message: String = message.chars().take(500).collect();
-    Err(format!("the API server answered {}: {message}", status.as_u16()))
+    Err(format!("the API server returned {}: {message}", status.as_u16()))
 }
 
-/// What a request is made with.
+/// Addresses and credentials of an API server.
 struct Access {
     servers: Vec<String>,
     token: String,
@@ -124,11 +126,11 @@ impl Access {
         }
     }
 
-    /// By the service account that Kubernetes lays into each pod, and the address it puts into its environment.
+    /// Uses the pod's service account and the API address from its environment.
     fn of_pod(account: &Path, address: [Option<String>; 2]) -> Result<Self, String> {
         let [Some(host), Some(port)] = address else {
             return Err(
-                "in-cluster = true, but this member runs in no pod of Kubernetes".to_owned()
+                "in-cluster = true, but this member is not running in a Kubernetes pod".to_owned()
             );
         };
         let host = if host.contains(':') { format!("[{host}]") } else { host };

@@ -1,9 +1,9 @@
-//! kapacitord as a library: the daemon of one member. It owns what the core must not know: the
-//! command line, configuration, disk, logging, sockets and clocks.
+//! kapacitord as a library: the daemon of one member. It owns everything that the core must not know about:
+//! the command line, configuration, disk, logging, sockets and clocks.
 //!
-//! Start with [`command::run`] (the process) or [`start::start`] (a member inside a test);
-//! configuration is read once into [`config::Config`], disk is behind [`store::Store`], the machine
-//! that decides everything about the cluster is driven in `member`.
+//! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by tests). The
+//! configuration is parsed once into [`config::Config`], the disk is behind [`store::Store`], and
+//! `member_handle` drives the state machine that makes all cluster decisions.
 
 mod app;
 mod auth;
@@ -50,9 +50,9 @@ mod workers;
 
 pub use serve::serve;
 
-/// The release, as told to clients and peers.
+/// The release, as reported to clients and peers.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// What answers say in `X-Kapacitor-Version`: the release of the original whose API this is, by which Chronograf knows
-/// what it may ask for, and behind the `+` ours.
+/// The value of `X-Kapacitor-Version`: the release of the original whose API is implemented, then our release
+/// after the `+`. Chronograf uses the first part to decide which features it can use.
 pub const API_VERSION: &str = concat!("1.8.0+clustered.", env!("CARGO_PKG_VERSION"));

@@ -1,9 +1,9 @@
 //! Log lines: logfmt or JSON to a file, STDERR or STDOUT, with a level that can change while the
 //! member runs.
 //!
-//! Any code logs with `tracing`'s macros: `tracing::info!(service = "http", "http request")`. Without
-//! a `service` field the first module below the crate is the service. Secrets are [`Secret`]s and
-//! print as `[REDACTED]`. Other crates' lines are shown from level warn on.
+//! Code logs with the `tracing` macros: `tracing::info!(service = "http", "http request")`. Without a
+//! `service` field, the top-level module name is used. A [`Secret`] prints as `[REDACTED]`. Third-party
+//! crates are logged at level warn and above.
 
 mod follow;
 mod line;
@@ -51,10 +51,10 @@ pub enum Target {
     File(std::path::PathBuf),
 }
 
-/// How long the end of the process waits for whoever reads the log.
+/// How long an exiting process waits for the log's reader.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Crates of this project: their lines are shown at the chosen level.
+/// This project's crates, which are logged at the configured level.
 const OURS: [&str; 15] = [
     "kapacitord",
     "model",
@@ -73,7 +73,7 @@ const OURS: [&str; 15] = [
     "panic",
 ];
 
-/// How much is logged; each level includes those after it.
+/// The minimum severity to log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Debug,
@@ -123,7 +123,6 @@ impl Level {
     }
 }
 
-/// Form of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     Logfmt,
@@ -146,9 +145,9 @@ struct Shared {
 }
 
 enum Sink {
-    /// A disk takes a line or refuses it.
+    /// Written directly: a write to a file either succeeds or fails.
     File(File),
-    /// A reader may do neither.
+    /// Written by a thread, because the reader may block.
     Pipe(Pipe),
 }
 
@@ -160,8 +159,8 @@ pub struct LogError {
     source: io::Error,
 }
 
-/// Opens the log and makes it the one of this process; panics of any thread go there, too.
-/// A second call changes nothing and returns a handle without effect.
+/// Opens the log and installs it for the whole process, including panics. A second call installs nothing, and
+/// its handle has no effect.
 pub fn start(config: &Logging) -> Result<Log, LogError> {
     let (subscriber, log) = open(config)?;
     if tracing::subscriber::set_global_default(subscriber).is_ok() {
@@ -174,7 +173,7 @@ pub fn start(config: &Logging) -> Result<Log, LogError> {
     Ok(log)
 }
 
-/// A subscriber for `tracing` and the handle that steers it.
+/// Returns a `tracing` subscriber and the handle that controls it.
 pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, Log), LogError> {
     let shared = Shared {
         level: RwLock::new(config.level),
@@ -199,8 +198,7 @@ impl Log {
         tracing::callsite::rebuild_interest_cache();
     }
 
-    /// Opens the file again under its name, after it was moved away by a log rotation. The old file
-    /// stays in use if that fails.
+    /// Reopens the log file after a rotation. If that fails, the old file stays in use.
     pub fn reopen(&self) -> Result<(), LogError> {
         if matches!(self.shared.target, Target::File(_)) {
             let sink = Sink::open(&self.shared.target)?;
@@ -209,19 +207,19 @@ impl Log {
         Ok(())
     }
 
-    /// Lines that pass the filter, from now on and of every level, until the receiver is dropped.
+    /// Streams the lines that match the filter, regardless of the log level, until the receiver is dropped.
     pub fn follow(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
         let lines = self.shared.followers.add(format, filter);
         tracing::callsite::rebuild_interest_cache();
         lines
     }
 
-    /// Ends all [`Log::follow`].
+    /// Ends all streams from [`Log::follow`].
     pub fn end_followers(&self) {
         self.shared.followers.clear();
     }
 
-    /// Lines that could not be written since the start.
+    /// Lines lost since start-up.
     pub fn lost(&self) -> u64 {
         let of_pipe = match &*self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner) {
             Sink::File(_) => 0,
@@ -230,7 +228,7 @@ impl Log {
         self.shared.lost.load(Ordering::Relaxed) + of_pipe
     }
 
-    /// Returns when everything is written, or its reader has had the time: for the end of the process.
+    /// Waits briefly for pending lines to be written. Call it before the process exits.
     pub fn flush(&self) {
         let flush = match &*self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner) {
             Sink::File(_) => return,
@@ -250,7 +248,7 @@ impl Sink {
         opened.map_err(|source| LogError { path: name.to_owned(), source })
     }
 
-    /// A stream that the process was given, which may lead to a file or to somebody.
+    /// Wraps a standard stream, which may be redirected to a file.
     fn of(stream: impl AsFd + io::Write + Send + 'static) -> io::Result<Self> {
         let kind = rustix::fs::fstat(&stream).map(|stat| FileType::from_raw_mode(stat.st_mode));
         if kind == Ok(FileType::RegularFile) {
@@ -275,7 +273,7 @@ fn open_file(path: &Path) -> io::Result<File> {
 }
 
 impl Log {
-    /// The level at which somebody sees a line.
+    /// The most verbose level that the log or a follower needs.
     fn seen_level(&self) -> LevelFilter {
         if self.shared.followers.are_there() { LevelFilter::DEBUG } else { self.level().filter() }
     }
@@ -309,7 +307,7 @@ impl<S: Subscriber> Layer<S> for Log {
         let now = model::Time(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
         let line = Line::of(event);
         if self.shared.followers.are_there() && !self.shared.followers.give(&line, now) {
-            // Lines that only they saw cost nothing from now on.
+            // The last follower has gone: disable the call sites that only followers needed.
             tracing::callsite::rebuild_interest_cache();
         }
         if !Self::shows(event.metadata(), self.level().filter()) {
@@ -323,7 +321,7 @@ impl<S: Subscriber> Layer<S> for Log {
     }
 }
 
-/// Name of the thread whose panics are caught and told as errors by the store.
+/// The store catches panics on this thread and reports them as errors, so they are not logged.
 pub(crate) const QUIET_THREAD: &str = "store-check";
 
 fn log_panic(info: &std::panic::PanicHookInfo<'_>) {

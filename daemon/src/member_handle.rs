@@ -1,9 +1,8 @@
-//! Drives the member: one thread owns the [`Member`] machine, gives it everything that happens, and
-//! has every output carried out.
+//! Drives the member: one thread owns the [`Member`] state machine, feeds it all inputs and dispatches its outputs.
 //!
-//! Order: messages are handled as they came; after each round of messages all outputs are taken in
-//! order, so writes are under way before anything that follows them. Whatever must wait for a write
-//! is held inside the machine, which hears of commits like of everything else.
+//! Messages are handled in arrival order. After each round of messages, all outputs are dispatched in order,
+//! so a write starts before anything that follows it. The state machine holds back whatever depends on a
+//! write until an input reports the commit.
 
 mod disk;
 
@@ -24,20 +23,20 @@ pub(crate) use disk::{Disk, RECORD_KIND};
 use crate::clock;
 use crate::fault;
 
-/// Messages handled before outputs are taken.
+/// Maximum number of messages to handle before dispatching outputs.
 const ROUND: usize = 512;
 
-/// Events are taken for so long; then other messages have their turn, whatever the events take.
+/// Time limit for handling events in one round, so that they cannot starve other messages.
 const EVENTS_TIME: Duration = Duration::from_millis(200);
 
-/// Events one task may have raised that the member has not taken yet; then it gets no points.
+/// A task is paused while this many of its events are waiting for the member.
 const RAISED_LIMIT: usize = 512;
 
-/// Gossip packets that may wait for the member; more are dropped, as a socket would.
+/// Maximum number of queued gossip packets. More are dropped, as by a full socket.
 const PACKETS: usize = 4_096;
 
-/// Bytes of writes under way with which frames of peers are still read. The member's own events stop
-/// long before; what peers say is worth more, but not all memory.
+/// Frames from peers are rejected while this many bytes of writes are pending. The limit for local events is
+/// much lower, because messages from peers matter more.
 const WRITES_FOR_PEERS: usize = 64 << 20;
 
 /// Carries out the outputs of the member, on its thread. None of the methods may block.
@@ -52,7 +51,6 @@ pub(crate) trait Executor: Send + 'static {
     fn wake_tasks(&self);
 }
 
-/// Something for the member.
 enum Message {
     Input(Input),
     Packet(SocketAddr, Vec<u8>),
@@ -66,26 +64,26 @@ enum Message {
     End,
 }
 
-/// How many raised events of a task wait for the member.
+/// The number of a task's events that are waiting for the member.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog(AtomicUsize);
 
 impl Backlog {
-    /// Whether the task may raise more.
+    /// True if the task may raise more events.
     pub(crate) fn has_room(&self) -> bool {
         self.0.load(Ordering::Relaxed) < RAISED_LIMIT
     }
 }
 
-/// What waits around the member, to be looked at without asking it.
+/// Queue statistics that can be read without involving the member thread.
 #[derive(Debug, Default)]
 pub(crate) struct Load {
     packets: AtomicUsize,
-    /// Packets that were dropped because too many waited.
+    /// Incoming packets dropped because the queue was full.
     pub(crate) packets_dropped: AtomicU64,
-    /// Packets that were not sent because too many waited for a name or for the socket.
+    /// Outgoing packets dropped because too many were waiting for DNS or the socket.
     pub(crate) packets_unsent: AtomicU64,
-    /// Bytes of writes under way.
+    /// Bytes of pending writes.
     pub(crate) writes: AtomicUsize,
 }
 
@@ -96,28 +94,27 @@ pub(crate) struct MemberHandle {
     load: Arc<Load>,
 }
 
-/// The member is gone: the daemon is going down.
+/// The member thread has ended because the daemon is shutting down.
 #[derive(Debug)]
 pub(crate) struct Gone;
 
 impl MemberHandle {
-    /// A handle and the mailbox for [`start`]; apart, because the executor needs the handle.
+    /// Creates a handle and the mailbox for [`start`]. This is a separate step because the executor needs the handle.
     pub(crate) fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
         (Self { mail, load: Arc::default() }, Mailbox(inbox))
     }
 
-    /// What waits around it.
     pub(crate) fn load(&self) -> &Load {
         &self.load
     }
 
-    /// Whether the disk is not so far behind that peers must keep what they have to say.
+    /// False while the disk is so far behind that peers must retry later.
     pub(crate) fn hears_peers(&self) -> bool {
         self.load.writes.load(Ordering::Relaxed) < WRITES_FOR_PEERS
     }
 
-    /// Gives a gossip packet, unless too many wait.
+    /// Queues a gossip packet, or drops it if the queue is full.
     pub(crate) fn packet(&self, from: SocketAddr, bytes: Vec<u8>) {
         if self.load.packets.fetch_add(1, Ordering::Relaxed) < PACKETS {
             let _ = self.mail.send(Message::Packet(from, bytes));
@@ -127,44 +124,44 @@ impl MemberHandle {
         }
     }
 
-    /// Gives an input that wants no answer.
+    /// Sends an input without waiting for a result.
     pub(crate) fn tell(&self, input: Input) {
         let _ = self.mail.send(Message::Input(input));
     }
 
-    /// Gives events of a task.
+    /// Queues a task's events.
     pub(crate) fn raise(&self, events: Vec<Raise>, backlog: Arc<Backlog>) {
         backlog.0.fetch_add(events.len(), Ordering::Relaxed);
         let _ = self.mail.send(Message::Raise(events, backlog));
     }
 
-    /// Returns when all events raised before have been taken; they may have waited for the disk.
+    /// Waits until the member has handled all earlier events, which may be delayed by the disk.
     pub(crate) async fn raised(&self) {
         let _ = self.ask(Message::Raised).await;
     }
 
-    /// Ends the thread after everything given before; what is given later goes nowhere.
+    /// Ends the thread after all earlier messages. Later messages are discarded.
     pub(crate) fn end(&self) {
         let _ = self.mail.send(Message::End);
     }
 
-    /// Has a command carried out; durable when it returns.
+    /// Runs a command. Its effects are durable when this returns.
     pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
         let answered = self.ask(|answer| Message::Command(command, answer));
         answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
     }
 
-    /// Has a call of a peer answered.
+    /// Handles a call from a peer.
     pub(crate) async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
         self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
     }
 
-    /// Has a peer's push/pull answered; an error means: close the stream.
+    /// Handles a peer's push/pull. On an error, the caller closes the stream.
     pub(crate) async fn sync(&self, from: SocketAddr, bytes: Vec<u8>) -> Result<Vec<u8>, Gone> {
         self.ask(|answer| Message::Sync(from, bytes, answer)).await.map_err(|_| Gone)
     }
 
-    /// Looks at the machine, after everything given before.
+    /// Reads from the state machine, after all earlier messages have been handled.
     pub(crate) async fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
@@ -172,13 +169,12 @@ impl MemberHandle {
         self.post_look(look).await.map_err(|_| Gone)
     }
 
-    /// Looks at what is durable: what was seen has been written when this returns. An error when the
-    /// disk does not take it.
+    /// Like [`Self::look`], but also waits until the state that was read is durable. Fails if the disk rejects writes.
     pub(crate) async fn look_durable<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Member) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        // In this order: after the barrier the next events may have come already.
+        // Read first: a read after the barrier could see newer events that are not durable yet.
         let going = |Gone| CommandError::Leaving("going down");
         let seen = self.look(look).await.map_err(going)?;
         self.command(Command::Barrier).await?;
@@ -193,7 +189,7 @@ impl MemberHandle {
         self.post_look(look).blocking_recv().map_err(|_| Gone)
     }
 
-    /// Has what still matters of journal records written again; true when that is durable.
+    /// Asks the member to rewrite the live records among these. Yields true once that is durable.
     fn rewrite(&self, records: Vec<Vec<u8>>) -> oneshot::Receiver<bool> {
         self.ask(|answer| Message::Rewrite(records, answer))
     }
@@ -213,10 +209,10 @@ impl MemberHandle {
     }
 }
 
-/// What the member's thread reads.
+/// The receiving end of a [`MemberHandle`].
 pub(crate) struct Mailbox(Receiver<Message>);
 
-/// Starts the thread. It ends when it is told to ([`MemberHandle::end`]).
+/// Starts the member thread, which runs until [`MemberHandle::end`].
 pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
     let driver = Driver {
         member,
@@ -336,7 +332,7 @@ impl<E: Executor> Driver<E> {
         !self.waiting.is_empty() && self.executor.disk_has_room()
     }
 
-    /// Takes waiting events, as far as the disk keeps up.
+    /// Handles waiting events for as long as the disk keeps up.
     fn raise_waiting(&mut self) {
         let mut taken = 0;
         while taken < ROUND * 8 && self.may_raise() && clock::elapsed() < self.events_until {
@@ -390,7 +386,7 @@ impl<E: Executor> Driver<E> {
     }
 }
 
-/// This moment by both clocks.
+/// The current time on both clocks.
 pub(crate) fn now() -> Now {
     Now { elapsed: clock::elapsed(), wall: clock::now() }
 }

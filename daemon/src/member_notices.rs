@@ -1,4 +1,4 @@
-//! Hears what the member tells the rest of the daemon, and sees to it.
+//! Handles the member's notices to the rest of the daemon.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ pub(crate) struct MemberNotices {
 }
 
 impl MemberNotices {
-    /// Works until the member is gone. `stopped` is told when nothing is in flight any more after a stop.
+    /// Runs until the member is gone. Signals `stopped` once a stopping member has nothing left in flight.
     pub(crate) async fn run(
         self,
         mut notices: UnboundedReceiver<Notice>,
         stopped: oneshot::Sender<()>,
     ) {
-        // To start tasks anew takes as long as the slowest of them; nothing else waits for that.
+        // Restarting tasks takes as long as the slowest one, so do it in the background.
         let (changes, changed) = watch::channel(None);
         let mut follower = JoinSet::new();
         follower.spawn(self.clone().follow(changed));
@@ -54,7 +54,7 @@ impl MemberNotices {
         }
     }
 
-    /// Follows the changes of the cluster; of several that came meanwhile the last one counts.
+    /// Applies cluster changes. If several arrive at once, only the last is applied.
     async fn follow(self, mut changes: watch::Receiver<Option<(ClusterId, ClusterState, Key)>>) {
         while changes.changed().await.is_ok() {
             let change = changes.borrow_and_update().clone();
@@ -70,7 +70,7 @@ impl MemberNotices {
         let files = tasks.store().identity();
         let written = tokio::task::block_in_place(|| files.write(*member_id, cluster, key));
         if let Err(error) = written {
-            tracing::error!(service = "cluster", %error, "the database has the cluster id, the file not");
+            tracing::error!(service = "cluster", %error, "failed to write the new cluster id to its file; it is saved in the database");
         }
         let mut server = (*tasks.runner.cluster().server).clone();
         server.cluster_id = cluster.to_string().into();
@@ -78,19 +78,19 @@ impl MemberNotices {
         let aligned_before = tasks.runner.cluster().align_windows;
         tasks.runner.set_cluster(Cluster { server: Arc::new(server), align_windows });
         if aligned_before != align_windows {
-            // Windows must count as those of the other members do.
+            // Windows must be aligned in the same way on all members.
             tasks.restart_running().await;
         }
         warn_of_mode(config, state);
         subscriptions.set_cluster(cluster, state);
     }
 
-    /// Keeps what the cluster shared that removed us, as files a user can define again.
+    /// After removal from a cluster, saves the shared definitions as files that a user can define again.
     fn save(&self, specs: &[(SpecKey, Str)]) {
         let mut count = 0;
         for (key, text) in specs {
             let (folder, name, json) = match key {
-                // No id and no topic has an @.
+                // Ids and topics cannot contain an @.
                 SpecKey::Handler { topic, id } => {
                     ("removed-handlers", format!("{id}@{topic}"), Some(text.to_string()))
                 }

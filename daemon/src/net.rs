@@ -1,5 +1,5 @@
-//! The member's private ports: gossip packets and streams on 9090, calls on 9091, and the dials that
-//! check a joiner's addresses.
+//! Networking between members: gossip packets and streams on port 9090, calls on port 9091, and probes of a
+//! joining member's addresses.
 
 pub(crate) mod ask;
 pub(crate) mod call;
@@ -13,7 +13,7 @@ pub(crate) mod stream;
 use std::io;
 use std::net::SocketAddr;
 
-/// The first address of `host:port`, IPv4 before IPv6; looked up anew each time.
+/// Resolves `host:port` to its first address, preferring IPv4. The result is not cached.
 pub(crate) async fn resolve(address: &str) -> io::Result<SocketAddr> {
     if let Ok(address) = address.parse() {
         return Ok(address);

@@ -1,5 +1,5 @@
-//! Carries out what the member puts out: each output is handed to the part of the daemon that does it
-//! and reports back with an input. Nothing here waits.
+//! Dispatches each output of the member to the part of the daemon that carries it out. Results come back as
+//! inputs. Nothing here blocks.
 
 use std::sync::Arc;
 
@@ -17,19 +17,18 @@ use crate::net::{datagram, probe::Dialer, stream};
 use crate::tasks::shared::SharedChanges;
 use crate::workers::{Job, Worker};
 
-/// What the rest of the daemon must hear of the member.
+/// A message from the member to the rest of the daemon.
 pub(crate) enum Notice {
     /// The member belongs to another cluster now.
     ClusterChanged(ClusterId, ClusterState, Key),
-    /// The member was removed; this is what the cluster shared.
+    /// The member was removed from its cluster, which shared these definitions.
     SaveSpecs(Vec<(SpecKey, Str)>),
-    /// The member is in the cluster that it had made for itself.
+    /// The member has used its spare cluster id and needs a new one.
     NeedCluster,
     /// Nothing is in flight any more.
     Stopped,
 }
 
-/// The parts that carry outputs out.
 pub(crate) struct OutputExecutor {
     pub(crate) member: MemberHandle,
     pub(crate) runtime: Handle,
@@ -40,9 +39,9 @@ pub(crate) struct OutputExecutor {
     pub(crate) deliverer: Deliverer,
     pub(crate) workers: Vec<Worker>,
     pub(crate) notices: UnboundedSender<Notice>,
-    /// With `share-definitions`.
+    /// Set if `share-definitions` is enabled.
     pub(crate) shared: Option<Arc<SharedChanges>>,
-    /// The cluster's own key.
+    /// The cluster's generated key.
     pub(crate) key: Key,
 }
 
@@ -94,7 +93,7 @@ impl Executor for OutputExecutor {
             }
             Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
             Output::ClusterKey(key) => {
-                // What it says next is said with this key.
+                // The next calls must already use this key.
                 self.dialer.caller.credentials.set_own(key.clone());
                 self.key = key;
             }
@@ -103,7 +102,7 @@ impl Executor for OutputExecutor {
             Output::Record(update) => self.deliverer.services.history.record(update),
             Output::Log(line) => log(&line),
             Output::Completed { .. } | Output::Answer { .. } | Output::GossipSyncReply { .. } => {
-                unreachable!("the driver answers who waits")
+                unreachable!("the driver handles responses")
             }
         }
     }
@@ -121,7 +120,7 @@ impl Executor for OutputExecutor {
 
 impl OutputExecutor {
     fn notice(&self, notice: Notice) {
-        // Nobody listens any more only when the daemon goes down.
+        // The receiver is gone only during shutdown.
         let _ = self.notices.send(notice);
     }
 

@@ -1,4 +1,4 @@
-//! The RPC port: decodes the calls of members, and has the member answer them.
+//! The RPC port: decodes calls from other members and passes them to the member.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,20 +26,17 @@ use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::problems::{PROBLEMS, Problems};
 
-/// What the port works with.
 #[derive(Clone)]
 pub(crate) struct Port {
     pub(crate) app: Arc<App>,
     pub(crate) problems: Arc<Problems>,
 }
 
-/// Who calls.
 struct Caller {
     address: SocketAddr,
     visit: Arc<ConnectionInfo>,
 }
 
-/// The router of the RPC port.
 pub(crate) fn router(port: Port) -> Router {
     let places = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
     let measure = from_fn_with_state(port.app.bodies.clone(), bodies::measure);
@@ -81,9 +78,9 @@ async fn answer(
     response
 }
 
-/// The body of a call that may be made, and its place among those that are served. Whoever does not end it
-/// while he would wait for an answer gives his place back. Writes may have to wait for tasks, and must not keep other
-/// calls out: they need no place.
+/// Authorizes a call, takes a permit for it and reads its body. The permit is released if the body does not
+/// arrive within the call's deadline. Writes need no permit: they may wait for tasks and must not block other
+/// calls.
 async fn admitted<'a>(
     port: &Port,
     places: &'a Semaphore,
@@ -99,12 +96,12 @@ async fn admitted<'a>(
     let body = axum::body::to_bytes(request.into_body(), call.request_limit());
     match timeout(call.deadline(), body).await {
         Ok(Ok(body)) => Ok((place, body)),
-        _ => Err(Refusal::Malformed("the body is too long, or came too late".into())),
+        _ => Err(Refusal::Malformed("the body is too large or timed out".into())),
     }
 }
 
 impl Port {
-    /// The member's answer. It judges who calls, also where it is the tasks that get something.
+    /// Handles a call. The member always checks the caller first, even if the daemon does the actual work.
     async fn answered(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
         let path = request.call().path();
         let (mut write, mut joiner, mut question) = (None, None, None);
@@ -143,15 +140,16 @@ impl Port {
                     self.app.services.history.read(query, &self.app.member_id.to_string()).await;
                 Ok(Reply::Text(serde_json::to_string(&history).expect("plain data").into()))
             }
-            _ => Err(malformed(format!("no daemon answers questions about {about}"))),
+            _ => Err(malformed(format!("unknown query {about:?}"))),
         }
     }
 
-    /// Adds a member that asks for it.
+    /// Adds a member at its own request.
     async fn add(&self, from: MemberId, rpc_address: Str) -> Result<(), Refusal> {
         if from == self.app.member_id {
-            let why =
-                format!("this is the member itself: call it {rpc_address} in [cluster] seeds");
+            let why = format!(
+                "this seed is the member itself: list it as {rpc_address} in [cluster] seeds"
+            );
             return Err(Refusal::NotNow(why.into()));
         }
         let going = |_| Refusal::NotNow("going down".into());
@@ -163,7 +161,7 @@ impl Port {
     }
 }
 
-/// What a body says that was let in.
+/// Decodes the body of an admitted call.
 fn read(
     member: &MemberHandle,
     refused: &Rejections,
@@ -192,15 +190,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn while_the_disk_is_far_behind_peers_keep_what_they_have_to_say() {
+    fn peers_must_retry_while_the_disk_is_far_behind() {
         let (member, _mailbox) = MemberHandle::mailbox();
         let refused = Arc::new(Rejections::new("rpc"));
         let address = SocketAddr::from(([127, 0, 0, 1], 9));
         let caller = Caller { address, visit: Arc::default() };
         for (bytes, behind) in [(0, false), (1 << 30, true)] {
             member.load().writes.store(bytes, Ordering::Relaxed);
-            for (call, writes) in [(Call::Frame, true), (Call::Push, true), (Call::Sync, false)] {
-                // Nothing can be read from it: that is found out only when it is looked at.
+            for (call, writes) in
+                [(Call::Frame, true), (Call::PushEvents, true), (Call::Sync, false)]
+            {
+                // The body is invalid, which only shows once it is decoded.
                 let answer = read(&member, &refused, call, &caller, Bytes::new());
                 let busy = matches!(answer, Err(Refusal::Busy { .. }));
                 assert_eq!(busy, behind && writes, "{call:?} with {bytes}: {answer:?}");

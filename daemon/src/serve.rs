@@ -7,8 +7,8 @@ use crate::config::Config;
 use crate::logging::Log;
 use crate::start::start;
 
-/// Runs a member until it is told to stop: SIGTERM or SIGINT; a second one ends it at once. SIGHUP
-/// reads the load directory, the log file and the key files again.
+/// Runs a member until SIGTERM or SIGINT. A second signal ends it immediately. SIGHUP reloads the load
+/// directory and the key files, and reopens the log file.
 pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().thread_name("async").build()?;
@@ -18,7 +18,7 @@ pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
         let mut hup = signal(SignalKind::hangup())?;
         let pidfile = config.flags.pidfile.clone();
         let member = start(config, log).await?;
-        // Not before: the file may be that of a process that has the data directory.
+        // Write it only now: until the data directory is locked, the file may belong to another process.
         let _pidfile = match pidfile.as_deref().map(Pidfile::write).transpose() {
             Ok(file) => file,
             Err(error) => {
@@ -36,12 +36,12 @@ pub fn serve(config: Config, log: Log) -> anyhow::Result<()> {
         tracing::info!(service = "run", "stopping");
         tokio::select! {
             () = member.stop() => {}
-            _ = term.recv() => tracing::warn!(service = "run", "second signal, stopping at once"),
-            _ = int.recv() => tracing::warn!(service = "run", "second signal, stopping at once"),
+            _ = term.recv() => tracing::warn!(service = "run", "second signal, stopping immediately"),
+            _ = int.recv() => tracing::warn!(service = "run", "second signal, stopping immediately"),
         }
         anyhow::Ok(())
     })?;
-    // Threads that still wait for the world must not hold up the end.
+    // Threads that are blocked on I/O must not delay the exit.
     runtime.shutdown_background();
     Ok(())
 }

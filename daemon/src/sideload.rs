@@ -1,7 +1,7 @@
-//! The values that `sideload` nodes look up: directories of YAML and JSON files, read when a task starts, on SIGHUP,
-//! by request, and once they have changed; or what a server answers.
+//! The sources of `sideload` nodes: directories of YAML and JSON files, or HTTP endpoints. Sources are read
+//! when a task starts, on SIGHUP and on request. Directories are also read when they change.
 //!
-//! A source that cannot be read any more keeps the values it had.
+//! A source that becomes unreadable keeps its previous values.
 
 mod files;
 
@@ -22,16 +22,16 @@ use crate::deliver::services::Services;
 /// Values by file and key.
 type Values = BTreeMap<String, BTreeMap<String, Value>>;
 
-/// Time between two looks at the files. What has changed is taken when the next look sees the same.
+/// Polling interval. A change is applied once two polls in a row see the same files.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// How long a server may take to answer.
+/// Time limit for an HTTP source.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
-/// Bytes of all files of a source.
+/// Size limit for all files of a source together.
 const SOURCE_BYTES: usize = 64 << 20;
 
-/// Memory that an answer may take.
+/// Memory limit for a response.
 const ANSWER_MEMORY: usize = 256 << 20;
 
 /// All sources that some task uses.
@@ -47,22 +47,22 @@ impl fmt::Debug for Sideloads {
     }
 }
 
-/// A source with what it said last.
+/// A source and its latest values.
 #[derive(Debug)]
 struct Source {
     name: String,
     values: RwLock<Values>,
-    /// What the files looked like when they were read, and at the last look.
+    /// Fingerprints of the files when they were last read, and at the last poll.
     seen: Mutex<[u64; 2]>,
 }
 
 impl Source {
-    /// The directory, if it is one.
+    /// The directory of a `file://` source.
     fn directory(&self) -> Option<PathBuf> {
         self.name.strip_prefix("file://").map(PathBuf::from)
     }
 
-    /// Whether the files have changed, and have not since the last look.
+    /// True if the files have changed since they were read, but not since the last poll.
     fn has_changed(&self) -> bool {
         let Some(directory) = self.directory() else { return false };
         let now = files::fingerprint(&directory);
@@ -108,7 +108,7 @@ impl Sideloads {
         self.lock().values().filter_map(Weak::upgrade).collect()
     }
 
-    /// Reads all sources again. Each that cannot be read stays as it is; the first error.
+    /// Reloads all sources and returns the first error. A source that fails keeps its values.
     pub(crate) fn reload(&self) -> Result<(), String> {
         let read = |source: Arc<Source>| {
             self.read(&source)
@@ -121,7 +121,7 @@ impl Sideloads {
         results.into_iter().collect()
     }
 
-    /// Looks at the files for ever.
+    /// Polls the files forever.
     pub(crate) async fn watch(self: Arc<Self>) {
         let mut looks = tokio::time::interval(LOOK);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -131,10 +131,10 @@ impl Sideloads {
                 for source in self.sources().into_iter().filter(|source| source.has_changed()) {
                     match self.read(&source) {
                         Ok(()) => {
-                            tracing::info!(service = "sideload", source = %source.name, "read again");
+                            tracing::info!(service = "sideload", source = %source.name, "reloaded");
                         }
                         Err(error) => {
-                            tracing::error!(service = "sideload", source = %source.name, %error, "its values stay as they were");
+                            tracing::error!(service = "sideload", source = %source.name, %error, "failed to reload, keeping the previous values");
                         }
                     }
                 }
@@ -160,22 +160,22 @@ impl Sideloads {
         Ok(())
     }
 
-    /// What a URL or an `[[httppost]]` endpoint answers: `{"path": {"key": value}}`.
+    /// Fetches `{"path": {"key": value}}` from a URL or an `[[httppost]]` endpoint.
     async fn ask(&self, source: &str) -> Result<Values, String> {
         let (http, request) = self.services.get(source)?;
         self.services.guard.check_url(request.url().as_str()).await?;
         let exchange = async {
             let response = connect::send(&http, request).await.map_err(causes)?;
             if !response.status().is_success() {
-                return Err(format!("{source} answered {}", response.status()));
+                return Err(format!("{source} returned {}", response.status()));
             }
             let body = read(response, ANSWER_MEMORY).await;
             let body = body.map_err(|e| format!("{source}: {}", connect::causes(&e)))?;
             let answer: BTreeMap<String, serde_yaml::Value> = serde_json::from_slice(&body.text)
-                .map_err(|e| format!("{source} answered no map: {e}"))?;
+                .map_err(|e| format!("{source} did not return a JSON object: {e}"))?;
             Ok(answer.into_iter().map(|(path, keys)| (path, files::scalars(keys))).collect())
         };
-        let late = |_| Err(format!("{source} gave no answer within {ANSWER_LIMIT:?}"));
+        let late = |_| Err(format!("{source} did not respond within {ANSWER_LIMIT:?}"));
         tokio::time::timeout(ANSWER_LIMIT, exchange).await.unwrap_or_else(late)
     }
 }

@@ -1,14 +1,12 @@
-//! What survives a restart: definitions in redb, events in an append-only journal, the two identity
-//! files and the admin token.
+//! Persistent state: definitions in redb, events in an append-only journal, the identity files and the admin token.
 //!
-//! Invariants: one process per data directory (a lock file); what a call returned `Ok` for is on disk
-//! (for the journal: when its position is durable); a truncated or corrupt file is an error that says
-//! how to restore, never a panic. Calls block on the disk: from async code use
-//! `tokio::task::spawn_blocking` or `block_in_place`.
+//! Invariants: a lock file allows one process per data directory. Data is on disk when a call returns `Ok`. A
+//! truncated or corrupt file causes an error that explains how to recover, never a panic. Calls block on the
+//! disk, so async code must use `tokio::task::spawn_blocking` or `block_in_place`.
 //!
-//! A module keeps definitions in a table of its own: `const TASKS: Table<Task> = Table::new("tasks");`
-//! then `store.put(TASKS, id, &task)`, `store.list(TASKS)`. Rows whose form belongs to a machine go
-//! through [`Change`] and [`Store::rows`] as bytes.
+//! Each module declares a table for its definitions, `const TASKS: Table<Task> = Table::new("tasks");`, and
+//! then calls `store.put(TASKS, id, &task)` or `store.list(TASKS)`. Rows that a state machine encodes itself
+//! go through [`Change`] and [`Store::rows`] as bytes.
 
 mod database;
 pub(crate) mod files;

@@ -1,13 +1,13 @@
-//! Keeps this member's subscriptions in every InfluxDB that is configured.
+//! Maintains this member's subscriptions in every configured InfluxDB.
 //!
-//! One task per `[[influxdb]]` ([`syncs`]): a pass at start, one every `subscriptions-sync-interval`, one on
-//! request, one when the cluster id changes. An InfluxDB that is away stops nothing: the pass is
-//! tried again with growing pauses, and `/ready` and the metrics say so.
+//! Each `[[influxdb]]` has one task ([`syncs`]). It runs a pass at start-up, every
+//! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable InfluxDB blocks
+//! nothing: the pass is retried with backoff, and `/ready` and the metrics report the error.
 //!
-//! Over UDP each source has a port of its own ([`sockets`]).
+//! With UDP, each source has a separate port ([`sockets`]).
 //!
-//! When the HTTP API asks for logins, each subscription carries a token of its own. A destination is a
-//! secret then: it is never logged.
+//! If the HTTP API requires authentication, each subscription gets a separate token. Its destination URL is
+//! then a secret and is never logged.
 
 mod sockets;
 mod syncs;
@@ -34,68 +34,66 @@ use sockets::Sockets;
 pub(crate) use syncs::SubscriptionSyncs;
 use unheard::Transfers;
 
-/// Pauses between tries while InfluxDB is away: from the first to the last.
+/// Bounds of the delay between retries.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LAST_PAUSE: Duration = Duration::from_secs(15);
 
-/// Passes over one InfluxDB that may be asked for; who asks for more waits.
+/// Maximum number of queued requests per InfluxDB. Further callers wait.
 const ASKS: usize = 16;
 
-/// How one InfluxDB was found at the last pass.
+/// The state of one InfluxDB's subscriptions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Health {
-    /// Why the last pass failed.
+    /// The error of the last pass.
     pub(crate) trouble: Option<String>,
-    /// Subscriptions of ours after the last good pass.
+    /// The number of our subscriptions after the last successful pass.
     pub(crate) linked: usize,
     pub(crate) passes: u64,
     pub(crate) failures: u64,
-    /// Databases and retention policies whose points it fails to send here.
+    /// Databases and retention policies whose points InfluxDB fails to send here.
     unheard: Vec<String>,
 }
 
-/// Who we are to InfluxDB.
+/// The identity that subscriptions are named after.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Names {
     pub(crate) cluster: ClusterId,
     pub(crate) member: MemberId,
     /// There are other members.
     pub(crate) in_cluster: bool,
-    /// It waits to join a cluster, and subscribes to nothing until then.
+    /// The member is waiting to join a cluster, and creates no subscriptions until it has.
     pub(crate) joining: bool,
 }
 
-/// Warns where the configuration asks for one subscription of all members.
+/// Warns if the configuration asks for a single subscription for the whole cluster.
 pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
     if config.names_cluster_mode && state == ClusterState::Initialized {
         tracing::warn!(
             service = "influxdb",
-            "subscription-mode = \"cluster\" works like \"server\", as there are other members: each must get every point"
+            "subscription-mode = \"cluster\" is treated as \"server\" in a cluster, because every member needs every point"
         );
     }
 }
 
-/// Why a pass failed.
 #[derive(Debug, thiserror::Error)]
 enum Trouble {
     #[error(transparent)]
     Influx(#[from] Error),
-    #[error("its tokens cannot be kept: {0}")]
+    #[error("failed to save the subscription tokens: {0}")]
     Store(#[from] StoreError),
     #[error("failed to listen on UDP: {0}")]
     Socket(#[from] std::io::Error),
-    #[error("subscriptions must not lead there: {0}")]
+    #[error("the subscription destination is not allowed: {0}")]
     Refused(String),
 }
 
-/// Told how a pass went.
+/// Receives the result of a pass.
 type Answer = oneshot::Sender<Result<(), String>>;
 
-/// What a sync is asked for.
 enum Ask {
-    /// A pass now.
+    /// Run a pass now.
     Pass(Answer),
-    /// To drop its subscriptions and end.
+    /// Drop the subscriptions and end.
     Leave,
 }
 
@@ -106,62 +104,60 @@ pub(crate) struct Subscriptions {
     asks: Mutex<BTreeMap<String, mpsc::Sender<Ask>>>,
 }
 
-/// What subscriptions log in with.
+/// The credentials of subscriptions.
 #[derive(Clone)]
 pub(crate) struct Tokens {
     pub(crate) subscribers: Arc<Subscribers>,
-    /// The HTTP API asks for a login.
+    /// The HTTP API requires authentication.
     pub(crate) needed: bool,
 }
 
-/// Where InfluxDB finds this member, if the configuration names no other place.
+/// The default destination of subscriptions.
 #[derive(Clone)]
 pub(crate) struct Here {
     pub(crate) hostname: String,
-    /// Of the HTTP API.
+    /// The port of the HTTP API.
     pub(crate) port: u16,
-    /// Where it must not be sent to instead.
+    /// Restricts other destinations.
     pub(crate) guard: Guard,
 }
 
-/// One configured InfluxDB.
+/// Syncs the subscriptions of one InfluxDB.
 struct SubscriptionSync {
     config: InfluxDb,
-    /// The port InfluxDB is to send to; with UDP any.
+    /// The destination port, or 0 with UDP.
     port: u16,
     client: Arc<Client>,
     tokens: Tokens,
     sockets: Sockets,
-    /// What it has sent here.
     transfers: Transfers,
-    /// Judges addresses other than this member's.
+    /// Checks destinations other than this member.
     guard: Guard,
 }
 
 impl Subscriptions {
-    /// Of no InfluxDB yet.
     pub(crate) fn new(names: Names) -> Self {
         Self { names: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
     }
 
-    /// The member belongs to another cluster now.
+    /// Updates the identity after a cluster change, and triggers a pass.
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
         let in_cluster = state == ClusterState::Initialized;
         let member = self.names().member;
         *self.names.write() = Names { cluster, member, in_cluster, joining: false };
         for ask in self.asks().values() {
-            // Where so many passes are asked for that there is no room, one of them is this one.
+            // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(Ask::Pass(oneshot::channel().0));
         }
     }
 
-    /// A pass over every InfluxDB now.
+    /// Runs a pass on every InfluxDB and waits for the results.
     pub(crate) async fn sync_now(&self) -> Result<(), String> {
         let names: Vec<String> = self.asks().keys().cloned().collect();
         for name in names {
             let (answer, answered) = oneshot::channel();
             let Some(ask) = self.asks().get(&name).cloned() else { continue };
-            // One that ends does no more passes, and whoever takes its place begins with one.
+            // A sync that is ending will not respond, but its replacement starts with a pass.
             let asked = ask.send(Ask::Pass(answer)).await;
             drop(ask);
             if asked.is_ok()
@@ -195,7 +191,7 @@ impl Subscriptions {
         *self.names.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How each InfluxDB was found, by name.
+    /// The state of each InfluxDB, by name.
     pub(crate) fn health(&self) -> BTreeMap<String, Health> {
         self.health_mut().clone()
     }
@@ -207,12 +203,16 @@ impl Subscriptions {
 
     fn note(&self, name: &str, result: &Result<usize, Trouble>) {
         let mut all = self.health_mut();
-        // One that ends has none any more.
+        // A sync that is ending has no entry.
         let Some(health) = all.get_mut(name) else { return };
         match result {
             Ok(linked) => {
                 if health.trouble.take().is_some() {
-                    tracing::info!(service = "influxdb", cluster = name, "InfluxDB answers again");
+                    tracing::info!(
+                        service = "influxdb",
+                        cluster = name,
+                        "linked subscriptions again"
+                    );
                 }
                 health.passes += 1;
                 health.linked = *linked;
@@ -225,7 +225,7 @@ impl Subscriptions {
                         service = "influxdb",
                         cluster = name,
                         error = %text,
-                        "failed to link subscriptions, trying again"
+                        "failed to link subscriptions, retrying"
                     );
                 }
                 health.trouble = Some(text);
@@ -252,7 +252,7 @@ impl SubscriptionSync {
         Self { config, port, client, tokens, sockets, transfers, guard }
     }
 
-    /// Works until it is told to leave, or replaced. `first` is told of the first pass.
+    /// Runs until it is removed or replaced. `first` receives the result of the first pass.
     async fn run(mut self, all: Arc<Subscriptions>, mut asks: mpsc::Receiver<Ask>, first: Answer) {
         let mut pause = FIRST_PAUSE;
         let mut asked = Some(first);
@@ -291,12 +291,12 @@ impl SubscriptionSync {
             let (cluster, subscription) = (&self.config.name, self.desired(names).name);
             tracing::warn!(
                 service = "influxdb", %cluster, %subscription, %error,
-                "subscriptions are left behind: drop them there"
+                "failed to drop subscriptions: drop them in InfluxDB manually"
             );
         }
     }
 
-    /// One pass; how many subscriptions are ours after it.
+    /// Runs one pass and returns the number of our subscriptions.
     async fn pass(&mut self, names: Names) -> Result<usize, Trouble> {
         self.client.ping().await?;
         let desired = self.desired(names);
@@ -351,7 +351,7 @@ impl SubscriptionSync {
         self.config.subscription_protocol == Protocol::Udp
     }
 
-    /// The address InfluxDB is to send to.
+    /// The URL that InfluxDB sends points to.
     fn destination(&self, port: u16) -> String {
         let host = address::join(&self.config.kapacitor_hostname, port);
         let scheme = self.config.subscription_protocol.as_str();
@@ -359,7 +359,7 @@ impl SubscriptionSync {
         format!("{scheme}://{host}{path}")
     }
 
-    /// Whether we take what a subscription of ours sends here.
+    /// True if this member would accept the points of an existing subscription.
     fn takes(&self, subscription: &Subscription) -> bool {
         if !self.tokens.needed {
             let arrives = !self.is_udp() || self.sockets.takes(subscription);
@@ -387,7 +387,7 @@ impl SubscriptionSync {
         let token = tokio::task::block_in_place(issue)?;
         let statement = desired.create_statement(source, Some(token.expose()));
         self.change(&statement).await.map_err(|error| match error {
-            // InfluxDB repeats a destination that it does not like.
+            // InfluxDB quotes a rejected destination, including its token.
             Error::Refused { status, text } => {
                 let text = text.replace(token.expose(), &token.to_string());
                 Error::Refused { status, text }.into()

@@ -1,5 +1,5 @@
-//! What task workers need of the rest of the member: the async side for requests, the member for
-//! events and topic states, ingest for points that tasks write back.
+//! Connects task workers to the rest of the daemon: the async runtime for requests, the member for events and
+//! topic states, and ingest for loopback points.
 
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
@@ -28,10 +28,9 @@ use crate::store::{Change, Store};
 use crate::workers::alive;
 use crate::workers::{Asker, Host, Job, Running, Written};
 
-/// Pause between two looks whether an InfluxDB has taken enough.
+/// How often a blocked replay checks the write queues.
 const ROOM_LOOK: Duration = Duration::from_millis(20);
 
-/// The host of all workers.
 #[derive(Clone)]
 pub(crate) struct TaskHost {
     member: MemberHandle,
@@ -54,13 +53,13 @@ impl TaskHost {
         ingest: &Arc<Ingest>,
         store: &Arc<Store>,
     ) -> Self {
-        // Bounded by the quota of loopbacks.
+        // Bounded by the loopback quota.
         let (written, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
-        // Ingest knows the workers, which hold this host: a strong handle would be a ring.
+        // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
-        // A switch tells no more than once in its interval.
+        // Bounded in practice: a deadman node reports at most once per interval.
         let (alive, changes) = mpsc::unbounded_channel();
         runtime.spawn(alive::write(changes, Arc::downgrade(store)));
         Self { member, services, influxdbs, outlet, runtime, written, loopback_quota, alive }
@@ -90,7 +89,7 @@ impl TaskHost {
     }
 }
 
-/// Gives points that tasks wrote back to ingest, in order.
+/// Passes loopback points to ingest, in order.
 async fn take_back(mut coming: mpsc::UnboundedReceiver<(Written, usize)>, ingest: Weak<Ingest>) {
     while let Some((written, bytes)) = coming.recv().await {
         let Some(ingest) = ingest.upgrade() else { return };
@@ -99,14 +98,13 @@ async fn take_back(mut coming: mpsc::UnboundedReceiver<(Written, usize)>, ingest
     }
 }
 
-/// What a task in a replay needs, whose thread may wait.
+/// Blocking calls for replays, whose threads may wait.
 impl TaskHost {
-    /// The answer to a request.
     pub(crate) fn wait_for_answer(&self, request: Request) -> Answer {
         self.runtime.block_on(self.answer(request)).0
     }
 
-    /// Takes an event, and waits while too many of `backlog` wait for the member.
+    /// Raises an event, and waits if the backlog is full.
     pub(crate) fn wait_to_raise(&self, event: Raise, backlog: &Arc<Backlog>) {
         self.member.raise(vec![event], Arc::clone(backlog));
         if !backlog.has_room() {
@@ -114,12 +112,12 @@ impl TaskHost {
         }
     }
 
-    /// Returns when the member has taken all events.
+    /// Waits until the member has handled all events.
     pub(crate) fn wait_until_raised(&self) {
         self.runtime.block_on(self.member.raised());
     }
 
-    /// Writes points to an InfluxDB, and waits while too many wait for it. False: `is_over` said that nobody waits.
+    /// Writes points to InfluxDB, then waits until the queues have room or `is_over` returns true.
     pub(crate) fn wait_to_write(&self, task: &Str, write: Write, is_over: impl Fn() -> bool) {
         self.outlet.write(task, write);
         self.runtime.block_on(async {
@@ -139,7 +137,7 @@ impl TaskHost {
         }
     }
 
-    /// Tells the member that a task begins, ends, or changes a topic.
+    /// Notifies the member that a task has started, stopped or changed a topic.
     pub(crate) fn tell(&self, input: Input) {
         self.member.tell(input);
     }
@@ -220,7 +218,7 @@ impl Host for TaskHost {
         match alive::keep(&task.id, task.version, &task.alive) {
             Ok(change) => _ = self.alive.send(change),
             Err(error) => {
-                tracing::warn!(service = "task_store", task = %task.id, %error, "failed to keep which groups are alive");
+                tracing::warn!(service = "task_store", task = %task.id, %error, "failed to save the groups that deadman watches");
             }
         }
     }

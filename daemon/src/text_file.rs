@@ -1,12 +1,12 @@
-//! Files that people write: scripts, YAML, JSON, keys, certificates.
+//! Reads hand-written files: scripts, YAML, JSON, keys and certificates.
 
 use std::io;
 use std::path::Path;
 
-/// What Notepad and PowerShell begin a file with.
+/// Notepad and PowerShell start files with this.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// What follows a byte order mark, or all.
+/// Strips a leading byte order mark.
 pub(crate) fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)
 }
@@ -16,7 +16,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     std::fs::read(path).map(|bytes| without_mark(&bytes).to_vec())
 }
 
-/// The same as text.
+/// Like [`read`], for UTF-8 text.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     String::from_utf8(read(path)?).map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))
 }
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_byte_order_mark_is_no_part_of_a_file() {
+    fn a_byte_order_mark_is_stripped() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("a.tick");
         for (content, text) in

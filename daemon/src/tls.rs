@@ -1,5 +1,4 @@
-//! TLS of the HTTP API, from the files that the configuration names, and of calls between members, from the
-//! cluster's keys.
+//! TLS for the HTTP API, using the configured files, and for calls between members, using the cluster keys.
 
 mod keyed;
 
@@ -26,36 +25,36 @@ use crate::config::{Config, TlsVersion};
 use crate::text_file::without_mark;
 pub(crate) use keyed::keyed;
 
-/// Most bytes of a PEM file.
+/// Maximum size of a PEM file.
 const PEM_LIMIT: u64 = 4 << 20;
 
-/// Said of all TLS files that do not work, also in the log: the API can name any file of this host, and must not tell
-/// which ones there are.
+/// The same error for every unusable TLS file, even in the log. API users can name any path and must not
+/// learn which files exist.
 pub(crate) const UNUSABLE: &str = "ssl-ca, ssl-cert and ssl-key must name PEM files that the daemon can read, with \
                                    certificates and the key of ssl-cert";
 
-/// The content of a PEM file, which may be any file that somebody has named.
+/// Reads a PEM file from an untrusted path.
 pub(crate) fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if !path.metadata()?.is_file() {
-        return Err(io::Error::other("it is no regular file"));
+        return Err(io::Error::other("not a regular file"));
     }
     File::open(path)?.take(PEM_LIMIT).read_to_end(&mut bytes)?;
     Ok(without_mark(&bytes).to_vec())
 }
 
-/// The callee's end of TLS.
+/// The server side of TLS.
 #[derive(Clone)]
 pub(crate) struct Acceptor {
     tls: TlsAcceptor,
     /// Verifies callers on the RPC port.
     members: Option<Arc<dyn ClientCertVerifier>>,
-    /// Its key is the code of an invitation, which is valid until then.
+    /// The expiry time, if the key is an invitation code.
     invitation: Option<Instant>,
 }
 
 impl Acceptor {
-    /// With the code of an invitation for its key.
+    /// Marks the key as an invitation code.
     pub(crate) fn for_invitation(self, until: Instant) -> Self {
         Self { invitation: Some(until), ..self }
     }
@@ -64,7 +63,7 @@ impl Acceptor {
         self.invitation.is_some()
     }
 
-    /// The stream, and the certificates that the caller has shown.
+    /// Returns the stream and the certificates that the caller presented.
     pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -74,7 +73,7 @@ impl Acceptor {
         Ok((stream, shown))
     }
 
-    /// Whether a caller with these certificates may make this call now: keys may have changed since the handshake.
+    /// True if a caller with these certificates may make this call now. Keys may have changed since the handshake.
     pub(crate) fn permits(&self, call: Call, shown: &[CertificateDer<'_>]) -> bool {
         let is_open = match self.invitation {
             Some(until) => call == Call::TakeKey && Instant::now() < until,
@@ -108,7 +107,7 @@ pub(crate) fn http_server(config: &Config) -> anyhow::Result<Option<Acceptor>> {
     Ok(Some(Acceptor { tls, members: None, invitation: None }))
 }
 
-/// Whether a connection failed because of a certificate: ours, or the peer's.
+/// True if a connection failed because either side rejected a certificate.
 pub(crate) fn is_about_certificates(error: &(dyn std::error::Error + 'static)) -> bool {
     matches!(
         cause(error),
@@ -120,16 +119,16 @@ pub(crate) fn is_about_certificates(error: &(dyn std::error::Error + 'static)) -
     )
 }
 
-/// Whether a connection failed because the other end does not speak TLS.
+/// True if a connection failed because the peer does not use TLS.
 pub(crate) fn is_no_tls(error: &(dyn std::error::Error + 'static)) -> bool {
     matches!(cause(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
-/// The error of TLS behind another one.
+/// Finds the TLS error in a chain of errors.
 fn cause<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {
-        // A transport error that wraps another one names it by `get_ref`, not by `source`.
+        // `io::Error` exposes a wrapped error through `get_ref`, not `source`.
         let inner = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         let found = error.downcast_ref().or_else(|| inner.and_then(|inner| cause(inner)));
         if found.is_some() {

@@ -1,8 +1,8 @@
-//! User-defined functions: the programs and sockets of `[udf.functions]`, which speak the protocol of
-//! `examples/udf.proto`, and the *agents* that work for the nodes of running tasks.
+//! User-defined functions: the programs and sockets of `[udf.functions]`, which use the protocol in
+//! `examples/udf.proto`, and the *agents* that serve the nodes of running tasks.
 //!
-//! Each function is asked once what it takes and gives; until it has answered, scripts that call it are refused
-//! with the reason. Every `@name()` node of a running task has an agent of its own.
+//! Each function is asked once for its edge types and options. Until it responds, scripts that call it are
+//! rejected with the reason. Every `@name()` node of a running task has a separate agent.
 
 mod agent;
 mod connection;
@@ -31,7 +31,7 @@ use connection::Purpose;
 use message::{Answer, Ask, Empty};
 use state::SnapshotStore;
 
-/// Pause before a function that did not answer is asked again; doubled each time.
+/// Delay before retrying a function that did not respond. Doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LAST_PAUSE: Duration = Duration::from_secs(10);
 
@@ -44,25 +44,27 @@ pub(crate) struct Functions {
 }
 
 impl Functions {
-    /// Asks every function what it is, until it answers. Without `runs_programs` only those at sockets.
+    /// Queries each function's info in the background until it responds. If `runs_programs` is false, only
+    /// socket functions are allowed.
     pub(crate) fn open(
         configured: &BTreeMap<String, Function>,
         runs_programs: bool,
         snapshot_interval: Duration,
         store: Arc<Store>,
     ) -> Arc<Self> {
-        let unknown = |name: &String| (name.as_str().into(), Err("it has not answered".to_owned()));
+        let unknown =
+            |name: &String| (name.as_str().into(), Err("it has not responded yet".to_owned()));
         let (known, _) = watch::channel(Arc::new(configured.keys().map(unknown).collect()));
         let configured = configured.clone();
         let functions = Arc::new(Self { configured, known, store, snapshot_interval });
         for (name, function) in functions.configured.clone() {
             if !runs_programs && matches!(function.agent, crate::config::Agent::Program { .. }) {
                 let why =
-                    "this member runs no programs (-disable-handlers exec), only socket may be set";
+                    "running programs is disabled (-disable-handlers exec): use socket instead";
                 functions.note(&name.into(), Err(why.to_owned()));
                 continue;
             }
-            // A stopped member is not kept by its questions.
+            // Retries must not keep a stopped member alive.
             let functions = Arc::downgrade(&functions);
             tokio::spawn(async move {
                 let (name, mut pause) = (Str::from(name), FIRST_PAUSE);
@@ -96,12 +98,12 @@ impl Functions {
         });
     }
 
-    /// What is known of each.
+    /// The info or error of each function.
     pub(crate) fn known(&self) -> Arc<engine::Functions> {
         self.known.borrow().clone()
     }
 
-    /// Hears when that changes.
+    /// Subscribes to changes of [`Self::known`].
     pub(crate) fn follow(&self) -> watch::Receiver<Arc<engine::Functions>> {
         self.known.subscribe()
     }
@@ -124,24 +126,24 @@ impl Functions {
         specs.into_iter().filter_map(start).collect()
     }
 
-    /// Forgets what the agents of a deleted task wanted to be given again.
+    /// Deletes the snapshots of a deleted task.
     pub(crate) fn forget(&self, task: &str) {
         if self.configured.is_empty() {
             return;
         }
         if let Err(error) = tokio::task::block_in_place(|| state::forget(&self.store, task)) {
-            tracing::error!(service = "udf", task, %error, "failed to forget snapshots");
+            tracing::error!(service = "udf", task, %error, "failed to delete snapshots");
         }
     }
 }
 
-/// Asks an agent what its function is, and ends it.
+/// Starts an agent, requests its info and ends it.
 async fn describe(name: &Str, function: &Function) -> Result<engine::Function, String> {
     let purpose = Purpose { function: name.clone(), task: "".into(), node: "".into() };
     let mut connection = connection::open(function, &purpose).await?;
     let limit = function.timeout.max(session::START_LIMIT);
     match connection.ask(Ask::Info(Empty {}), limit).await? {
         Answer::Info(info) => convert::function(info),
-        _ => Err("the agent did not answer info".to_owned()),
+        _ => Err("the agent did not respond to the info request".to_owned()),
     }
 }

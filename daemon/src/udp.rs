@@ -1,7 +1,7 @@
 //! Line protocol over UDP: for `[[udp]]`, and for subscriptions whose protocol is `udp`.
 //!
-//! A socket is read into a queue, so that a burst is lost by our own bound, which counts, and not by the
-//! system's buffer. One bad line refuses its whole packet, as with HTTP.
+//! Each socket is read into a queue, so that overflow is counted here instead of being lost silently in the
+//! kernel. As with HTTP, one invalid line rejects the whole packet.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,27 +24,27 @@ use crate::ingest::Ingest;
 /// Largest packet that UDP carries.
 const PACKET_BYTES: usize = 64 * 1024;
 
-/// Where the points of packets go, and what came of them.
+/// All open UDP inputs and their counters.
 pub(crate) struct Packets {
     ingest: Arc<Ingest>,
     open: Mutex<BTreeMap<SocketAddr, Arc<Counts>>>,
 }
 
-/// What one socket received.
+/// The counters of one socket.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) packets: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) points: AtomicU64,
-    /// Packets with a line that is none.
+    /// Packets with an invalid line.
     pub(crate) refused: AtomicU64,
-    /// Packets that found the queue full.
+    /// Packets dropped because the queue was full.
     pub(crate) dropped: AtomicU64,
-    /// Times that the socket could not be read.
+    /// Failed reads from the socket.
     pub(crate) failures: AtomicU64,
 }
 
-/// A socket that takes points until this is dropped.
+/// A socket that accepts points until it is dropped.
 pub(crate) struct Listener {
     address: SocketAddr,
     packets: Arc<Packets>,
@@ -56,7 +56,6 @@ impl Packets {
         Arc::new(Self { ingest, open: Mutex::default() })
     }
 
-    /// Listens as `config` says, from now on.
     pub(crate) fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<Listener> {
         let socket = bind(&config.bind.candidates())?;
         if config.read_buffer > 0 {
@@ -74,7 +73,7 @@ impl Packets {
         Ok(Listener { address, packets: self.clone(), running })
     }
 
-    /// By the address of each socket that is open.
+    /// The counters of each open socket, by address.
     pub(crate) fn counts(&self) -> Vec<(SocketAddr, Arc<Counts>)> {
         self.lock().iter().map(|(address, counts)| (*address, counts.clone())).collect()
     }
@@ -85,7 +84,6 @@ impl Packets {
 }
 
 impl Listener {
-    /// The port that it listens on.
     pub(crate) fn port(&self) -> u16 {
         self.address.port()
     }
@@ -98,7 +96,7 @@ impl Drop for Listener {
     }
 }
 
-/// The first address that can be had.
+/// Binds the first available address.
 fn bind(candidates: &[String]) -> io::Result<Bound> {
     let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
     for candidate in candidates {
@@ -145,7 +143,7 @@ async fn take(
             Err(error) => {
                 counts.refused.fetch_add(1, Ordering::Relaxed);
                 if let Some(packets) = told.note(clock::elapsed(), ()) {
-                    tracing::warn!(service = "udp", %database, packets, %error, "packets are refused");
+                    tracing::warn!(service = "udp", %database, packets, %error, "rejected invalid packets");
                 }
             }
         }

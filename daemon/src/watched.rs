@@ -1,31 +1,30 @@
-//! A file that is looked at again and again: what it holds is taken once it has changed and stays so.
+//! Polls a file for changes.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Time between two looks. A file counts as changed when two looks in a row saw the same: one that is
-/// being written is not read half.
+/// Polling interval. A change counts once two polls in a row see the same content, so that a partly written
+/// file is not used.
 pub(crate) const LOOK: Duration = Duration::from_secs(1);
 
-/// A file, its content at the last look, and the one that was taken.
+/// A file, its content at the last poll, and the content that was last reported.
 pub(crate) struct Watched {
     path: Option<PathBuf>,
     taken: Option<Seen>,
     last: Option<Seen>,
 }
 
-/// What a look shows: the content, or why there is none.
 type Seen = Result<Vec<u8>, ErrorKind>;
 
 impl Watched {
-    /// Nothing counts as taken: the file may have changed since the configuration read it.
+    /// The initial content counts as a change, because the file may have changed since the configuration was loaded.
     pub(crate) fn new(path: Option<&PathBuf>) -> Self {
         Self { path: path.cloned(), taken: None, last: None }
     }
 
-    /// The path, when the file has another content than was taken, and had it at the last look, too. One that
-    /// cannot be read any more has changed as well: whoever reads it says so.
+    /// Returns the path if the content has changed and is stable. A file that has become unreadable also
+    /// counts as changed, so that the caller reports the error.
     pub(crate) fn changed(&mut self) -> Option<PathBuf> {
         let path = self.path.as_ref()?;
         let seen = Some(std::fs::read(path).map_err(|error| error.kind()));
@@ -44,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_is_being_written_is_taken_once_it_stays_the_same() {
+    fn a_change_is_reported_once_the_file_is_stable() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("keys");
         std::fs::write(&path, "a").expect("written");

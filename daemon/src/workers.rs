@@ -1,8 +1,8 @@
-//! Worker threads: each runs the tasks that were given to it, one batch of points at a time.
+//! Worker threads. Each runs its assigned tasks, one batch of points at a time.
 //!
-//! A worker never waits for the world on behalf of a task: requests of a task go to the async side
-//! and come back as jobs; a task that has too much in flight keeps its points in its own inbox
-//! while the worker goes on with the others. Tasks that rest cost it nothing.
+//! A worker never blocks on I/O for a task: requests go to the async runtime, and the results come back as
+//! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
+//! tasks cost nothing.
 
 pub(crate) mod alive;
 pub(crate) mod feed;
@@ -30,44 +30,43 @@ use crate::clock;
 use crate::member_handle::Backlog;
 use crate::udf::Agent;
 
-/// Points one task runs before the worker looks at the next.
+/// Points that one task processes before the worker moves on to the next.
 const SLICE: usize = 512;
 
-/// A look at the tasks that run here.
+/// Reads from a worker's tasks.
 type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, Running>) + Send>;
 
 /// Something for a worker to do.
 pub(crate) enum Job {
-    /// Run a task from now on, with the points that are held for its key.
+    /// Start a task, with any points that were held for its key.
     Start(Box<Running>),
     /// Points for a task; `bytes` were admitted to its feed.
     Points { key: TaskKey, points: Arc<[Arc<Point>]>, bytes: usize },
-    /// The result of a request, and the room that it takes until the task is done with it.
+    /// The result of a request, and the memory reserved for it.
     Answer { asker: Asker, answer: Answer, room: Room },
-    /// Look at tasks as they are, or in order with the points of one.
+    /// Read from the tasks, optionally after one task has processed its queued points.
     Look { after: Option<TaskKey>, look: Look },
-    /// End a task: what it holds back is emitted, then it is forgotten and `done` told.
+    /// Stop a task: flush its pending output, remove it and signal `done`.
     Stop { key: TaskKey, then: Then, done: oneshot::Sender<()> },
-    /// End a task that was told to stop, whatever it waits for.
+    /// Remove a stopping task immediately, even if it is still waiting for something.
     LetGo { key: TaskKey },
-    /// Forget the points that are held for a task: it does not start again.
+    /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
-    /// Something a task waited for has moved.
+    /// Recheck paused tasks.
     Wake,
-    /// End the thread; tasks that still run are let go.
+    /// End the thread and abandon any running tasks.
     End,
 }
 
-/// What comes after the end of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Then {
-    /// Nothing: it runs all points that were given before it ends.
+    /// The task processes all its queued points and is then removed.
     Nothing,
-    /// Another start under the same key, which gets the points that this one did not run.
+    /// The task restarts under the same key and inherits the unprocessed points.
     Start,
 }
 
-/// Which request of which task. Two tasks may have run under one key: `run` tells them apart.
+/// Identifies a request. `run` distinguishes successive tasks with the same key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asker {
     key: TaskKey,
@@ -75,14 +74,13 @@ pub(crate) struct Asker {
     token: Token,
 }
 
-/// What a worker needs of the rest of the member.
+/// A worker's interface to the rest of the daemon.
 pub(crate) trait Host: World + Send + Sync {
-    /// Does what a task asks for, without blocking; the answer comes back as [`Job::Answer`]
-    /// through `reply`.
-    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>);
+    /// Starts a request without blocking. The result is sent to `reply` as [`Job::Answer`].
+    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>);
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
     fn has_room(&self, task: &Running) -> bool;
-    /// Takes the events a task raised in one slice.
+    /// Accepts the events that a task raised in one slice.
     fn raise(&self, task: &Running, events: Vec<Raise>);
     /// Records an alert that another one inhibits.
     fn inhibited(&self, topic: &Str, body: Arc<alert::Body>);
@@ -90,17 +88,17 @@ pub(crate) trait Host: World + Send + Sync {
     fn loopback(&self, task: &Running, written: Written);
     /// Writes points of a task to an InfluxDB.
     fn write(&self, task: &Running, write: Write);
-    /// Creates a database before what is written there from now on.
+    /// Creates a database before any later write to it.
     fn create_database(&self, to: &Arc<Destination>);
-    /// Keeps the groups that the task knows to be alive.
+    /// Saves the groups that the task knows to be alive.
     fn remember(&self, task: &Running);
-    /// Gives a topic the state another one had for an event.
+    /// Copies an event's state from another topic.
     fn restore(&self, topic: Str, id: Str, state: alert::EventState);
-    /// Hears that the windows of a task have filled.
+    /// Reports that a task's windows have filled.
     fn warm(&self, task: &Str);
 }
 
-/// Points, how many of them are done, and their bytes in the feed.
+/// Points, the number already processed, and their size in the feed.
 type Admitted = (Arc<[Arc<Point>]>, usize, usize);
 
 /// A task on a worker.
@@ -109,11 +107,10 @@ pub(crate) struct Running {
     pub(crate) id: Str,
     pub(crate) task: Task,
     pub(crate) feed: Arc<Feed>,
-    /// Events it raised that the member has not taken yet.
     pub(crate) backlog: Arc<Backlog>,
-    /// Those of its user-defined functions.
+    /// The agents of its user-defined functions.
     pub(crate) agents: Vec<Agent>,
-    /// Of its definition.
+    /// The version of its definition.
     pub(crate) version: u64,
     /// Groups that its dead-man switches know to be alive.
     pub(crate) alive: Alive,
@@ -123,7 +120,7 @@ pub(crate) struct Running {
     inbox: VecDeque<Admitted>,
     stopping: Option<(Then, oneshot::Sender<()>)>,
     warming_up: bool,
-    /// When it wants to be woken, as the worker knows it.
+    /// The wake-up time that is registered with the worker.
     timeout: Option<Time>,
 }
 
@@ -148,7 +145,7 @@ impl Running {
         }
     }
 
-    /// It was told to stop, and has run all that it is to run.
+    /// True if the task is stopping and has no more points to process.
     fn is_to_end(&self) -> bool {
         match self.stopping {
             None => false,
@@ -176,18 +173,18 @@ impl Worker {
         Self { jobs }
     }
 
-    /// One that takes points in its own way: whoever reads these jobs, until [`Job::End`].
+    /// A handle that sends its jobs to a custom consumer, such as a recording.
     pub(crate) fn of(jobs: Sender<Job>) -> Self {
         Self { jobs }
     }
 
-    /// Gives a job; jobs are done in order.
+    /// Queues a job. Jobs run in order.
     pub(crate) fn give(&self, job: Job) {
         // The thread is gone only when the member has stopped.
         let _ = self.jobs.send(job);
     }
 
-    /// Looks at a task after all points given before; `None` when it does not run here.
+    /// Reads from a task after its queued points. Returns `None` if the task does not run here.
     pub(crate) async fn look<T: Send + 'static>(
         &self,
         key: TaskKey,
@@ -201,7 +198,7 @@ impl Worker {
         answered.await.ok().flatten()
     }
 
-    /// Looks at those of these tasks that run here, whatever points wait for them; with their ids.
+    /// Reads from those of the tasks that run here, without waiting for their queued points.
     pub(crate) fn look_at<T: Send + 'static>(
         &self,
         keys: Vec<TaskKey>,
@@ -219,13 +216,13 @@ impl Worker {
 
 struct Loop {
     tasks: BTreeMap<TaskKey, Running>,
-    /// Those with points to run, or with agents that may say something.
+    /// Tasks that have queued points or agents.
     busy: BTreeSet<TaskKey>,
-    /// When tasks want to be woken.
+    /// The wake-up times of tasks.
     timeouts: BTreeSet<(Time, TaskKey)>,
-    /// Points between the end of a task and its next start.
+    /// Points held for tasks that are restarting.
     held: BTreeMap<TaskKey, (VecDeque<Admitted>, Arc<Feed>)>,
-    /// Tasks that were started.
+    /// The number of task starts so far.
     runs: u64,
     host: Arc<dyn Host>,
     own: Sender<Job>,
@@ -315,7 +312,7 @@ impl Loop {
         }
     }
 
-    /// One slice of every task that can go on; whether any could.
+    /// Runs one slice of every runnable task. Returns true if any made progress.
     fn run_slices(&mut self) -> bool {
         let keys: Vec<TaskKey> = self.busy.iter().copied().collect();
         let mut busy = false;
@@ -326,7 +323,7 @@ impl Loop {
         busy
     }
 
-    /// Gives a task what its agents said; whether they said something.
+    /// Passes the output of a task's agents to the task. Returns true if there was any.
     fn hear_agents(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         if running.agents.is_empty() || !running.task.has_room() || !self.host.has_room(running) {
@@ -346,7 +343,7 @@ impl Loop {
         heard
     }
 
-    /// One slice of one task; whether there was one.
+    /// Runs one slice of a task. Returns false if it could not run.
     fn run_slice(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         if !running.task.wants_points()
@@ -367,7 +364,7 @@ impl Loop {
         true
     }
 
-    /// Carries out what a task asks for, and ends it when nothing is left to do.
+    /// Carries out a task's effects, and removes the task if it has finished.
     fn settle(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
         if running.is_to_end() {
@@ -428,7 +425,7 @@ impl Loop {
         }
     }
 
-    /// Notes whether a task is busy, and when it wants to be woken: to be called when that may have changed.
+    /// Updates a task's entries in `busy` and `timeouts`. Call it whenever they may have changed.
     fn schedule(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
         if running.inbox.is_empty() && running.agents.is_empty() {
@@ -463,7 +460,7 @@ impl Loop {
     }
 }
 
-/// Gives the room of points that nobody runs any more back.
+/// Releases the queue space of points that will not be processed.
 fn release(inbox: &VecDeque<Admitted>, feed: &Feed) {
     for (_, _, bytes) in inbox {
         feed.release(*bytes);

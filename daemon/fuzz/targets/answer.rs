@@ -1,4 +1,4 @@
-//! Answers to calls between members.
+//! Responses to calls between members.
 #![no_main]
 
 mod decoders;

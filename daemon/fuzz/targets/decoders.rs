@@ -1,5 +1,4 @@
-//! Every decoder of bytes that others wrote: `make fuzz` feeds each, and a test of the daemon
-//! (`tests/decoders`) measures what memory each uses.
+//! All decoders of untrusted input. `make fuzz` feeds them, and `tests/decoders` measures their memory use.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,27 +13,27 @@ use template::{Mode, Template};
 pub(crate) struct Decoder {
     /// Name of its fuzz target.
     pub(crate) name: &'static str,
-    /// Bytes of memory that a byte of the input may cost.
+    /// Memory allowed per byte of input.
     pub(crate) factor: usize,
-    /// Bytes of memory that any input may cost besides.
+    /// Additional memory allowed for any input.
     pub(crate) allowance: usize,
-    /// Decodes, and says whether it could.
+    /// Returns true if the input was decoded.
     pub(crate) decode: fn(&[u8]) -> bool,
 }
 
 impl Decoder {
-    /// What members write to each other: [`model::wire`] keeps them to their budget.
+    /// Messages between members, which [`model::wire`] keeps within a budget.
     const fn wire(name: &'static str, decode: fn(&[u8]) -> bool) -> Self {
         Self { name, factor: model::wire::FACTOR, allowance: model::wire::ALLOWANCE, decode }
     }
 
-    /// What users write: of a text of one-letter words a tree is made, whose nodes cost what they cost.
+    /// User input. A text of one-letter words becomes a tree with one node per word.
     const fn text(name: &'static str, factor: usize, decode: fn(&[u8]) -> bool) -> Self {
         Self { factor, ..Self::wire(name, decode) }
     }
 }
 
-/// All of them.
+/// All decoders.
 pub(crate) const DECODERS: &[Decoder] = &[
     Decoder { factor: alert::MEMORY_FACTOR, ..Decoder::wire("request", request) },
     Decoder::wire("answer", answer),
@@ -50,20 +49,20 @@ pub(crate) const DECODERS: &[Decoder] = &[
     Decoder::text("handler", 128, handler),
 ];
 
-/// Feeds the decoder of this name, and says whether it could read the bytes.
+/// Feeds the named decoder. Returns true if the input was decoded.
 pub(crate) fn feed(name: &str, bytes: &[u8]) -> bool {
     let decoder = DECODERS.iter().find(|decoder| decoder.name == name);
     (decoder.expect("a fuzz target has the name of its decoder").decode)(bytes)
 }
 
-/// The first byte says which call.
+/// The first byte selects the call.
 fn request(bytes: &[u8]) -> bool {
     let Some((which, body)) = bytes.split_first() else { return false };
     let calls = rpc::Call::ALL;
     rpc::decode_request(calls[usize::from(*which) % calls.len()].path(), body).is_ok()
 }
 
-/// The first byte says to which call.
+/// The first byte selects the call.
 fn answer(bytes: &[u8]) -> bool {
     let Some((which, body)) = bytes.split_first() else { return false };
     let calls = rpc::Call::ALL;
@@ -74,7 +73,7 @@ fn roster(bytes: &[u8]) -> bool {
     Roster::from_bytes(bytes).is_ok()
 }
 
-/// What a push/pull of gossip carries for the member.
+/// The member's payload in a gossip push/pull.
 fn digests(bytes: &[u8]) -> bool {
     member::peer_digests(bytes).is_ok()
 }
@@ -88,14 +87,14 @@ fn record(bytes: &[u8]) -> bool {
     member::Write::Journal(bytes.to_vec()).name() != "damaged"
 }
 
-/// What opens everything that is sealed here.
+/// The key for all encrypted input.
 pub(crate) const KEY: Key = Key::new([7; 32]);
 
 const CLUSTER: ClusterId = ClusterId::from_uuid(uuid::Uuid::from_u128(9));
 const LISTENER: MemberId = MemberId::from_uuid(uuid::Uuid::from_u128(1));
 pub(crate) const SPEAKER: MemberId = MemberId::from_uuid(uuid::Uuid::from_u128(2));
 
-/// One member of a cluster of these two.
+/// One member of a two-member cluster.
 pub(crate) fn gossip(member: MemberId, keys: KeyRing) -> Gossip {
     let address = |port: &str| Str::from(format!("a:{port}"));
     let addresses = Addresses { gossip: address("1"), rpc: address("2"), api: address("3") };
@@ -107,7 +106,7 @@ pub(crate) fn gossip(member: MemberId, keys: KeyRing) -> Gossip {
     Gossip::new(config, roster, 1, Box::new(SeededNonces::new(1)), Duration::ZERO)
 }
 
-/// Whole packets and push/pulls, plain or sealed, of which nothing is known yet.
+/// Complete packets and push/pulls from an unknown sender, plain or encrypted.
 fn envelope(bytes: &[u8]) -> bool {
     let is_sealed = bytes.get(1).is_some_and(|flags| flags & 1 == 1);
     let keys = if is_sealed { KeyRing::sealed(vec![KEY]) } else { KeyRing::plain() };
@@ -120,7 +119,7 @@ fn envelope(bytes: &[u8]) -> bool {
     listener.handle_sync(Duration::ZERO, from, bytes).is_some()
 }
 
-/// What is inside a packet of a member of our cluster; the first byte says which kind of packet.
+/// The body of a packet from a cluster member. The first byte selects the kind of packet.
 fn packet(bytes: &[u8]) -> bool {
     let Some((kind, body)) = bytes.split_first() else { return false };
     let mut packet = vec![VERSION, (kind % 4) << 1];

@@ -1,4 +1,4 @@
-//! Gossip: whole packets and push/pulls, before they are opened.
+//! Gossip: complete packets and push/pulls, before decryption.
 #![no_main]
 
 mod decoders;

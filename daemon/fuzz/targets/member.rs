@@ -1,5 +1,5 @@
-//! Whole members: one is sent whatever calls with frames another one could make up, and goes on. Each call has a byte before
-//! it that says how long it is, and a tenth of a second for itself.
+//! A whole member must survive arbitrary frames from a peer. Each call is prefixed with a length byte and is
+//! given a tenth of a second.
 #![no_main]
 
 use std::time::Duration;

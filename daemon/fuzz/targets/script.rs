@@ -1,5 +1,6 @@
-//! TICKscript: what parses is formatted into something that parses. Not always into a fixed point: whether
-//! a binary operation breaks its line depends on where its left side's operator stands, as in the original.
+//! TICKscript: any script that parses must still parse after formatting. Formatting is not always idempotent:
+//! as in the original, the line break in a binary operation depends on the position of the operator in its
+//! left operand.
 #![no_main]
 
 mod decoders;

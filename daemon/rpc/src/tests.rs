@@ -212,7 +212,7 @@ fn changed(mut body: Vec<u8>, changes: &[(prop::sample::Index, u8)]) -> Vec<u8> 
 
 proptest! {
     #[test]
-    fn every_decoded_message_survives_a_round_trip(
+    fn decoded_input_round_trips(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4)
     ) {
         for request in requests() {

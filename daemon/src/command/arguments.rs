@@ -1,4 +1,4 @@
-//! From words to a [`Command`].
+//! Parses the arguments into a [`Command`].
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use crate::config::Flags;
 
 use super::health::Question;
 
-/// What to do.
 #[derive(Clone, Debug)]
 pub enum Command {
     Run { flags: Flags },
@@ -16,7 +15,7 @@ pub enum Command {
     Help,
 }
 
-/// Words that make no command.
+/// An invalid command line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
     #[error("unknown command {0:?}")]
@@ -25,13 +24,13 @@ pub enum Invalid {
     Flag(String),
     #[error("flag needs an argument: -{0}")]
     Argument(String),
-    #[error("-{0} is Go's profiler, which does not exist here")]
+    #[error("-{0} is not supported: it controls Go's profiler")]
     Profile(String),
     #[error("unexpected argument {0:?}")]
     Surplus(String),
 }
 
-/// Reads the words after the program's name.
+/// Parses the arguments that follow the program name.
 pub fn parse(args: impl IntoIterator<Item = String>) -> Result<Command, Invalid> {
     let mut args = args.into_iter();
     let mut flags = Flags::default();
@@ -117,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_told_apart() {
+    fn commands_are_recognized() {
         assert!(matches!(of("config -config /c"), Ok(Command::Config { .. })));
         assert!(matches!(of("version"), Ok(Command::Version)));
         for line in ["help", "-h", "run --help", "help run"] {
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn words_without_meaning_are_named() {
+    fn errors_name_the_invalid_argument() {
         for (line, expect) in [
             ("start", "unknown command \"start\""),
             ("-confg /c", "flag provided but not defined: -confg"),

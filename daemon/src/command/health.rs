@@ -1,4 +1,4 @@
-//! `kapacitord health`: asks the member on this host over HTTP or HTTPS; exit code 0 or 1.
+//! `kapacitord health`: checks the local member over HTTP or HTTPS and exits with 0 or 1.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -8,18 +8,16 @@ use connect::{Guard, Trust};
 
 use crate::config::{self, Environment, Flags, address};
 
-/// Longest time of a request.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Most bytes of an answer that are read and shown.
+/// Maximum number of response bytes to read and print.
 const ANSWER_LIMIT: usize = 64 * 1024;
 
-/// What is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// May it be given work?
+    /// Readiness.
     Ready,
-    /// Is it there?
+    /// Liveness.
     Ping,
 }
 
@@ -32,12 +30,12 @@ impl Question {
     }
 }
 
-/// Asks the member that the configuration describes.
+/// Checks the member that the configuration describes.
 pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
     let config = match config::load(flags, &Environment::of_process()) {
         Ok(config) => config,
         Err(problems) => {
-            return super::fail("health", &format!("the configuration is not valid:\n{problems}"));
+            return super::fail("health", &format!("invalid configuration:\n{problems}"));
         }
     };
     let bind = &config.http.bind;
@@ -49,7 +47,7 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
     let target = address::join(host, bind.port);
     let scheme = if config.http.https.is_some() { "https" } else { "http" };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.expect("a process that has just begun has room for a runtime");
+    let runtime = runtime.expect("a runtime can be created at start-up");
     let result = runtime.block_on(ask(&format!("{scheme}://{target}"), question));
     match result {
         Ok(text) if text.is_empty() => super::print(""),
@@ -58,14 +56,14 @@ pub(super) fn ask_configured(flags: &Flags, question: Question) -> ExitCode {
     }
 }
 
-/// Asks the member at `url`, whatever name stands in its certificate; the body of a 2xx answer, else what went wrong.
+/// Returns the body of a 2xx response, or an error message. The certificate is not verified.
 async fn ask(url: &str, question: Question) -> Result<String, String> {
     let client =
         connect::http_client_builder(&Trust::All.into(), "kapacitord health", &Guard::default());
     let client = client.and_then(|it| Ok(it.no_proxy().timeout(CALL_TIMEOUT).build()?));
     let client = client.map_err(|e| connect::causes(&e))?;
     let answer = client.get(format!("{url}{}", question.path())).send().await;
-    let mut answer = answer.map_err(|e| format!("failed to ask: {}", connect::causes(&e)))?;
+    let mut answer = answer.map_err(|e| format!("request failed: {}", connect::causes(&e)))?;
     let body = head(&mut answer, ANSWER_LIMIT).await;
     let body = String::from_utf8_lossy(&body).into_owned();
     if answer.status().is_success() {

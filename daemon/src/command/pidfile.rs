@@ -1,17 +1,17 @@
-//! The file of `-pidfile`: written when the member has started, removed at its end.
+//! The `-pidfile` file: written after the member has started, and removed when it stops.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-/// The written file; dropping it removes it.
+/// Removes the file when dropped.
 #[derive(Debug)]
 pub(crate) struct Pidfile {
     path: PathBuf,
 }
 
 impl Pidfile {
-    /// Writes the id of this process; makes missing directories.
+    /// Writes the process id, creating missing directories.
     pub(crate) fn write(path: &Path) -> anyhow::Result<Self> {
         let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
         let written = created.and_then(|()| std::fs::write(path, std::process::id().to_string()));
@@ -22,7 +22,7 @@ impl Pidfile {
 
 impl Drop for Pidfile {
     fn drop(&mut self) {
-        // The next process may have put its own there already.
+        // A successor may already have overwritten the file.
         let ours = std::process::id().to_string();
         if std::fs::read_to_string(&self.path).is_ok_and(|text| text == ours) {
             let _ = std::fs::remove_file(&self.path);

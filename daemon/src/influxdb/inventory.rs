@@ -1,4 +1,4 @@
-//! What the InfluxDBs have: databases, retention policies, measurements.
+//! Lists the databases, retention policies and measurements of the InfluxDBs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,16 +7,15 @@ use influx::ident;
 
 use super::InfluxDbs;
 
-/// Longest wait for all answers: whoever defines a task waits for them.
+/// Total time limit. It is short because a request to define a task waits for it.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
-/// Measurements of a database that are asked for. It is not known which one a database with more of them lacks.
+/// Maximum number of measurements to list. In a database with more, none is reported as missing.
 const MAX_MEASUREMENTS: usize = 10_000;
 
-/// All databases of all InfluxDBs by name. Only those that were asked for have their content.
+/// All databases of all InfluxDBs, by name. Only the requested ones have their contents filled in.
 pub(crate) type Inventory = BTreeMap<String, Database>;
 
-/// What is in a database.
 #[derive(Debug, Default)]
 pub(crate) struct Database {
     pub(crate) policies: BTreeSet<String>,
@@ -24,7 +23,7 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    /// Whether it is known to lack a measurement. One without any is new.
+    /// True if the measurement is known to be missing. A database without measurements is assumed to be new.
     pub(crate) fn lacks(&self, measurement: &str) -> bool {
         (1..MAX_MEASUREMENTS).contains(&self.measurements.len())
             && !self.measurements.contains(measurement)
@@ -32,7 +31,7 @@ impl Database {
 }
 
 impl InfluxDbs {
-    /// What there is now, with the content of these databases; `None` if an InfluxDB does not answer soon.
+    /// Lists all databases, and the contents of `databases`. Returns `None` if an InfluxDB does not respond in time.
     pub(crate) async fn inventory(&self, databases: &BTreeSet<&str>) -> Option<Inventory> {
         let clients = self.now();
         let ask = async {

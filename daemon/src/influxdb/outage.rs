@@ -1,4 +1,4 @@
-//! Notices when an InfluxDB does not answer, so that `deadman` does not report every host as silent.
+//! Detects InfluxDB outages, so that `deadman` does not report every host as silent.
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError, Weak};
@@ -12,29 +12,29 @@ use tokio::task::JoinSet;
 use super::InfluxDbs;
 use crate::clock;
 
-/// Pause between two checks.
+/// Interval between pings.
 const PAUSE: Duration = Duration::from_secs(2);
 
 impl InfluxDbs {
-    /// The last time that each did not answer, by name.
+    /// The latest outage of each InfluxDB, by name.
     fn outages(&self) -> MutexGuard<'_, BTreeMap<Str, Outage>> {
         self.outages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// One that did not answer at some time after `after`.
+    /// An outage that was still going on after `after`, if any.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
         let outages = self.outages();
         outages.values().find(|outage| outage.end.is_none_or(|end| end > after)).cloned()
     }
 
-    /// Those that do not answer now, by name, and why.
+    /// The name and error of each InfluxDB that is currently unreachable.
     pub(crate) fn away(&self) -> Vec<(String, String)> {
         let outages = self.outages();
         let away = outages.iter().filter(|(_, outage)| outage.end.is_none());
         away.map(|(name, outage)| (name.to_string(), outage.why.to_string())).collect()
     }
 
-    /// Notes that an InfluxDB answers, or why it does not.
+    /// Records that an InfluxDB is reachable, or why it is not.
     fn note(&self, name: &Str, why: Option<&str>) {
         let (now, mut outages) = (clock::now(), self.outages());
         let current = outages.get_mut(name).filter(|outage| outage.end.is_none());
@@ -42,7 +42,7 @@ impl InfluxDbs {
             (None, Some(why)) => {
                 tracing::warn!(
                     service = "influxdb", cluster = %name, error = why,
-                    "InfluxDB is away: until it is back, deadman does not report silence"
+                    "InfluxDB is unreachable: deadman alerts are suspended until it is back"
                 );
                 let outage = Outage { since: now, end: None, why: why.into() };
                 outages.insert(name.clone(), outage);
@@ -55,10 +55,10 @@ impl InfluxDbs {
         }
     }
 
-    /// Notes an answer to a query.
+    /// Records the result of a request.
     pub(super) fn note_answer<T>(&self, name: &Str, answer: &Result<T, Error>) {
         match answer {
-            // The last three come from a proxy.
+            // 502 to 504 come from a proxy.
             Err(error @ (Error::Unreachable { .. } | Error::Refused { status: 502..=504, .. })) => {
                 self.note(name, Some(&error.to_string()));
             }
@@ -67,7 +67,7 @@ impl InfluxDbs {
     }
 }
 
-/// Keeps checking whether they answer.
+/// Pings all InfluxDBs periodically.
 pub(crate) async fn watch(influxdbs: Weak<InfluxDbs>) {
     while let Some(all) = influxdbs.upgrade() {
         let clients = all.now();
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_outage_is_known_to_those_who_ask_for_its_time() {
+    fn outages_are_found_by_time() {
         let (influxdbs, name) = (InfluxDbs::new(), Str::from("a"));
         let ask = |after| influxdbs.outage(after).map(|it| (it.why.to_string(), it.end.is_some()));
         let before = clock::now();

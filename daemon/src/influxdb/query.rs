@@ -1,4 +1,4 @@
-//! Queries of batch tasks, each asked on its own.
+//! Runs the queries of batch tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::InfluxDbs;
 
-/// Queries of an InfluxDB that run at a time; more wait. Too many at once make an InfluxDB slower for all.
+/// Maximum concurrent queries per InfluxDB. More would slow it down for all its users.
 pub(super) const MAX_QUERIES: usize = 64;
 
-/// How long the next part of a long answer may take.
+/// Time limit for each chunk of a chunked response.
 const PART_LIMIT: Duration = Duration::from_mins(5);
 
-/// Asks an InfluxDB for batches. Keep the room as long as the series.
+/// Runs a query. Keep the reservation for as long as the series are in use.
 pub(crate) async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
@@ -29,7 +29,7 @@ pub(crate) async fn query(
     Ok((series, room))
 }
 
-/// Asks an InfluxDB for more than memory may hold: `take` gets the series part by part.
+/// Runs a query whose result may not fit in memory, passing the series to `take` chunk by chunk.
 pub(crate) async fn query_in_parts(
     influxdbs: &InfluxDbs,
     query: Query,
@@ -38,7 +38,7 @@ pub(crate) async fn query_in_parts(
     let (_, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
     let mut answer = client.select_in_parts(&query.statement).await.map_err(|e| e.to_string())?;
     loop {
-        let late = |_| format!("InfluxDB sent no more of its answer within {PART_LIMIT:?}");
+        let late = |_| format!("the response from InfluxDB stalled for {PART_LIMIT:?}");
         let part = tokio::time::timeout(PART_LIMIT, answer.next()).await.map_err(late)?;
         let part = part.map_err(|e| e.to_string())?;
         let Some((SeriesList(series), _room)) = part else { return Ok(()) };
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn so_many_queries_run_at_a_time_and_further_ones_wait() {
+    async fn queries_beyond_the_limit_wait() {
         let listen = async || TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let (listener, other) = (listen().await, listen().await);
         let section = |name: &str, listener: &TcpListener| {

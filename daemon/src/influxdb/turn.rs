@@ -1,8 +1,8 @@
-//! Which member of a cluster writes the points of a task: the same ones come from each that runs it.
+//! Makes sure that only one member writes a task's points, although every member that runs the task produces them.
 //!
-//! One writes, see [`member::Member::writes_points_of`]. The others keep what they would have written in
-//! the last minute, and write it when it becomes their turn: the one before them may have gone with
-//! points that it had not written. InfluxDB takes a point that it has without keeping it twice.
+//! [`member::Member::writes_points_of`] picks the writer. The others buffer the last minute of points and
+//! write them if they take over, because the previous writer may have failed before writing them. InfluxDB
+//! ignores duplicate points.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,31 +17,30 @@ use tokio::time::{Instant, interval};
 use super::write::Writer;
 use crate::member_handle::MemberHandle;
 
-/// How long points are kept that another member writes. Shorter than it takes to notice that it has
-/// failed, and longer than its `flushInterval`, loses some.
+/// How long a standby member buffers points. To avoid loss, it must cover the time to detect a failed member
+/// plus the node's `flushInterval`.
 const KEPT_FOR: Duration = Duration::from_mins(1);
 
-/// Bytes of lines that are kept for all tasks together; beyond it the oldest are forgotten.
+/// Buffer limit for all tasks together, in bytes. Beyond it the oldest points are dropped.
 const MAX_KEPT: usize = 64 << 20;
 
-/// Pause between two looks whether it is this member's turn.
+/// How often to check if this member has become the writer.
 const LOOK: Duration = Duration::from_secs(1);
 
 enum Message {
     Write(Str, Write),
     CreateDatabase(Arc<Destination>),
-    /// Tells when everything before has been handed on.
+    /// Replies once all earlier messages have been handled.
     Flush(oneshot::Sender<()>),
 }
 
-/// Takes the points of all tasks.
+/// Accepts the points of all tasks and passes them to the [`Writer`] if this member is responsible.
 pub(crate) struct Outlet {
     messages: mpsc::UnboundedSender<Message>,
     writer: Arc<Writer>,
 }
 
 impl Outlet {
-    /// Hands them to `writer` when it is this member's turn.
     pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>, runtime: &Handle) -> Self {
         let (messages, inbox) = mpsc::unbounded_channel();
         let turns = Turns { member, writer: Arc::clone(&writer), kept: BTreeMap::new(), bytes: 0 };
@@ -49,23 +48,22 @@ impl Outlet {
         Self { messages, writer }
     }
 
-    /// False while so much waits for InfluxDB that who can wait should.
+    /// False while the write queues are so full that callers that can wait should do so.
     pub(crate) fn has_room(&self) -> bool {
         self.writer.has_room()
     }
 
-    /// Takes points of a task.
     pub(crate) fn write(&self, task: &Str, write: Write) {
         // The receiver lives as long as the member does.
         let _ = self.messages.send(Message::Write(task.clone(), write));
     }
 
-    /// Creates a database before what is written there from now on.
+    /// Creates a database before any later write to it.
     pub(crate) fn create_database(&self, to: &Arc<Destination>) {
         let _ = self.messages.send(Message::CreateDatabase(Arc::clone(to)));
     }
 
-    /// Returns when everything that was given before is with the writer, or kept.
+    /// Waits until all earlier points have been passed to the writer or buffered.
     pub(crate) async fn flush(&self) {
         let (done, flushed) = oneshot::channel();
         let _ = self.messages.send(Message::Flush(done));
@@ -73,7 +71,7 @@ impl Outlet {
     }
 }
 
-/// Whether this member does for a task what one of them does.
+/// True if this member performs the task's side effects on behalf of the cluster.
 pub(crate) async fn is_turn(member: &MemberHandle, task: &Str) -> bool {
     let task = task.clone();
     member.look(move |member| member.writes_points_of(&task)).await.unwrap_or(true)
@@ -82,7 +80,7 @@ pub(crate) async fn is_turn(member: &MemberHandle, task: &Str) -> bool {
 struct Turns {
     member: MemberHandle,
     writer: Arc<Writer>,
-    /// What another member writes, by task, oldest first.
+    /// Points that another member is writing, by task, oldest first.
     kept: BTreeMap<Str, VecDeque<(Instant, Write)>>,
     bytes: usize,
 }
@@ -130,7 +128,7 @@ impl Turns {
         }
     }
 
-    /// Forgets what is too old, and the oldest of too much.
+    /// Drops expired points, and the oldest ones while the buffer is over its limit.
     fn forget(&mut self) {
         let now = Instant::now();
         let Self { kept, bytes, .. } = self;

@@ -1,8 +1,8 @@
-//! Points of `influxDBOut` nodes on their way to InfluxDB.
+//! Writes the points of `influxDBOut` nodes to InfluxDB.
 //!
-//! A queue for each database, worked off in order. While InfluxDB is away, or does not take what
-//! it should, points wait and are tried again; beyond [`MAX_WAITING`] the oldest are lost. What InfluxDB
-//! refuses for good is lost at once, and logged.
+//! Each database has a queue that is written in order. After a transient failure, points stay queued and are
+//! retried. Beyond [`MAX_WAITING`] the oldest are dropped. Points that InfluxDB rejects permanently are
+//! dropped and logged.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -20,13 +20,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::InfluxDbs;
 
-/// Bytes of lines that may wait for all InfluxDBs together.
+/// Limit for all queues together, in bytes.
 pub(crate) const MAX_WAITING: usize = 64 << 20;
 
-/// Bytes of one request that is put together of several, to catch up after a failure.
+/// Size limit for a request that combines several writes to catch up after a failure.
 const MAX_REQUEST: usize = 1 << 20;
 
-/// Pauses between tries: from the first to the last.
+/// Bounds of the delay between retries.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LAST_PAUSE: Duration = Duration::from_secs(15);
 
@@ -43,7 +43,6 @@ pub(crate) struct Writer {
 pub(crate) struct Database {
     /// Name of the `[[influxdb]]`.
     pub(crate) influxdb: Str,
-    /// Its own name.
     pub(crate) name: Str,
 }
 
@@ -56,31 +55,31 @@ impl fmt::Display for Database {
 #[derive(Default)]
 struct Queues {
     queues: BTreeMap<Database, Queue>,
-    /// Bytes of all queues, and of what is being written.
+    /// Bytes queued or in flight.
     bytes: usize,
 }
 
-/// What goes to one database.
+/// The queue of one database.
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<Item>,
-    /// Works it off; `None` when it is empty.
+    /// Drains the queue. `None` while it is empty.
     task: Option<JoinHandle<()>>,
     status: Status,
 }
 
-/// How it stands with the points for one database.
+/// The state of writes to one database.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Status {
-    /// Why the last try failed.
+    /// The error of the last attempt.
     pub(crate) trouble: Option<String>,
-    /// Bytes that wait.
+    /// Queued bytes.
     pub(crate) waiting: usize,
-    /// Points that InfluxDB has taken.
+    /// Points that InfluxDB has accepted.
     pub(crate) written: u64,
-    /// Points that InfluxDB refused, or that had to go for newer ones.
+    /// Points that InfluxDB rejected, or that were dropped from a full queue.
     pub(crate) lost: u64,
-    /// Why that last happened.
+    /// The reason for the latest loss.
     pub(crate) loss: Option<String>,
 }
 
@@ -89,7 +88,7 @@ enum Item {
     Lines {
         task: Str,
         write: Write,
-        /// It counts as an error already.
+        /// Already counted as an error.
         has_failed: bool,
     },
 }
@@ -104,7 +103,6 @@ impl Item {
 }
 
 impl Writer {
-    /// Has nothing to write yet.
     pub(crate) fn new(influxdbs: Arc<InfluxDbs>, runtime: Handle) -> Arc<Self> {
         let (state, stopping) = (Mutex::default(), watch::channel(false).0);
         Arc::new(Self { influxdbs, runtime, state, stopping })
@@ -114,24 +112,23 @@ impl Writer {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// False while more than half of what may wait does.
+    /// False while the queues are more than half full.
     pub(crate) fn has_room(&self) -> bool {
         self.state().bytes < MAX_WAITING / 2
     }
 
-    /// Takes points of a task.
     pub(crate) fn write(self: &Arc<Self>, task: &Str, write: Write) {
         let to = Arc::clone(&write.to);
         self.add(&to, Item::Lines { task: task.clone(), write, has_failed: false });
     }
 
-    /// Creates a database before what is written there from now on.
+    /// Creates a database before any later write to it.
     pub(crate) fn create_database(self: &Arc<Self>, to: &Arc<Destination>) {
         self.add(to, Item::Create(Arc::clone(to)));
     }
 
     fn add(self: &Arc<Self>, to: &Destination, item: Item) {
-        // What waits for the default InfluxDB is shown under its name.
+        // Resolve the default InfluxDB to its real name.
         let clients = self.influxdbs.now();
         let influxdb = clients.get(&to.influxdb).map_or(&to.influxdb, |(name, _)| name);
         let database = Database { influxdb: influxdb.clone(), name: to.database.clone() };
@@ -144,18 +141,18 @@ impl Writer {
         if queue.task.is_none() {
             queue.task = Some(self.runtime.spawn(Arc::clone(self).work(database)));
         }
-        // A database that is away loses its own points, not those of the others.
+        // Drop from the longest queue, so that an unreachable database does not affect the others.
         while *bytes > MAX_WAITING
             && let waiting = queues.iter_mut().filter(|(_, queue)| !queue.waiting.is_empty())
             && let Some((database, queue)) = waiting.max_by_key(|(_, it)| it.status.waiting)
             && let Some(oldest) = queue.waiting.pop_front()
         {
             *bytes -= oldest.bytes();
-            queue.lose(database, &oldest, u64::MAX, "too much waits for InfluxDB");
+            queue.lose(database, &oldest, u64::MAX, "the write queue is full");
         }
     }
 
-    /// Works off a queue until it is empty, or the member stops and InfluxDB does not answer.
+    /// Drains a queue until it is empty, or until a write fails during shutdown.
     async fn work(self: Arc<Self>, database: Database) {
         let mut stopping = self.stopping.subscribe();
         let mut pause = FIRST_PAUSE;
@@ -175,7 +172,7 @@ impl Writer {
         }
     }
 
-    /// What is to be written next, in one request.
+    /// Takes the items for the next request.
     fn next(&self, database: &Database) -> Option<Vec<Item>> {
         let mut state = self.state();
         let queue = state.queues.get_mut(database)?;
@@ -205,7 +202,7 @@ impl Writer {
     async fn attempt(&self, influxdb: &str, items: &[Item]) -> Result<(), Failure> {
         let clients = self.influxdbs.now();
         let Some((_, client)) = clients.get(influxdb) else {
-            let why = format!("there is no [[influxdb]] {influxdb:?} any more");
+            let why = format!("[[influxdb]] {influxdb:?} is no longer configured");
             return Err(Failure { why, is_passing: true, dropped: None });
         };
         let mut lines = String::new();
@@ -234,7 +231,7 @@ impl Writer {
         })
     }
 
-    /// Notes what came of a request; true when its points wait for another try.
+    /// Records the result of a request. Returns true if its points were queued for a retry.
     fn settle(&self, database: &Database, items: Vec<Item>, result: Result<(), Failure>) -> bool {
         let mut state = self.state();
         let Queues { queues, bytes } = &mut *state;
@@ -244,7 +241,7 @@ impl Writer {
             if queue.status.trouble.as_ref() != Some(&why) {
                 tracing::warn!(
                     service = "influxdb", cluster = %influxdb, database = %name, error = %why,
-                    "points wait to be written"
+                    "failed to write points, retrying"
                 );
             }
             queue.status.trouble = Some(why);
@@ -261,10 +258,10 @@ impl Writer {
         if queue.status.trouble.take().is_some() {
             tracing::info!(
                 service = "influxdb", cluster = %influxdb, database = %name,
-                "points are written again"
+                "writing points again"
             );
         }
-        // InfluxDB does not say which points it has dropped: of several tasks in one request, the first ones bear it.
+        // InfluxDB does not say which points it dropped, so attribute them to the first tasks in the request.
         let mut dropped = match &result {
             Ok(()) => 0,
             Err(failure) => failure.dropped.unwrap_or(u64::MAX),
@@ -281,15 +278,14 @@ impl Writer {
         false
     }
 
-    /// How it stands with each database.
     pub(crate) fn status(&self) -> Vec<(Database, Status)> {
         let state = self.state();
         state.queues.iter().map(|(of, queue)| (of.clone(), queue.status.clone())).collect()
     }
 
-    /// Writes what waits. An InfluxDB that does not answer is tried once more; its points are lost.
+    /// Flushes the queues. An unreachable InfluxDB gets one more attempt, after which its points are lost.
     pub(crate) async fn stop(&self, deadline: Instant) {
-        // Also for tasks that have not begun to listen.
+        // `send_replace` also reaches tasks that have not subscribed yet.
         self.stopping.send_replace(true);
         let tasks: Vec<_> =
             self.state().queues.values_mut().filter_map(|queue| queue.task.take()).collect();
@@ -298,22 +294,22 @@ impl Writer {
         }
         for (Database { influxdb, name }, status) in self.status() {
             if status.waiting > 0 {
-                let why = status.trouble.unwrap_or_else(|| "it takes too long".to_owned());
+                let why = status.trouble.unwrap_or_else(|| "timed out".to_owned());
                 tracing::error!(
                     service = "influxdb", cluster = %influxdb, database = %name,
                     bytes = status.waiting, error = %why,
-                    "points could not be written before the end and are lost"
+                    "dropping points that could not be written before shutdown"
                 );
             }
         }
     }
 }
 
-/// Why a request failed, and whether it is worth another try.
+/// A failed request.
 struct Failure {
     why: String,
     is_passing: bool,
-    /// Of how many points, if not of all.
+    /// The number of rejected points, if only some were rejected.
     dropped: Option<u64>,
 }
 
@@ -326,7 +322,7 @@ impl Queue {
         }
     }
 
-    /// Counts at most `most` points as lost, and the others as written; how many are lost.
+    /// Counts up to `most` points as lost and the rest as written. Returns the number lost.
     fn lose(
         &mut self,
         Database { influxdb, name }: &Database,
@@ -359,8 +355,8 @@ impl Queue {
     }
 }
 
-/// Creates the database with the retention policy as its default; in a database that is there, the
-/// retention policy. Whoever may write need not be allowed to create: any answer will do.
+/// Creates the database with the retention policy as its default, or only the policy if the database exists.
+/// A rejection is not retried: a user who may write is not necessarily allowed to create.
 async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
     let (database, policy) = (ident(&to.database), ident(&to.retention_policy));
     let named =
@@ -398,7 +394,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn points_that_influxdb_takes_are_not_lost_with_those_that_it_refuses() {
+    async fn a_partial_write_loses_only_the_rejected_points() {
         for (error, expect) in [
             ("partial write: field type conflict dropped=1", (3, 1)),
             ("database not found", (0, 4)),
@@ -424,7 +420,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn while_influxdb_is_away_points_wait_and_beyond_a_limit_the_oldest_are_lost() {
+    async fn an_outage_queues_points_and_drops_the_oldest_beyond_the_limit() {
         let influxdbs = Arc::new(InfluxDbs::at("http://127.0.0.1:1"));
         let writer = Writer::new(influxdbs, Handle::current());
         let to = place();

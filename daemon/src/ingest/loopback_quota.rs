@@ -1,5 +1,5 @@
-//! Points that tasks write back into the member, on their way to other tasks. A task that writes what it reads
-//! makes ever more of them.
+//! Limits the memory of `kapacitorLoopback` points in transit. A task that reads its own output would
+//! otherwise produce points without bound.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -8,11 +8,10 @@ use gossip::LogRateLimit;
 
 use crate::clock;
 
-/// Bytes of points that may be on their way; more are lost. A worker must not wait: the room it would wait for
-/// may be its own.
+/// Limit for points in transit, in bytes. Further points are dropped: a worker cannot wait, because it might
+/// be waiting for itself.
 const MAX_BYTES: usize = 256 << 20;
 
-/// What is on its way, and what was lost.
 #[derive(Debug, Default)]
 pub(crate) struct LoopbackQuota {
     bytes: AtomicUsize,
@@ -21,7 +20,7 @@ pub(crate) struct LoopbackQuota {
 }
 
 impl LoopbackQuota {
-    /// Lets points in; false when they are lost.
+    /// Reserves space for points. Returns false if they must be dropped.
     pub(crate) fn admit(&self, task: &str, points: usize, bytes: usize) -> bool {
         if self.bytes.fetch_add(bytes, Ordering::Relaxed) < MAX_BYTES {
             return true;
@@ -34,18 +33,18 @@ impl LoopbackQuota {
                 task,
                 points,
                 times,
-                "lost points of kapacitorLoopback: the tasks they are for do not keep up"
+                "dropping kapacitorLoopback points: the receiving tasks cannot keep up"
             );
         }
         false
     }
 
-    /// They have arrived.
+    /// Releases the space of delivered points.
     pub(crate) fn arrived(&self, bytes: usize) {
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    /// Points that were lost since the start.
+    /// Points dropped since start-up.
     pub(crate) fn lost(&self) -> u64 {
         self.lost.load(Ordering::Relaxed)
     }
@@ -56,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn points_that_go_round_are_lost_and_counted_beyond_a_limit() {
+    fn points_beyond_the_quota_are_dropped_and_counted() {
         let loopback_quota = LoopbackQuota::default();
         assert!(loopback_quota.admit("t", 1, MAX_BYTES - 1) && loopback_quota.admit("t", 1, 1000));
         assert!(!loopback_quota.admit("t", 7, 1));

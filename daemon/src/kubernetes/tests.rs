@@ -1,4 +1,4 @@
-//! Against a small server that plays the API server.
+//! Tests against a fake API server.
 
 use std::sync::{Arc, Mutex};
 
@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use super::*;
 use crate::logging::Secret;
 
-/// Answers as the API server does, and notes what it was asked.
+/// Responds like the API server and records the requests.
 async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let root = format!("http://{}", listener.local_addr().expect("bound"));
@@ -26,7 +26,7 @@ async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
             (_, &Method::PATCH) => {
                 (StatusCode::OK, r#"{"kind": "Scale", "spec": {"replicas": 7}}"#)
             }
-            // Go leaves a zero out.
+            // Go omits zero values.
             _ => (StatusCode::OK, r#"{"kind": "Scale", "spec": {}}"#),
         }
     };
@@ -50,7 +50,7 @@ fn question(kind: &str, name: &str, replicas: Option<i64>) -> Scale {
 #[tokio::test]
 async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
     let (root, asked) = api_server().await;
-    // Port 1 is nobody's.
+    // Nothing listens on port 1.
     let all = [cluster("", &["http://127.0.0.1:1", &format!("{root}/")])];
     for (question, expect) in [
         (question("deployments", "web", None), Ok(0)),
@@ -95,7 +95,7 @@ fn a_script_means_the_named_cluster_or_the_only_one() {
 }
 
 #[test]
-fn a_pod_finds_its_account_where_kubernetes_lays_it() {
+fn a_pod_finds_its_service_account() {
     let account = tempfile::tempdir().expect("a directory");
     for (name, text) in [("token", "t0k\n"), ("ca.crt", "PEM")] {
         std::fs::write(account.path().join(name), text).expect("written");

@@ -1,4 +1,4 @@
-//! Clients that follow the log over HTTP: each chooses its own level.
+//! Clients that follow the log over HTTP, each with its own filter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -11,15 +11,15 @@ use tracing::Level;
 use super::Format;
 use super::line::{Line, level_name};
 
-/// Lines that may wait for a follower; further ones are lost to him.
+/// Lines buffered per follower. Further lines are dropped.
 const WAITING: usize = 1_000;
 
-/// Which lines a follower wants: those with all of these fields.
+/// Matches lines that have all of these fields.
 #[derive(Debug)]
 pub struct Filter(Vec<(String, String)>);
 
 impl Filter {
-    /// Names and values of fields; `msg` is the text. `lvl` may end with `+`: that level and above.
+    /// Takes field names and values. `msg` is the message. A `lvl` that ends with `+` also matches higher levels.
     pub fn new(fields: Vec<(String, String)>) -> Self {
         Self(fields)
     }
@@ -45,7 +45,6 @@ struct Follower {
     lines: mpsc::Sender<String>,
 }
 
-/// All of them.
 #[derive(Default)]
 pub(super) struct Followers {
     all: Mutex<Vec<Follower>>,
@@ -65,7 +64,7 @@ impl Followers {
         receiver
     }
 
-    /// Gives a line to those who want it; false when nobody is there any more.
+    /// Sends a line to the matching followers. Returns false if no followers are left.
     pub(super) fn give(&self, line: &Line, now: Time) -> bool {
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|follower| {

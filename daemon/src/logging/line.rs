@@ -8,10 +8,9 @@ use tracing::field::{Field, Visit};
 
 use super::Format;
 
-/// The longest text of one field, in bytes; the rest is cut.
+/// Longer field values are truncated to this many bytes.
 const FIELD_LIMIT: usize = 16 * 1024;
 
-/// An event that can become a line.
 pub(super) struct Line {
     level: tracing::Level,
     fields: Fields,
@@ -29,7 +28,7 @@ impl Line {
         Self { level: *event.metadata().level(), fields }
     }
 
-    /// The text of a field, `msg` among them.
+    /// The value of a field, or the message for `msg`.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         if name == "msg" {
             return Some(&self.fields.message);
@@ -43,13 +42,12 @@ impl Line {
         self.level
     }
 
-    /// The line with its end.
+    /// Renders the line, including the newline.
     pub(super) fn render(&self, format: Format, now: Time) -> String {
         render(format, now, level_name(self.level), &self.fields)
     }
 }
 
-/// `info`
 pub(super) fn level_name(level: tracing::Level) -> &'static str {
     match level {
         tracing::Level::ERROR => "error",
@@ -97,7 +95,7 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
     line
 }
 
-/// `http` for `kapacitord::http::server`, the crate for others.
+/// Returns `http` for `kapacitord::http::server`, and the crate name for other crates.
 fn service_of(target: &str) -> Option<&str> {
     let mut parts = target.split("::");
     let root = parts.next()?;
@@ -112,7 +110,7 @@ struct Fields {
 
 enum FieldValue {
     Text(String),
-    /// A number or a bool, the same in both forms.
+    /// A number or a bool, unquoted in both formats.
     Plain(String),
 }
 
@@ -163,7 +161,7 @@ fn cut(mut text: String) -> String {
     text
 }
 
-/// A text of logfmt: bare unless it has a blank, a quote or what would break the line.
+/// Appends a logfmt value, quoted only if necessary.
 fn logfmt(line: &mut String, text: &str) {
     let special = |c: char| c.is_whitespace() || c == '"' || c == '=' || c.is_control();
     if !text.is_empty() && !text.contains(special) {
@@ -173,7 +171,7 @@ fn logfmt(line: &mut String, text: &str) {
     json(line, text);
 }
 
-/// A JSON string; control characters never reach the line.
+/// Appends a JSON string. Unlike `serde_json`, this also escapes DEL and the C1 control characters.
 fn json(line: &mut String, text: &str) {
     line.push('"');
     for c in text.chars() {

@@ -1,15 +1,15 @@
-//! Log lines for a reader that may stop reading: a pipe, a terminal, a socket. A thread writes them, so that
-//! logging never waits for the reader; lines that it does not read in time are lost and counted.
+//! Logging to a pipe, terminal or socket, whose reader may stall. A thread does the writing, so that logging
+//! never blocks. Lines that are not read in time are dropped and counted.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// Bytes of lines that may wait.
+/// Buffer size in bytes.
 const WAITING: usize = 4 << 20;
 
-/// The way to the thread.
+/// A handle on the writer thread.
 pub(super) struct Pipe(Arc<Shared>);
 
 #[derive(Default)]
@@ -22,13 +22,12 @@ struct Shared {
 struct PipeBuffer {
     waiting: Vec<u8>,
     writing: bool,
-    /// Lines that the reader's end did not take.
+    /// Lines that failed to be written.
     lost: u64,
     ended: bool,
 }
 
 impl Pipe {
-    /// Starts the thread.
     pub(super) fn start(to: impl Write + Send + 'static) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let of_thread = shared.clone();
@@ -36,7 +35,7 @@ impl Pipe {
         Ok(Self(shared))
     }
 
-    /// Gives a line to the thread; an error when too many wait.
+    /// Queues a line. Fails if the buffer is full.
     pub(super) fn write(&self, line: &[u8]) -> io::Result<()> {
         let mut state = self.0.lock();
         if state.waiting.len() + line.len() > WAITING {
@@ -47,8 +46,8 @@ impl Pipe {
         Ok(())
     }
 
-    /// What returns when all lines are written, or the time is over. To be called without holding the log:
-    /// others go on.
+    /// Returns a function that waits, up to a time limit, until all lines are written. Call it without
+    /// holding the log's lock, so that other threads can still log.
     pub(super) fn flush(&self) -> impl Fn(Duration) + use<> {
         let shared = self.0.clone();
         move |within| {
@@ -57,7 +56,7 @@ impl Pipe {
         }
     }
 
-    /// Lines that were given to the thread and could not be written.
+    /// Lines that were queued but could not be written.
     pub(super) fn lost(&self) -> u64 {
         self.0.lock().lost
     }
@@ -75,7 +74,7 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes what waits until the log is closed.
+    /// Writes queued lines until the log is closed.
     fn run(&self, mut to: impl Write) {
         let mut state = self.lock();
         loop {
@@ -109,11 +108,11 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(20);
 
     #[test]
-    fn who_logs_waits_for_no_reader_and_every_line_is_written_or_counted() {
+    fn logging_never_blocks_and_every_line_is_written_or_counted() {
         let (ours, theirs) = UnixStream::pair().expect("a pair");
         let pipe = Pipe::start(ours).expect("a thread");
         let line = [&[b'x'; 999][..], b"\n"].concat();
-        // More than the socket and the queue take together: nobody reads.
+        // More than the socket and the buffer can hold, and there is no reader.
         let lost = (0..20_000).filter(|_| pipe.write(&line).is_err()).count();
         assert!(lost > 5_000, "{lost}");
         let reader = thread::spawn(move || BufReader::new(theirs).lines().count());
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_for_a_reader_who_is_gone_are_counted() {
+    fn lines_for_a_closed_pipe_are_counted() {
         let (ours, theirs) = UnixStream::pair().expect("a pair");
         drop(theirs);
         let pipe = Pipe::start(ours).expect("a thread");

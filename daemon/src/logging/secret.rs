@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// A password, token or key. `Debug` and `Display` print `[REDACTED]` (or nothing when it is empty);
-/// only [`Secret::expose`] gives the text.
+/// A password, token or key. `Debug` and `Display` print `[REDACTED]`, or nothing if it is empty. Only
+/// [`Secret::expose`] returns the text.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -12,7 +12,7 @@ impl Secret {
         Self(text.into())
     }
 
-    /// The text itself, for the one place that sends it.
+    /// The plain text. Use it only where the secret is sent.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -21,7 +21,7 @@ impl Secret {
         self.0.is_empty()
     }
 
-    /// Whether `given` is the text; the time it takes does not tell how much of it was right.
+    /// Compares with `given` in constant time.
     pub fn is(&self, given: &str) -> bool {
         let pairs = self.0.bytes().zip(given.bytes());
         self.0.len() == given.len() && pairs.fold(0, |differ, (a, b)| differ | (a ^ b)) == 0

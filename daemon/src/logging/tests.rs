@@ -11,7 +11,7 @@ fn log_to_file(format: Format, level: Level, what: impl FnOnce(&Log)) -> String 
     std::fs::read_to_string(path).expect("a log")
 }
 
-/// Lines without their time.
+/// The logged lines, without timestamps.
 fn untimed(text: &str) -> Vec<String> {
     text.lines()
         .map(|line| {
@@ -136,7 +136,7 @@ fn followers_get_the_lines_they_ask_for_whatever_the_level_of_the_log() {
 }
 
 #[test]
-fn a_follower_who_reads_nothing_loses_lines_and_holds_up_nobody() {
+fn a_stalled_follower_loses_lines_and_blocks_nothing() {
     log_to_file(Format::Logfmt, Level::Error, |log| {
         let mut lines = log.follow(Format::Logfmt, Filter::new(Vec::new()));
         (0..1_500).for_each(|n| tracing::info!(n, "line"));

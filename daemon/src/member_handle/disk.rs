@@ -1,8 +1,8 @@
-//! Makes the member's writes durable, in order, many at once: one thread takes everything that waits,
-//! writes rows and journal records, waits for the disk, reports how far it came, and begins anew.
+//! Makes the member's writes durable, in order and in batches. One thread takes all pending writes, stores
+//! the rows and journal records, waits for the disk and reports the commit.
 //!
-//! A disk that refuses is tried again for ever; meanwhile the member and `/ready` know why, and the
-//! member takes no more events.
+//! A failed write is retried forever. Meanwhile the member and `/ready` report the error, and the member
+//! accepts no more events.
 
 mod pass;
 
@@ -25,16 +25,16 @@ use crate::store::{Change, Store};
 /// The kind of the member's records in the journal.
 pub(crate) const RECORD_KIND: u8 = 1;
 
-/// Bytes of writes that may be under way before the member takes no more events.
+/// The member stops accepting events while this many bytes of writes are pending.
 const UNDER_WAY: usize = 8 << 20;
 
-/// Bytes of records that the journal is given at once. After a full disk far more may wait than it takes.
+/// Maximum bytes per journal append. After a full disk, the backlog can be much larger.
 const AT_ONCE: usize = 16 << 20;
 
-/// Pause before the disk is tried again.
+/// Delay before retrying a failed write.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// What the member's side holds.
+/// The member thread's handle on the disk thread.
 pub(crate) struct Disk {
     waiting: Vec<(WriteNumber, Write)>,
     batches: Sender<Vec<(WriteNumber, Write)>>,
@@ -42,7 +42,6 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Starts the thread.
     pub(crate) fn start(store: Arc<Store>, member: MemberHandle, health: Arc<DiskHealth>) -> Self {
         let (batches, inbox) = channel();
         let pass = Pass::default();
@@ -54,20 +53,20 @@ impl Disk {
         Self { waiting: Vec::new(), batches, member }
     }
 
-    /// Adds a write to the round's.
+    /// Adds a write to the current round.
     pub(crate) fn write(&mut self, number: WriteNumber, write: Write) {
         self.member.load.writes.fetch_add(weight(&write), Ordering::Relaxed);
         self.waiting.push((number, write));
     }
 
-    /// Gives the round's writes to the thread.
+    /// Sends the current round's writes to the thread.
     pub(crate) fn flush(&mut self) {
         if !self.waiting.is_empty() {
             let _ = self.batches.send(std::mem::take(&mut self.waiting));
         }
     }
 
-    /// Whether the disk keeps up.
+    /// True while the disk keeps up.
     pub(crate) fn has_room(&self) -> bool {
         self.member.load.writes.load(Ordering::Relaxed) < UNDER_WAY
     }
@@ -86,7 +85,7 @@ struct Writer {
     member: MemberHandle,
     health: Arc<DiskHealth>,
     pass: Pass,
-    /// A segment whose records the member writes anew.
+    /// The segment whose live records the member is rewriting.
     rewriting: Option<(crate::store::journal::SegmentId, oneshot::Receiver<bool>)>,
 }
 
@@ -136,10 +135,10 @@ impl Writer {
         self.put(&mut changes);
     }
 
-    /// A record that the journal never takes. Tried for ever it would hold up all that comes behind it.
+    /// Counts and logs a record that is too large for the journal. Retrying it would block all later writes.
     fn refuse(&self, record: &[u8]) {
         if let Err(error) = self.store.journal().append([(RECORD_KIND, record)]) {
-            tracing::error!(service = "storage", %error, "what it says is lost with the next restart");
+            tracing::error!(service = "storage", %error, "a record was not saved and will be lost at the next restart");
         }
     }
 
@@ -162,20 +161,20 @@ impl Writer {
         changes.clear();
     }
 
-    /// Tries until it works; says so to everyone when it does not.
+    /// Retries until the write succeeds, and reports failure and recovery.
     fn until_done<T>(&self, mut attempt: impl FnMut() -> Result<T, String>) -> T {
         loop {
             match attempt() {
                 Ok(value) => {
                     if self.health.set(None) {
-                        tracing::info!(service = "storage", "the disk takes writes again");
+                        tracing::info!(service = "storage", "disk writes are succeeding again");
                         self.member.tell(Input::Disk(None));
                     }
                     return value;
                 }
                 Err(reason) => {
                     if self.health.set(Some(reason.clone())) {
-                        tracing::error!(service = "storage", error = %reason, "the disk does not take writes, trying again");
+                        tracing::error!(service = "storage", error = %reason, "failed to write to the disk, retrying");
                         self.member.tell(Input::Disk(Some(reason)));
                     }
                     thread::sleep(RETRY);
@@ -184,7 +183,7 @@ impl Writer {
         }
     }
 
-    /// Has the member write anew what still matters of the oldest segment, then drops it.
+    /// Has the member rewrite the live records of the oldest segment, then deletes the segment.
     fn compact(&mut self) {
         if let Some((segment, done)) = &mut self.rewriting {
             match done.try_recv() {

@@ -1,5 +1,5 @@
-//! Questions that daemons ask each other, as JSON, over the RPC port: what a member knows that the others have not.
-//! `rpc_port.rs` answers them.
+//! JSON queries that members send each other over the RPC port, for data that is not shared. `rpc_port.rs`
+//! handles them.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use super::call::Caller;
 use crate::member_handle::MemberHandle;
 
-/// What became of alerts: [`alert::HistoryQuery`], answered by [`alert::History`].
+/// The alert history: the request is an [`alert::HistoryQuery`], the response an [`alert::History`].
 pub(crate) const HISTORY: &str = "history";
 
-/// Asks all other members that are up, and gives their answers: JSON, or why there is none.
+/// Queries all other live members. Returns each member's JSON response or error.
 pub(crate) async fn ask_others(
     member: &MemberHandle,
     caller: &Caller,
@@ -28,7 +28,7 @@ pub(crate) async fn ask_others(
         calls.spawn(async move {
             let said = match caller.call(&other.address, &other.header, &request, deadline).await {
                 Ok(Ok(Reply::Text(json))) => Ok(json),
-                Ok(Ok(_)) => Err("it gave an answer to another question".to_owned()),
+                Ok(Ok(_)) => Err("unexpected type of response".to_owned()),
                 Ok(Err(refusal)) => Err(refusal.to_string()),
                 Err(error) => Err(error.to_string()),
             };

@@ -9,16 +9,15 @@ use rpc::{Answer, Header, Refusal, Request};
 use super::credentials::Credentials;
 use crate::listener::rejections::Rejections;
 
-/// Content type of calls and answers; its absence tells an HTTP API from an RPC port.
+/// Content type of calls and responses. It distinguishes an RPC port from an HTTP API.
 pub(crate) const CONTENT_TYPE: &str = "application/vnd.kapacitor.rpc";
 
-/// Bytes of an answer that may be under way.
+/// The HTTP/2 flow control window for a response, in bytes.
 const WINDOW: u32 = 4 << 20;
 
-/// How soon to ask again who was busy.
+/// How long a caller should wait before retrying a busy member.
 pub(crate) const RETRY_AFTER_MS: u32 = 100;
 
-/// Makes calls.
 #[derive(Clone)]
 pub(crate) struct Caller {
     pub(crate) credentials: Arc<Credentials>,
@@ -40,7 +39,7 @@ pub(super) fn http2(tls: rustls::ClientConfig) -> reqwest::Result<reqwest::Clien
 }
 
 impl Caller {
-    /// Makes one call and waits for its answer at most `deadline`.
+    /// Makes one call and waits at most `deadline` for the response.
     pub(crate) async fn call(
         &self,
         to: &str,
@@ -70,14 +69,14 @@ impl Caller {
         };
         let got = response.headers().get("content-type");
         if got.is_none_or(|kind| kind != CONTENT_TYPE) {
-            return Err(CallError::NotRpc(format!("it answered HTTP {}", response.status())));
+            return Err(CallError::NotRpc(format!("it returned HTTP {}", response.status())));
         }
         let mut body = Vec::new();
         loop {
             match response.chunk().await {
                 Ok(None) => break,
                 Ok(Some(chunk)) if body.len() + chunk.len() > call.answer_limit() => {
-                    return Err(CallError::NotRpc("its answer is too long".to_owned()));
+                    return Err(CallError::NotRpc("its response is too large".to_owned()));
                 }
                 Ok(Some(chunk)) => body.extend_from_slice(&chunk),
                 Err(error) => return self.failure(to, error),
@@ -91,10 +90,11 @@ impl Caller {
         let timed_out = error.is_timeout();
         let certificate = crate::tls::is_about_certificates(&error);
         if crate::tls::is_no_tls(&error) {
-            return Err(CallError::NotRpc("it does not speak TLS".to_owned()));
+            return Err(CallError::NotRpc("it does not use TLS".to_owned()));
         }
         let text = crate::deliver::http::causes(error);
-        // In TLS 1.3 the callee judges after our handshake has ended; HTTP/2 keeps but the text of it.
+        // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2 keeps only
+        // the text of that error.
         if certificate || text.contains("received fatal alert") {
             self.refused.note("certificate", &to, &text);
             return Ok(Err(Refusal::Unauthenticated));

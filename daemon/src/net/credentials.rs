@@ -1,7 +1,7 @@
-//! How members prove on calls that they are members: by the cluster's keys as they stand now.
+//! Authenticates calls between members with the current cluster keys.
 //!
-//! A member that was invited listens only to whoever has the code, and only takes the cluster's key from them. So
-//! the code opens nothing else, and from then on the member is called as every other one.
+//! An invited member accepts only a caller that has the invitation code, and only the call that delivers the
+//! cluster key. The code grants nothing else. After that call the member authenticates like any other.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,16 +17,15 @@ use crate::tls::{self, Acceptor};
 /// How long the code of an invitation is valid.
 const INVITATION: Duration = Duration::from_hours(1);
 
-/// Both ends of calls. A changed key changes all connections that are made from then on.
+/// Client and server credentials. A key change applies to all later connections.
 pub(crate) struct Credentials {
     state: Mutex<KeysInUse>,
     acceptor: watch::Sender<Acceptor>,
 }
 
 struct KeysInUse {
-    /// Those of the configuration.
     configured: Vec<Key>,
-    /// The cluster's own, which counts where none is configured.
+    /// The cluster's generated key, used if none is configured.
     own: Key,
     client: reqwest::Client,
 }
@@ -48,22 +47,22 @@ impl Credentials {
         })
     }
 
-    /// What the RPC port accepts connections with.
+    /// The TLS acceptor for the RPC port.
     pub(crate) fn acceptor(&self) -> watch::Receiver<Acceptor> {
         self.acceptor.subscribe()
     }
 
-    /// Whether a caller that has shown these certificates may make this call.
+    /// True if a caller that presented these certificates may make this call.
     pub(crate) fn permits(&self, call: Call, shown: &[CertificateDer<'_>]) -> bool {
         self.acceptor.borrow().permits(call, shown)
     }
 
-    /// For calls to members.
+    /// The client for calls to members.
     pub(crate) fn client(&self) -> reqwest::Client {
         self.state().client.clone()
     }
 
-    /// Whether the keys stand in the configuration of each member.
+    /// True if the keys come from the configuration.
     pub(crate) fn are_configured(&self) -> bool {
         !self.state().configured.is_empty()
     }
@@ -73,40 +72,40 @@ impl Credentials {
         self.state().ring()
     }
 
-    /// The key that the cluster has made.
+    /// The cluster's generated key.
     pub(crate) fn own(&self) -> Key {
         self.state().own.clone()
     }
 
-    /// The keys of the configuration have changed.
+    /// Replaces the configured keys.
     pub(crate) fn set_configured(&self, keys: Vec<Key>) {
         let mut state = self.state();
         state.configured = keys;
         self.renew(&mut state);
     }
 
-    /// The cluster has another key of its own.
+    /// Replaces the cluster's generated key.
     pub(crate) fn set_own(&self, key: Key) {
         let mut state = self.state();
         state.own = key;
         self.renew(&mut state);
     }
 
-    /// Takes the cluster's key from whoever has this code, once. An earlier code is void.
+    /// Accepts the cluster key, once, from a caller that has this code. Revokes any earlier code.
     pub(crate) fn invite(&self, code: Key) -> anyhow::Result<()> {
         let acceptor = tls::keyed(&[code])?.acceptor;
         self.acceptor.send_replace(acceptor.for_invitation(Instant::now() + INVITATION));
         Ok(())
     }
 
-    /// This member has become part of a cluster: its invitation, if there is one, is void.
+    /// Revokes a pending invitation, because this member has joined a cluster.
     pub(crate) fn end_invitation(&self) {
         if self.acceptor.borrow().is_for_invitation() {
             self.renew(&mut self.state());
         }
     }
 
-    /// Makes new certificates of the keys in use.
+    /// Issues new certificates from the current keys.
     fn renew(&self, state: &mut KeysInUse) {
         let renewed = tls::keyed(&state.ring()).and_then(|tls| {
             state.client = http2(tls.client)?;
@@ -114,7 +113,7 @@ impl Credentials {
             Ok(())
         });
         if let Err(error) = renewed {
-            tracing::error!(service = "rpc", %error, "failed to make certificates of the keys");
+            tracing::error!(service = "rpc", %error, "failed to create certificates from the cluster keys");
         }
     }
 

@@ -11,26 +11,25 @@ use tokio::sync::Semaphore;
 use super::resolve;
 use crate::member_handle::MemberHandle;
 
-/// Largest packet the kernel may give us; larger ones are cut and then fail to open.
+/// Size of the receive buffer. Larger packets are truncated and then fail to decrypt.
 const PACKET_BYTES: usize = 2048;
 
-/// Gives every packet to the member until the socket is closed.
+/// Passes every received packet to the member.
 pub(crate) async fn receive(socket: Arc<UdpSocket>, member: MemberHandle) {
     let mut buffer = [0; PACKET_BYTES];
     loop {
         match socket.recv_from(&mut buffer).await {
             Ok((n, from)) => member.packet(from, buffer[..n].to_vec()),
-            // An ICMP "port unreachable" for a packet sent earlier; the machine finds out by itself.
+            // Usually an ICMP "port unreachable" for an earlier packet. Failure detection handles that.
             Err(error) => tracing::debug!(service = "gossip", %error, "failed to receive"),
         }
     }
 }
 
-/// Packets that may wait for the look-up of a name, or for the socket. A name server that hangs must not take
-/// the threads that others need.
+/// Maximum number of packets waiting for DNS or the socket. A hanging name server must not use up the blocking threads.
 const WAITING: usize = 64;
 
-/// Sends packets; a lost one is the protocol's daily bread.
+/// Sends packets on a best-effort basis. The protocol tolerates loss.
 pub(crate) struct Sender {
     runtime: Handle,
     socket: Arc<UdpSocket>,
@@ -42,7 +41,7 @@ impl Sender {
         Self { runtime, socket, places: Arc::new(Semaphore::new(WAITING)) }
     }
 
-    /// Sends one packet, at once or soon.
+    /// Sends a packet without blocking.
     pub(crate) fn send(&self, member: &MemberHandle, to: Str, bytes: Vec<u8>) {
         if let Ok(address) = to.parse()
             && self.socket.try_send_to(&bytes, address).is_ok()
@@ -77,7 +76,7 @@ mod tests {
         let to = Str::from(format!("localhost:{}", socket.local_addr().expect("bound").port()));
         let (sender, (member, _mailbox)) =
             (Sender::new(Handle::current(), socket.clone()), MemberHandle::mailbox());
-        // Nothing that was spawned runs before this task waits.
+        // Spawned tasks do not run until this task yields.
         for _ in 0..WAITING + 3 {
             sender.send(&member, to.clone(), vec![7]);
         }

@@ -1,5 +1,5 @@
-//! Forwards writes that are for all members to the other ones. A member that is away or too slow misses them, as it
-//! misses those of a subscription. That is counted, and logged at once and then at most once a minute.
+//! Forwards cluster-wide writes to the other members. A member that is down or too slow misses the points, as
+//! it would with a subscription. Misses are counted, and logged at most once a minute.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -14,14 +14,13 @@ use super::call::Caller;
 use crate::clock;
 use crate::member_handle::{Gone, MemberHandle};
 
-/// Calls the other members.
 pub(crate) struct Forwarder {
     member: MemberHandle,
     caller: Caller,
     missed: Mutex<Missed>,
 }
 
-/// Points that others did not take.
+/// Points that other members did not accept.
 #[derive(Default)]
 struct Missed {
     points: BTreeMap<MemberId, u64>,
@@ -33,17 +32,17 @@ impl Forwarder {
         Self { member, caller, missed: Mutex::default() }
     }
 
-    /// To whom a write is forwarded.
+    /// The members to forward writes to.
     pub(crate) async fn others(&self) -> Result<Vec<Callee>, Gone> {
         self.member.look(Member::others).await
     }
 
-    /// Returns when each of them has taken the write, or has missed its points.
+    /// Returns once every member has accepted or missed the write.
     pub(crate) async fn forward(&self, others: Vec<Callee>, write: Write, points: usize) {
         let mut calls = JoinSet::new();
         for Callee { member, address, header, is_up } in others {
             if !is_up {
-                self.miss(member, points, "it is away");
+                self.miss(member, points, "it is down");
                 continue;
             }
             let (caller, request) = (self.caller.clone(), Request::Write(write.clone()));
@@ -67,7 +66,7 @@ impl Forwarder {
             missed.told.note(clock::elapsed(), member)
         };
         if let Some(writes) = writes {
-            tracing::warn!(service = "cluster", %member, writes, problem, "a member misses points");
+            tracing::warn!(service = "cluster", %member, writes, problem, "failed to forward points to a member");
         }
     }
 
@@ -92,14 +91,14 @@ mod tests {
     use crate::net::credentials::Credentials;
 
     #[tokio::test]
-    async fn whoever_is_away_or_never_answers_misses_the_points_and_holds_up_nobody_for_long() {
+    async fn an_unresponsive_member_misses_the_points_and_causes_only_a_short_delay() {
         let credentials = Credentials::new(Vec::new(), Key::new([7; 32])).expect("made");
         let caller = Caller {
             credentials: Arc::new(credentials),
             refused: Arc::new(Rejections::new("rpc")),
         };
         let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller);
-        // Connections are accepted by the kernel, and nobody says anything.
+        // The kernel accepts connections, but there is never a response.
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = silent.local_addr().expect("bound").to_string();
         let member = |n| MemberId::from_uuid(uuid::Uuid::from_u128(n));

@@ -1,5 +1,4 @@
-//! Dials an advertised address: of a joiner, before it is added, and of members when a user asks how
-//! they are reached.
+//! Probes a member's advertised address, before the member is added or when a user checks connectivity.
 
 use std::io;
 use std::time::Duration;
@@ -16,26 +15,25 @@ use tokio::time::timeout;
 use super::call::Caller;
 use super::resolve;
 
-/// A port that holds a connection for so long is served.
+/// A port counts as served if a connection stays open for this long.
 const HOLDS: Duration = Duration::from_millis(20);
-/// Connections that it may drop before.
+/// Maximum number of connection attempts.
 const DIALS: usize = 5;
 
-/// Longest time of a request to an API.
 const API_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What dials are made with.
+/// The clients for probes.
 #[derive(Clone)]
 pub(crate) struct Dialer {
     pub(crate) caller: Caller,
     /// For API addresses.
     pub(crate) api: reqwest::Client,
-    /// Who we are, for a hello.
+    /// Identifies this member in a hello.
     pub(crate) header: Header,
 }
 
 impl Dialer {
-    /// Nothing when the right one answers; else in a few words what is wrong.
+    /// Succeeds if the expected member responds at the address.
     pub(crate) async fn probe(
         &self,
         service: Service,
@@ -76,7 +74,7 @@ impl Dialer {
     }
 }
 
-/// Asks members for their API, without a proxy: like other members, it is reached directly.
+/// The client for probing other members' HTTP APIs. Like all traffic between members, it bypasses proxies.
 pub(crate) fn api_client() -> Result<reqwest::Client, connect::TlsError> {
     let client = http_client_builder(&Trust::All.into(), "kapacitord", &Guard::default())?;
     Ok(client.no_proxy().timeout(API_TIMEOUT).build()?)
@@ -88,7 +86,7 @@ async fn gossip(address: &str) -> Result<(), Unanswered> {
         _ => Unanswered::Failed(error.to_string()),
     };
     let address = resolve(address).await.map_err(unanswered)?;
-    // A process that ends closes its ports one after another: one that drops the connection at once is asked again.
+    // An exiting process closes its ports one by one, so retry if the connection is dropped immediately.
     for _ in 0..DIALS {
         let mut stream = TcpStream::connect(address).await.map_err(unanswered)?;
         if timeout(HOLDS, stream.read_u8()).await.is_err() {
@@ -102,9 +100,9 @@ async fn http(api: &reqwest::Client, address: &str) -> Result<(), String> {
     let mut why = String::new();
     for scheme in ["http", "https"] {
         match api.get(format!("{scheme}://{address}/kapacitor/v1/ping")).send().await {
-            // Whoever wants a login is a member that asks for one.
+            // 401 comes from a member that requires authentication.
             Ok(answer) if answer.status().is_success() || answer.status() == 401 => return Ok(()),
-            Ok(answer) => why = format!("it answered HTTP {}", answer.status().as_u16()),
+            Ok(answer) => why = format!("it returned HTTP {}", answer.status().as_u16()),
             Err(error) if why.is_empty() => why = crate::deliver::http::causes(error),
             Err(_) => {}
         }

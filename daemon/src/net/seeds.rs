@@ -10,10 +10,10 @@ use rpc::{Call, ClusterState, Refusal, Request};
 use super::probe::Dialer;
 use crate::member_handle::MemberHandle;
 
-/// Between two rounds.
+/// Delay between rounds.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Asks the seeds in order. The first of them begins the cluster when no other one has any. A member that was removed
+/// Asks the seeds in order. The first seed creates the cluster if no other seed has one. A removed member
 /// waits until a user adds it again.
 pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: Vec<String>) {
     let Dialer { caller, header, .. } = dialer;
@@ -29,7 +29,7 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
             if readiness == Readiness::Joining {
                 tracing::warn!(
                     service = "cluster",
-                    "this member was removed from its cluster, and sends no alerts: add it with `kapacitorctl member \
+                    "this member was removed from its cluster and sends no alerts: add it with `kapacitorctl member \
                      add`, or remove [cluster] seeds to use it alone"
                 );
             }
@@ -50,7 +50,7 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
                     service = "cluster",
                     seed,
                     problem,
-                    "a seed does not add this member yet"
+                    "failed to join through a seed, retrying"
                 );
                 told.insert(seed, problem);
             }

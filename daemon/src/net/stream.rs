@@ -1,4 +1,4 @@
-//! Gossip's push/pull over TCP: each side sends one message with its length in front.
+//! Gossip push/pull over TCP: each side sends one length-prefixed message.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,20 +14,20 @@ use super::resolve;
 use crate::listener::{ClosedConnections, ConnectionLimiter};
 use crate::member_handle::MemberHandle;
 
-/// Bytes of one message; memberlist's limit of a push state.
+/// Maximum message size, the same as in memberlist.
 const MESSAGE_BYTES: usize = 20 << 20;
 
-/// Bytes of a message that may be read beside others. Longer ones come one at a time: anybody may send them.
+/// Larger messages are read one at a time, because the sender is not authenticated yet.
 const SMALL_MESSAGE_BYTES: usize = 1 << 20;
 static LARGE_MESSAGE: Semaphore = Semaphore::const_new(1);
 
-/// From connecting to the end of the answer.
+/// Time limit from connecting to the end of the response.
 const EXCHANGE_LIMIT: Duration = Duration::from_secs(10);
 
-/// Exchanges at once; memberlist's limit. The one that takes longest makes room for a new one.
+/// Maximum concurrent exchanges, the same as in memberlist. A new exchange evicts the oldest.
 const EXCHANGES: usize = 128;
 
-/// Serves push/pulls for ever.
+/// Serves push/pulls forever.
 pub(crate) async fn serve(
     listener: TcpListener,
     member: MemberHandle,
@@ -49,7 +49,7 @@ pub(crate) async fn serve(
             let exchange = async {
                 let mut stream = stream;
                 let question = read(&mut stream).await?;
-                // No answer means: close.
+                // Close the stream if the member does not respond.
                 let Ok(answer) = member.sync(from, question).await else { return Ok(()) };
                 write(&mut stream, &answer).await
             };
@@ -63,7 +63,7 @@ pub(crate) async fn serve(
     }
 }
 
-/// Opens a push/pull; who answered, and what.
+/// Performs a push/pull. Returns the peer's address and its response.
 pub(crate) async fn exchange(address: &str, question: &[u8]) -> io::Result<(SocketAddr, Vec<u8>)> {
     let exchange = async {
         let peer = resolve(address).await?;
@@ -77,14 +77,14 @@ pub(crate) async fn exchange(address: &str, question: &[u8]) -> io::Result<(Sock
 async fn read(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await? as usize;
     if length > MESSAGE_BYTES {
-        let text = format!("a message of {length} bytes; at most {MESSAGE_BYTES} are taken");
+        let text = format!("message too large: {length} bytes, the limit is {MESSAGE_BYTES}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
     let _turn = match length {
         ..=SMALL_MESSAGE_BYTES => None,
         _ => LARGE_MESSAGE.acquire().await.ok(),
     };
-    // The length is a stranger's word: memory is taken as bytes arrive.
+    // The length is untrusted, so allocate as the bytes arrive.
     let mut message = Vec::with_capacity(length.min(64 << 10));
     stream.take(length as u64).read_to_end(&mut message).await?;
     if message.len() < length {

@@ -11,8 +11,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::{SOURCE_BYTES, Values};
 
-/// All files below a directory, by their path from there. What begins with a dot at the top is passed over: volumes of
-/// Kubernetes keep their versions there.
+/// Lists all files below a directory. Top-level entries that start with a dot are skipped, because Kubernetes
+/// volumes keep their versions there.
 fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
     let words = |path: &Path, error: std::io::Error| match error.kind() {
         ErrorKind::NotFound => format!("lstat {}: no such file or directory", path.display()),
@@ -27,7 +27,7 @@ fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
             if is_hidden && folder == directory {
                 continue;
             }
-            // A link to a folder is not followed, one to a file is.
+            // Follow links to files, but not links to directories.
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 folders.push(entry.path());
             } else if entry.path().is_file() {
@@ -39,7 +39,7 @@ fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(found)
 }
 
-/// Changes with the names, sizes and times of the files.
+/// A hash of the names, sizes and modification times of the files.
 pub(super) fn fingerprint(directory: &Path) -> u64 {
     let mut hash = Xxh3::new();
     for file in list(directory).unwrap_or_default() {
@@ -64,7 +64,7 @@ pub(super) fn read(directory: &Path) -> Result<Values, String> {
         let text = crate::text_file::read(&file).map_err(|e| format!("{}: {e}", file.display()))?;
         bytes += text.len();
         if bytes > SOURCE_BYTES {
-            return Err(format!("its files have more than {SOURCE_BYTES} bytes"));
+            return Err(format!("the files are larger than {SOURCE_BYTES} bytes"));
         }
         let keys: Yaml =
             serde_yaml::from_slice(&text).map_err(|e| format!("{}: {e}", file.display()))?;
@@ -74,7 +74,7 @@ pub(super) fn read(directory: &Path) -> Result<Values, String> {
     Ok(values)
 }
 
-/// The entries of a map that are no lists or maps themselves.
+/// The scalar entries of a map.
 pub(super) fn scalars(map: Yaml) -> BTreeMap<String, Value> {
     let Yaml::Mapping(map) = map else { return BTreeMap::new() };
     let scalar = |value: &Yaml| match value {

@@ -9,7 +9,7 @@ use super::Addrs;
 use crate::config::Config;
 use crate::config::address::Listen;
 
-/// Ports that are tried for gossip when any will do.
+/// Attempts to find a gossip port when the configured port is 0.
 const PORT_TRIES: usize = 16;
 
 pub(super) struct Sockets {
@@ -20,7 +20,7 @@ pub(super) struct Sockets {
 }
 
 impl Addrs {
-    /// Says in the log where the member listens.
+    /// Logs the addresses.
     pub(super) fn announce(&self, member: MemberId, cluster: ClusterId, state: ClusterState) {
         tracing::info!(
             service = "run",
@@ -36,7 +36,7 @@ impl Addrs {
 }
 
 impl Sockets {
-    /// Listens wherever the configuration wants it; an error names the option.
+    /// Binds all configured addresses. An error names the option.
     pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let (gossip, udp) = bind_both(&config.cluster.bind).await?;
         Ok(Self {
@@ -47,7 +47,6 @@ impl Sockets {
         })
     }
 
-    /// The real addresses.
     pub(super) fn addrs(&self) -> anyhow::Result<Addrs> {
         Ok(Addrs {
             gossip: self.gossip.local_addr()?,
@@ -57,7 +56,7 @@ impl Sockets {
     }
 }
 
-/// One port for TCP and UDP. Any free one of TCP may be taken for UDP: then another is tried.
+/// Binds the same port for TCP and UDP. With port 0, retries if the chosen TCP port is in use for UDP.
 async fn bind_both(listen: &Listen) -> anyhow::Result<(TcpListener, UdpSocket)> {
     let mut tries = if listen.port == 0 { PORT_TRIES } else { 1 };
     loop {

@@ -1,5 +1,4 @@
-//! The one file of redb: opening it with care, one durable commit per call, opening it again after
-//! the disk failed.
+//! The redb file. It is verified when opened, committed durably on every write, and reopened after an I/O error.
 
 use std::fs::{OpenOptions, Permissions};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -19,37 +18,36 @@ use crate::logging::QUIET_THREAD;
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 
-/// What this release writes into the row [`SCHEMA_KEY`] of [`META`].
+/// The schema version, stored under [`SCHEMA_KEY`] in [`META`].
 const SCHEMA: u64 = 1;
 
 const META: &str = "meta";
 const SCHEMA_KEY: &[u8] = b"schema";
-/// The last position of the journal when the member last stopped by itself.
+/// The journal's position at the last clean shutdown.
 const JOURNAL_KEY: &[u8] = b"journal";
 
-/// The table with the journal, in a backup.
+/// The table that holds the journal in a backup.
 const SAVED_JOURNAL: &str = "saved-journal";
 
-/// Memory for pages, in bytes; definitions are small and read rarely.
+/// Page cache size. Definitions are small and rarely read.
 const CACHE_BYTES: usize = 2 * 1024 * 1024;
 
-/// What BoltDB writes at byte 16 of its file.
+/// The magic number at byte 16 of a BoltDB file.
 const BOLT_MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();
 
-/// The open database.
 #[derive(Debug)]
 pub(super) struct Database {
     path: PathBuf,
-    /// `None` after the disk failed, until it opens again.
+    /// `None` after an I/O error, until the file is reopened.
     open: Mutex<Option<Arc<Redb>>>,
 }
 
 impl Database {
-    /// Opens or creates the file; the error is for people and says what to do.
+    /// Opens or creates the file. The error is a message for the user.
     pub(super) fn open(path: &Path) -> Result<Self, String> {
         let existed = path.exists();
         if existed {
-            // It may be a backup that somebody put here for others to read. One that is not ours stays as it is.
+            // A restored backup may be world-readable. This fails harmlessly if another user owns the file.
             let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
         }
         let redb = if existed { open_checked(path)? } else { create(path)? };
@@ -71,7 +69,7 @@ impl Database {
         self.with(|redb| write_once(redb, changes)).map_err(StoreError::Write)
     }
 
-    /// All rows of a table in the order of their keys; none if the table does not exist.
+    /// All rows of a table, ordered by key. A missing table is empty.
     pub(super) fn rows(&self, table: &str) -> Result<Vec<Row>, StoreError> {
         self.read(|redb| {
             let read = redb.begin_read()?;
@@ -88,7 +86,6 @@ impl Database {
         })
     }
 
-    /// One row.
     pub(super) fn row(&self, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         self.read(|redb| {
             let read = redb.begin_read()?;
@@ -109,7 +106,7 @@ impl Database {
         })
     }
 
-    /// Writes a copy of this moment to a new file, with these records of the journal in a table of their own.
+    /// Writes a consistent copy to a new file, with the journal records in an extra table.
     pub(super) fn copy_to(&self, path: &Path, journal: &[Record]) -> Result<(), StoreError> {
         self.read(|redb| {
             let from = redb.begin_read()?;
@@ -130,7 +127,7 @@ impl Database {
                     let value = [&[*kind], record.as_slice()].concat();
                     table.insert((n as u64).to_be_bytes().as_slice(), value.as_slice())?;
                 }
-                // It begins anew, in a journal of its own.
+                // A restored journal starts counting from the beginning.
                 let noted = 0u64.to_le_bytes();
                 to.open_table(Bytes::new(META))?.insert(JOURNAL_KEY, noted.as_slice())?;
             }
@@ -140,7 +137,7 @@ impl Database {
         })
     }
 
-    /// The records of the journal that came with a backup, unless they are in the journal already.
+    /// The journal records of a restored backup, unless they have already been unpacked.
     pub(super) fn saved_journal(&self) -> Result<Option<Vec<Record>>, StoreError> {
         if !self.tables()?.iter().any(|table| table == SAVED_JOURNAL) {
             return Ok(None);
@@ -151,7 +148,7 @@ impl Database {
         Ok(Some(rows.filter_map(record).collect()))
     }
 
-    /// They are.
+    /// Deletes the backup's journal records after they have been unpacked.
     pub(super) fn forget_saved_journal(&self) -> Result<(), StoreError> {
         let deleted = self.with(|redb| {
             let write = redb.begin_write()?;
@@ -161,17 +158,17 @@ impl Database {
         deleted.map_err(StoreError::Write)
     }
 
-    /// The last position of the journal that a clean stop has noted.
+    /// The journal's position at the last clean shutdown.
     pub(super) fn journal_position(&self) -> Result<u64, StoreError> {
         Ok(self.row(META, JOURNAL_KEY)?.map_or(0, |v| number(&v)))
     }
 
-    /// The journal was moved away.
+    /// Resets the position after the journal has been moved away.
     pub(super) fn forget_journal(&self) -> Result<(), StoreError> {
         self.write(&[put_meta(JOURNAL_KEY, 0)])
     }
 
-    /// Notes a clean stop.
+    /// Records a clean shutdown and closes the file.
     pub(super) fn close(&self, journal: u64) -> Result<(), StoreError> {
         self.write(&[put_meta(JOURNAL_KEY, journal)])?;
         self.open.lock().take();
@@ -222,7 +219,7 @@ fn number(bytes: &[u8]) -> u64 {
     bytes.try_into().map_or(0, u64::from_le_bytes)
 }
 
-/// A new file, whole under its name or not there.
+/// Creates the file atomically.
 fn create(path: &Path) -> Result<Redb, String> {
     let beside = path.with_extension("redb.tmp");
     let made = || -> Result<(), redb::Error> {
@@ -243,9 +240,9 @@ fn create(path: &Path) -> Result<Redb, String> {
     open_file(path, false).map_err(|e| e.to_string())
 }
 
-/// Opens a file that exists, after every page and row of it was checked: definitions are few, and a
-/// flipped bit must not become a changed task. redb may panic on bytes it did not write, so this
-/// happens on a thread of its own whose panics are caught here, the one place that does so.
+/// Opens an existing file after verifying every page and row. Definitions are few, and a flipped bit must not
+/// silently change a task. redb may panic on corrupt data, so this runs on a separate thread whose panics are
+/// caught.
 fn open_checked(path: &Path) -> Result<Redb, String> {
     let owned = path.to_owned();
     let look = move || {
@@ -254,7 +251,7 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
             return Err("it is empty".to_owned());
         }
         if is_bolt(&owned) {
-            return Err("it is a BoltDB, as the original writes it".to_owned());
+            return Err("it is a BoltDB file from the original Kapacitor".to_owned());
         }
         let redb = open_file(&owned, true).map_err(|e| e.to_string())?;
         read_through(&redb).map_err(|e| e.to_string())?;

@@ -1,4 +1,4 @@
-//! Small files that must be whole or absent: written beside, synced, renamed.
+//! Writes small files atomically: to a temporary file, which is synced and renamed.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -7,12 +7,12 @@ use std::path::Path;
 
 use super::private::FILE_MODE;
 
-/// Writes `path`, for this user alone. After an error or a crash the old content is there.
+/// Writes a file that only the owner can read. After an error or a crash, the old content remains.
 pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".tmp");
     let beside = path.with_file_name(name);
-    // A left-over of a crash may have other permissions.
+    // A file left by a crash may have different permissions.
     match std::fs::remove_file(&beside) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
         _ => {}

@@ -1,7 +1,7 @@
-//! `server.id`, `cluster.id`, `cluster.key` and `admin.token`: text files in the data directory for people and tools.
+//! `server.id`, `cluster.id`, `cluster.key` and `admin.token`: text files in the data directory, for people and tools.
 //!
-//! The database is the truth; ids and key are adopted when there is none yet, and written again
-//! at each start and change. What is no UUID stops the start.
+//! The database is authoritative. The files are only read if it has no ids or key yet, and they are rewritten
+//! at every start and change. An invalid UUID aborts the start.
 
 use std::path::{Path, PathBuf};
 
@@ -20,10 +20,9 @@ const CLUSTER_ID: &str = "cluster.id";
 const CLUSTER_KEY: &str = "cluster.key";
 const ADMIN_TOKEN: &str = "admin.token";
 
-/// Random bytes of an admin token.
 const TOKEN_BYTES: usize = 32;
 
-/// More than any of the files has.
+/// Larger than any valid file.
 const READ_LIMIT: u64 = 1024;
 
 /// The identity files of one data directory.
@@ -47,7 +46,7 @@ impl IdentityFiles {
         self.read(CLUSTER_ID)
     }
 
-    /// The key in `cluster.key`, if the file exists. It has the form of `[cluster] keys-file`.
+    /// The key in `cluster.key`, if the file exists. The format is that of `[cluster] keys-file`.
     pub fn key(&self) -> Result<Option<Key>> {
         let path = self.dir.join(CLUSTER_KEY);
         if !path.exists() {
@@ -58,7 +57,7 @@ impl IdentityFiles {
         Ok(keys.first().map(|key| Key::new(*key.expose())))
     }
 
-    /// Writes the files where they differ; a start that cannot do so must fail.
+    /// Writes the files whose content has changed.
     pub fn write(&self, member: MemberId, cluster: ClusterId, key: &Key) -> Result<()> {
         for (name, text) in [
             (SERVER_ID, member.to_string()),
@@ -72,8 +71,7 @@ impl IdentityFiles {
         Ok(())
     }
 
-    /// The token that lets its holder change membership; made at the first call. Only the owner of
-    /// the file can read it.
+    /// The token that authorizes membership changes. The first call creates it, in a file that only the owner can read.
     pub fn admin_token(&self) -> Result<Secret> {
         if let Some(text) = self.read_text(ADMIN_TOKEN)?
             && !text.trim().is_empty()

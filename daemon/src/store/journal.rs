@@ -1,12 +1,10 @@
-//! An append-only journal for what comes per event: durable in the order given, many records per
-//! `fdatasync`.
+//! An append-only journal for per-event data. Records become durable in order, many per `fdatasync`.
 //!
-//! Records are opaque: a kind and bytes. [`Journal::append`] returns when all that it was given is on disk. After an
-//! error nothing of it counts, and the same call can be made again.
+//! A record is a kind and opaque bytes. [`Journal::append`] returns once all its records are on disk. After
+//! an error none of them count, and the call can be repeated.
 //!
-//! Segments are files `NUMBER.segment`, preallocated. Old ones are dropped from the oldest on, after
-//! the caller has written again what of them still matters ([`Journal::oldest`],
-//! [`Journal::drop_through`]).
+//! Segments are preallocated files named `NUMBER.segment`. They are deleted oldest first, after the caller
+//! has rewritten their live records ([`Journal::oldest`], [`Journal::drop_through`]).
 
 mod format;
 mod recover;
@@ -27,13 +25,13 @@ use segment::Segment;
 /// Largest record, in bytes.
 pub const RECORD_LIMIT: usize = 16 * 1024 * 1024;
 
-/// Bytes of a segment unless the records of one call need more.
+/// The size of a segment, unless a single append needs more.
 pub const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
 
-/// How often a segment is read that is written to meanwhile, before it counts as damaged.
+/// Attempts to read a segment during concurrent writes, before it counts as damaged.
 const READS: u32 = 5;
 
-/// The number of a record in the journal, counted from 1; 0 is before all.
+/// The sequence number of a record. The first record is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(pub u64);
 
@@ -44,7 +42,6 @@ pub struct SegmentId(pub u64);
 /// A record: its kind and bytes.
 pub type Record = (u8, Vec<u8>);
 
-/// Why records were not written, or cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JournalError {
     #[error("failed to write the journal: {0}")]
@@ -55,20 +52,18 @@ pub enum JournalError {
     Read(String),
 }
 
-/// Why a journal cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenJournalError {
     #[error("failed to open the journal in {}: {source}", dir.display())]
     Io { dir: PathBuf, source: io::Error },
     #[error(
         "the journal is damaged: {}: {reason}. Restore the data directory from a backup; or move {} \
-         away to start without the events it holds (tasks, handlers and identity stay)",
+         away to start without its events (tasks, handlers and identity are kept)",
         file.display(), dir.display()
     )]
     Damaged { dir: PathBuf, file: PathBuf, reason: String },
 }
 
-/// The open journal.
 #[derive(Debug)]
 pub struct Journal {
     dir: PathBuf,
@@ -81,9 +76,9 @@ pub struct Journal {
 
 #[derive(Debug)]
 struct Segments {
-    /// Those that nothing is written to any more, oldest first.
+    /// Segments that are no longer written to, oldest first.
     sealed: VecDeque<SegmentId>,
-    /// The one that is written to; none before the first record.
+    /// The active segment. `None` until the first append.
     current: Option<Segment>,
     /// The number of the next segment.
     next_segment: SegmentId,
@@ -92,8 +87,8 @@ struct Segments {
 }
 
 impl Journal {
-    /// Opens or creates the journal in `dir`; `replay` gets every record on disk in order, with its
-    /// kind. `segment_bytes` is normally [`SEGMENT_BYTES`].
+    /// Opens or creates the journal in `dir` and passes every record to `replay`, in order. `segment_bytes`
+    /// is normally [`SEGMENT_BYTES`].
     pub fn open(
         dir: &Path,
         segment_bytes: u64,
@@ -118,7 +113,7 @@ impl Journal {
         self.segments.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes records, all or none, and returns when they are on disk; the position of the last one.
+    /// Appends records atomically and durably. Returns the position of the last one.
     pub fn append<'a>(
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
@@ -163,8 +158,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Makes the file of the next segment before it is needed, so that no record waits for its space. A failure shows
-    /// when it is needed.
+    /// Preallocates the next segment, so that no append has to wait for that. Errors are ignored here and
+    /// surface when the segment is needed.
     pub fn prepare(&self) {
         let is_half_full =
             self.lock().current.as_ref().is_none_or(|current| current.end * 2 > current.size);
@@ -178,17 +173,17 @@ impl Journal {
         self.lock().last()
     }
 
-    /// Records that were refused since the start.
+    /// Records rejected as too large since start-up.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// Segments that nothing is written to any more, oldest first.
+    /// Segments that are no longer written to, oldest first.
     pub fn sealed(&self) -> Vec<SegmentId> {
         self.lock().sealed.iter().copied().collect()
     }
 
-    /// The records of the oldest segment that nothing is written to any more.
+    /// The records of the oldest sealed segment.
     pub fn oldest(&self) -> Result<Option<(SegmentId, Vec<Record>)>, JournalError> {
         let Some(id) = self.sealed().first().copied() else { return Ok(None) };
         let path = segment::path(&self.dir, id);
@@ -201,7 +196,7 @@ impl Journal {
         Ok(Some((id, records)))
     }
 
-    /// Gives every record that matters, in order, while others are written. What a rewrite moves meanwhile may come twice.
+    /// Reads all records in order while writes continue. A record that is rewritten meanwhile may appear twice.
     pub fn read_all(&self, take: &mut dyn FnMut(u8, &[u8])) -> Result<(), JournalError> {
         let failed = |e: &dyn std::fmt::Display| JournalError::Read(e.to_string());
         let mut last = SegmentId(0);
@@ -216,7 +211,7 @@ impl Journal {
         }
     }
 
-    /// The records of a segment that may be written to; none if it was dropped meanwhile.
+    /// Reads a segment that may be active. Returns no records if it has been deleted.
     fn records_of(&self, id: SegmentId) -> io::Result<Vec<Record>> {
         let mut tries = 0;
         loop {
@@ -230,15 +225,14 @@ impl Journal {
             tries += 1;
             match found {
                 Ok(_) => return Ok(records),
-                // Two commits came while it was read: of the first one a part is missing.
+                // Two commits during the read can make the first one look damaged.
                 Err(_) if tries < READS => {}
                 Err(damage) => return Err(io::Error::other(damage)),
             }
         }
     }
 
-    /// Deletes the sealed segments up to `id`; the newest segment on disk stays, as it knows the
-    /// position.
+    /// Deletes the sealed segments up to `id`. The newest segment on disk is kept, because it records the position.
     pub fn drop_through(&self, id: SegmentId) -> Result<(), JournalError> {
         let mut segments = self.lock();
         while let Some(first) = segments.droppable().filter(|first| *first <= id) {

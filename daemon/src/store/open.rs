@@ -1,4 +1,4 @@
-//! The store as the daemon sees it.
+//! The daemon's interface to the store.
 
 use std::fmt::Display;
 use std::fs::{File, OpenOptions};
@@ -17,55 +17,55 @@ use super::lock::lock;
 use super::private::{self, FILE_MODE};
 use super::table::{Change, Row, StoreError, Table, decode};
 
-/// Everything on disk of one member.
+/// All persistent state of one member.
 #[derive(Debug)]
 pub struct Store {
-    // In the order of closing: the lock goes last.
+    // Fields are dropped in order, so the lock is released last.
     journal: Journal,
     database: Database,
     identity: IdentityFiles,
     path: PathBuf,
-    /// Why the last write of definitions failed, if it did.
+    /// The error of the last database write, if it failed.
     trouble: Mutex<Option<String>>,
-    /// One backup is made at a time.
+    /// Allows one backup at a time.
     backup: Mutex<()>,
     _lock: File,
 }
 
-/// Why a member cannot start on its data directory. Each says what to do.
+/// An error that prevents a member from using its data directory. Each message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    #[error("failed to make the data directory {}: {source}", dir.display())]
+    #[error("failed to create the data directory {}: {source}", dir.display())]
     DataDir { dir: PathBuf, source: io::Error },
     #[error(
-        "the data directory {} is in use by another kapacitord{}; give each its own data_dir",
+        "the data directory {} is in use by another kapacitord{}; each needs a separate data_dir",
         dir.display(), pid.map_or(String::new(), |p| format!(" (process {p})"))
     )]
     InUse { dir: PathBuf, pid: Option<u32> },
     #[error(
         "failed to open the database {}: {reason}. Restore the data directory from a backup; or move \
-         the file away to start without tasks, templates and handlers (the identity stays)",
+         the file away to start without tasks, templates and handlers (the identity is kept)",
         path.display()
     )]
     Database { path: PathBuf, reason: String },
     #[error(
-        "failed to take the journal out of the backup into {}: {reason}. Put the backup there once more and start \
-         again", dir.display()
+        "failed to unpack the backup's journal into {}: {reason}. Restore the backup again and restart",
+        dir.display()
     )]
     Backup { dir: PathBuf, reason: String },
     #[error(transparent)]
     Journal(#[from] OpenJournalError),
     #[error(
         "the journal in {} ends with record {found}, but the member had written {expected}: its newest \
-         segment was lost or cut. Restore the data directory from a backup; or move the journal away \
-         to start without the events it holds", dir.display()
+         segment was lost or truncated. Restore the data directory from a backup; or move the journal away \
+         to start without its events", dir.display()
     )]
     JournalCut { dir: PathBuf, found: u64, expected: u64 },
 }
 
 impl Store {
-    /// Opens or makes the data directory (not its parents) and everything in it; `replay` gets every
-    /// record of the journal in order, with its kind.
+    /// Opens or creates the data directory (but not its parents), and passes every journal record to
+    /// `replay`, in order.
     pub fn open(
         data_dir: &Path,
         database: &Path,
@@ -87,12 +87,12 @@ impl Store {
         let expected = database.journal_position().map_err(broken)?;
         let had_journal = dir.is_dir();
         if !had_journal && expected > 0 {
-            // Before a new one begins to count: the next start compares with it.
+            // Reset it before a new journal is created, or the next start would report missing records.
             database.forget_journal().map_err(broken)?;
         }
         let journal = Journal::open(&dir, SEGMENT_BYTES, replay)?;
         let found = journal.position().0;
-        // A journal that was moved away as a whole starts anew, as the message says.
+        // Moving the whole journal away is allowed, as the error message suggests.
         if had_journal && found < expected {
             return Err(OpenError::JournalCut { dir, found, expected });
         }
@@ -118,12 +118,12 @@ impl Store {
         result
     }
 
-    /// Why definitions cannot be written, as far as the last write tells.
+    /// The error of the last database write, if it failed.
     pub fn trouble(&self) -> Option<String> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Puts a definition; durable when it returns.
+    /// Stores a definition durably.
     pub fn put<V: Serialize>(
         &self,
         table: Table<V>,
@@ -133,7 +133,7 @@ impl Store {
         self.write(&[Change::put(table, key, value)?])
     }
 
-    /// Deletes a definition; durable when it returns.
+    /// Deletes a definition durably.
     pub fn delete<V>(&self, table: Table<V>, key: &str) -> Result<(), StoreError> {
         self.write(&[Change::delete(table, key)])
     }
@@ -161,13 +161,13 @@ impl Store {
             .collect()
     }
 
-    /// Writes all definitions and what matters of the journal into one file, while the member runs. Put in place of the
-    /// database it brings both back.
+    /// Writes all definitions and the journal into one file while the member runs. Replacing the database
+    /// with this file restores both.
     pub fn back_up(&self) -> Result<File, StoreError> {
         let failed = |error: &dyn Display| StoreError::Write(error.to_string());
         let _one = self.backup.lock().unwrap_or_else(PoisonError::into_inner);
         let path = self.path.with_extension("backup");
-        // What a crash has left.
+        // A crash may have left the file behind.
         let _ = std::fs::remove_file(&path);
         let mut journal = Vec::new();
         let mut take = |kind: u8, record: &[u8]| journal.push((kind, record.to_vec()));
@@ -176,12 +176,12 @@ impl Store {
         private.map_err(|e| failed(&e))?;
         let copied = self.database.copy_to(&path, &journal);
         let opened = copied.and_then(|()| File::open(&path).map_err(|e| failed(&e)));
-        // Who reads it keeps it on the disk until the end.
+        // The open handle keeps the data until the reader is done.
         std::fs::remove_file(&path).map_err(|e| failed(&e))?;
         opened
     }
 
-    /// All rows of a table as they lie on disk, by key.
+    /// All raw rows of a table, ordered by key.
     pub fn rows(&self, table: &str) -> Result<Vec<Row>, StoreError> {
         self.database.rows(table)
     }
@@ -191,7 +191,7 @@ impl Store {
         self.database.tables()
     }
 
-    /// Stops cleanly: notes how far the journal goes.
+    /// Records the journal's position and closes the store.
     pub fn close(self) -> Result<(), StoreError> {
         let Self { journal, database, _lock: lock, .. } = self;
         let result = database.close(journal.position().0);
@@ -200,10 +200,10 @@ impl Store {
     }
 }
 
-/// Records of a backup that are written together. A segment has room for so many of the largest.
+/// Records per append when unpacking a backup. A segment can hold this many records of the maximum size.
 const TOGETHER: usize = 200;
 
-/// A backup has the journal in a table. At its first start that takes the place of whatever journal is there.
+/// A backup carries the journal in a table. At the first start, that replaces any existing journal.
 fn unpack_journal(database: &Database, dir: &Path) -> Result<(), OpenError> {
     let failed = |reason: String| OpenError::Backup { dir: dir.to_owned(), reason };
     let Some(records) = database.saved_journal().map_err(|e| failed(e.to_string()))? else {

@@ -1,5 +1,4 @@
-//! What a member keeps is for the user it runs as alone: passwords, tokens and keys are among it.
-//! Files and folders are made so.
+//! File permissions. A member's data includes passwords, tokens and keys, so only its own user may access it.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -9,7 +8,7 @@ use std::path::Path;
 /// Permissions of every file.
 pub(crate) const FILE_MODE: u32 = 0o600;
 
-/// Makes a folder that nobody else can enter.
+/// Creates a directory that only the owner can access.
 pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(dir)
 }

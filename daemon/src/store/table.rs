@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// A table whose values are `V`, kept as JSON under a text key. Fields may be added to `V` with a
-/// default; anything else is a new version of the schema.
+/// A table of `V` values, stored as JSON under text keys. Adding a field with a default to `V` is compatible.
+/// Any other change needs a new schema version.
 #[derive(Debug)]
 pub struct Table<V> {
     pub name: &'static str,
@@ -27,10 +27,9 @@ impl<V> Table<V> {
     }
 }
 
-/// A row as it lies on disk: key and value.
+/// A raw key and value.
 pub type Row = (Vec<u8>, Vec<u8>);
 
-/// One change of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     Put { table: &'static str, key: Vec<u8>, value: Vec<u8> },
@@ -66,7 +65,7 @@ pub(super) fn decode<V: DeserializeOwned>(
     })
 }
 
-/// Why the database did not do what was asked; nothing of the call was done.
+/// A failed database call. The call had no effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     #[error("failed to write the database: {0}")]

@@ -44,7 +44,7 @@ fn definitions_survive_a_restart_and_a_crash() {
     assert_eq!(store.get(TASKS, "c"), Ok(None));
     assert_eq!(store.tables(), Ok(vec!["tasks".to_owned()]));
     assert_eq!(store.list(Table::<Task>::new("none")), Ok(vec![]));
-    // Not closed: as after a crash the next start checks the file.
+    // Not closed, so the next start checks the file as it would after a crash.
     drop(store);
     assert_eq!(open(&dir).expect("checked").list(TASKS).expect("read").len(), 2);
 }
@@ -105,7 +105,7 @@ fn a_truncated_or_corrupt_database_is_an_error_that_says_how_to_restore() {
         let mut bytes = whole.clone();
         let end = (at + 64).min(bytes.len());
         bytes[at..end].fill(0xa5);
-        // Bytes that no page uses may be anything.
+        // Corruption in unused pages is harmless.
         check(&bytes, &format!("overwritten at {at}"), true);
     }
     let mut bolt = vec![0; 4096];
@@ -145,7 +145,7 @@ fn a_journal_that_lost_its_newest_segment_is_seen_after_a_clean_stop() {
         store.journal().append([(1, text.as_bytes())]).expect("written");
         store.close().expect("closed");
     }
-    // The segment before it is whole: nothing else shows that there was more.
+    // The previous segment is intact, so only the saved position reveals the loss.
     std::fs::remove_file(dir.join("journal/0000000000000002.segment")).expect("removed");
     let text = open(&dir).expect_err("cut").to_string();
     assert!(text.contains("ends with record 1, but the member had written 2"), "{text}");
@@ -171,7 +171,7 @@ fn identity_files_are_adopted_written_and_checked() {
     assert_eq!(files.cluster().expect("there"), Some(cluster));
     std::fs::write(dir.join("cluster.id"), "not an id\n").expect("written");
     let text = files.cluster().expect_err("no UUID").to_string();
-    assert!(text.contains("cluster.id holds \"not an id\\n\", which is no UUID"), "{text}");
+    assert!(text.contains("invalid UUID \"not an id\\n\" in"), "{text}");
     std::fs::write(dir.join("server.id"), format!("{member}\n")).expect("written");
     assert_eq!(files.member().expect("there"), Some(member));
 }
@@ -216,7 +216,7 @@ fn a_backup_of_a_running_member_brings_definitions_and_journal_back() {
     store.put(TASKS, "b", &task("later")).expect("stored");
     store.close().expect("closed");
 
-    // On a new disk, and in place of what there is.
+    // Restore onto a new disk, and over existing data.
     let (_keep, fresh) = data_dir();
     std::fs::create_dir(&fresh).expect("made");
     for dir in [&fresh, &dir] {

@@ -1,5 +1,4 @@
-//! Subscriptions over UDP: a packet does not say which database it is from, so each source has a port of
-//! its own.
+//! Subscriptions over UDP. A packet does not name its database, so each source has a separate port.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -31,8 +30,8 @@ impl Sockets {
         }
     }
 
-    /// Listens where subscriptions of ours send to already: those of the process before this one. A port
-    /// that cannot be had is no trouble: that subscription is made anew.
+    /// Listens on the ports of existing subscriptions, which a previous process created. If a port is
+    /// unavailable, that subscription is recreated later.
     pub(super) fn follow(&mut self, ours: &[&Subscription]) {
         for subscription in ours {
             if let Some(port) = subscription.port()
@@ -44,13 +43,13 @@ impl Sockets {
         }
     }
 
-    /// Whether what it sends arrives here.
+    /// True if the subscription's port is open here.
     pub(super) fn takes(&self, subscription: &Subscription) -> bool {
         let listener = self.open.get(&subscription.source);
         listener.is_some_and(|listener| subscription.port() == Some(listener.port()))
     }
 
-    /// The port for a source, any free one if there is none yet.
+    /// Returns the port of a source, opening a free one if necessary.
     pub(super) fn port(&mut self, source: &Source) -> io::Result<u16> {
         match self.open.get(source) {
             Some(listener) => Ok(listener.port()),
@@ -58,7 +57,7 @@ impl Sockets {
         }
     }
 
-    /// Closes those of other sources.
+    /// Closes the sockets of all other sources.
     pub(super) fn retain(&mut self, sources: &BTreeSet<&Source>) {
         self.open.retain(|source, _| sources.contains(source));
     }

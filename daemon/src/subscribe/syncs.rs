@@ -1,5 +1,4 @@
-//! Which InfluxDBs are followed: a task for each that is enabled, begun and ended as the configuration
-//! changes.
+//! Runs a sync task for each enabled InfluxDB, and starts and stops them as the configuration changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,11 +13,10 @@ use crate::config::InfluxDb;
 use crate::influxdb::{Clients, InfluxDbs};
 use crate::udp::Packets;
 
-/// Time to drop the subscriptions in an InfluxDB that is removed from the configuration. Too short and a slow
-/// InfluxDB goes on sending; too long and a change of the configuration waits for one that hangs.
+/// How long a configuration change waits for the subscriptions of a removed InfluxDB to be dropped.
 const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// All tasks, and what new ones begin with.
+/// All sync tasks, and the parts needed to start more.
 pub(crate) struct SubscriptionSyncs {
     all: Arc<Subscriptions>,
     influxdbs: Arc<InfluxDbs>,
@@ -31,9 +29,9 @@ pub(crate) struct SubscriptionSyncs {
 #[derive(Default)]
 struct Tasks {
     running: BTreeMap<String, Running>,
-    /// Those that drop their subscriptions for longer than anybody waited.
+    /// Tasks that are still dropping subscriptions after the timeout.
     leaving: BTreeMap<String, JoinHandle<()>>,
-    /// None begins any more.
+    /// No new tasks may start.
     stopped: bool,
 }
 
@@ -43,19 +41,19 @@ struct Running {
     task: JoinHandle<()>,
 }
 
-/// Syncs that are ready to begin, and the names of those that end.
+/// The syncs to start, and the names of those to stop.
 pub(crate) struct Change {
     clients: Clients,
     begin: Vec<SubscriptionSync>,
     end: Vec<String>,
 }
 
-/// The first passes of syncs that have begun.
+/// The first passes of newly started syncs.
 pub(crate) struct FirstPasses(Vec<oneshot::Receiver<Result<(), String>>>);
 
 impl FirstPasses {
-    /// Waits for them, at most `limit`: whoever is answered then finds the subscriptions there. An InfluxDB
-    /// that is away is not waited for: its pass fails at once.
+    /// Waits up to `limit` for the passes, so that the subscriptions exist when a client gets its response.
+    /// An unreachable InfluxDB causes no delay, because its pass fails immediately.
     pub(crate) async fn done(self, limit: Duration) {
         let all = async {
             for answered in self.0 {
@@ -67,7 +65,6 @@ impl FirstPasses {
 }
 
 impl SubscriptionSyncs {
-    /// Follows nobody yet.
     pub(crate) fn new(
         all: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
@@ -78,7 +75,7 @@ impl SubscriptionSyncs {
         Self { all, influxdbs, here, tokens, packets, tasks: Mutex::default() }
     }
 
-    /// What following `configs` means; the error says what cannot work, and nothing has changed.
+    /// Validates `configs` and plans the change, without applying it.
     pub(crate) fn prepare(&self, configs: &[InfluxDb]) -> Result<Change, anyhow::Error> {
         let clients = Clients::open(configs, &self.here.guard)?;
         let running = &self.tasks().running;
@@ -98,7 +95,7 @@ impl SubscriptionSyncs {
         Ok(Change { clients, begin, end })
     }
 
-    /// Carries out a change.
+    /// Applies a change.
     pub(crate) async fn follow(&self, change: Change) -> FirstPasses {
         self.influxdbs.set(change.clients);
         for name in &change.end {
@@ -109,7 +106,7 @@ impl SubscriptionSyncs {
         let followed = followed.iter().map(String::as_str).collect();
         let revoke = || self.tokens.subscribers.forget_others(&followed);
         if let Err(error) = tokio::task::block_in_place(revoke) {
-            tracing::error!(service = "influxdb", %error, "failed to revoke tokens of subscriptions");
+            tracing::error!(service = "influxdb", %error, "failed to revoke subscription tokens");
         }
         FirstPasses(begun)
     }
@@ -130,7 +127,7 @@ impl SubscriptionSyncs {
         answered
     }
 
-    /// Ends one. Its subscriptions go, unless `next` takes them over.
+    /// Stops a sync and drops its subscriptions, unless `next` takes them over.
     async fn end(&self, name: &str, next: Option<&SubscriptionSync>) {
         let Some(mut old) = self.tasks().running.remove(name) else { return };
         let place = |config: &InfluxDb| (config.urls.clone(), config.subscription_mode);
@@ -162,7 +159,7 @@ impl SubscriptionSyncs {
         }
     }
 
-    /// Ends all; their subscriptions stay for the next start.
+    /// Stops all syncs. Their subscriptions remain for the next start.
     pub(crate) async fn stop(&self) {
         let tasks =
             std::mem::replace(&mut *self.tasks(), Tasks { stopped: true, ..Tasks::default() });

@@ -1,9 +1,9 @@
-//! Who asks for a pass while an InfluxDB hangs.
+//! Requests for a pass while an InfluxDB hangs.
 
 use super::*;
 
 #[tokio::test]
-async fn who_asks_for_a_pass_beyond_the_limit_waits_and_is_answered() {
+async fn requests_for_a_pass_beyond_the_limit_wait_and_are_answered() {
     let (ask, mut asked) = mpsc::channel(ASKS);
     let id = uuid::Uuid::from_u128(1);
     let names = Names {
@@ -19,7 +19,7 @@ async fn who_asks_for_a_pass_beyond_the_limit_waits_and_is_answered() {
         let all = all.clone();
         callers.spawn(async move { all.sync_now().await });
     }
-    // On one thread all of them have run when it is our turn again.
+    // The runtime has one thread, so all of them have run by the time this task resumes.
     tokio::task::yield_now().await;
     assert_eq!((asked.len(), callers.try_join_next().is_none()), (ASKS, true));
     for _ in 0..ASKS + 4 {

@@ -1,15 +1,15 @@
-//! Whether InfluxDB gets its points to this member: only InfluxDB knows of those that do not arrive.
+//! Detects subscriptions whose points do not reach this member. Only InfluxDB's statistics show that.
 
 use std::collections::BTreeMap;
 
 use influx::{Client, Series};
 
-/// What InfluxDB has sent to a subscription of this member since InfluxDB was started.
+/// InfluxDB's counters for one of this member's subscriptions, since InfluxDB started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Transfer {
     written: u64,
     failed: u64,
-    /// Since the last look before something changed, all failed.
+    /// There have been failures since the last successful write.
     fails: bool,
 }
 
@@ -18,8 +18,8 @@ struct Transfer {
 pub(super) struct Transfers(BTreeMap<String, Transfer>);
 
 impl Transfers {
-    /// Databases and retention policies of which no point has arrived lately, although there were some. An InfluxDB that
-    /// does not tell has none.
+    /// Returns the databases and retention policies whose recent writes all failed. The result is empty if
+    /// InfluxDB provides no statistics.
     pub(super) async fn failing(&mut self, client: &Client, subscription: &str) -> Vec<String> {
         let series = client.query("", "SHOW STATS FOR 'subscriber'").await.unwrap_or_default();
         self.compare(&series, subscription)
@@ -36,7 +36,7 @@ impl Transfers {
             let source = format!("{}.{}", tag(series, "database"), tag(series, "retention_policy"));
             let (written, failed) = (value("pointsWritten")?, value("writeFailures")?);
             let fails = match self.0.get(&source) {
-                // What failed before this member was started says nothing.
+                // Ignore failures from before this member started.
                 None => false,
                 Some(before) if written != before.written => false,
                 Some(before) => before.fails || failed > before.failed,
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subscription_fails_while_nothing_of_what_comes_arrives() {
+    fn a_subscription_is_failing_while_all_its_writes_fail() {
         let series = |name: &str, written: u64, failed: u64| {
             let tags = [("database", "lab"), ("retention_policy", "autogen"), ("name", name)];
             Series {

@@ -1,6 +1,6 @@
-//! Certificates of members. Each cluster key makes an authority, the same on every member, and each start issues
-//! itself a certificate: a member that has a key proves it, whatever its host is called, for as long as the key is
-//! in use. A ring of keys is a ring of authorities; the first signs.
+//! Member certificates. Every member derives the same certificate authority from each cluster key, and issues
+//! itself a certificate at start-up. The certificate proves possession of the key, regardless of host name,
+//! for as long as the key is in use. All keys are trusted, and the first one signs.
 
 use std::sync::Arc;
 
@@ -26,10 +26,10 @@ use super::Acceptor;
 /// The name in the certificate of every member.
 const NAME: &str = "member.kapacitor";
 
-/// Tells the key of an authority from everything else that is made of a cluster key.
+/// Separates the authority's key from other keys derived from a cluster key.
 const PURPOSE: &[u8] = b"kapacitor rpc authority";
 
-/// What precedes the 32 bytes in the DER form of an Ed25519 private key (RFC 8410).
+/// The DER prefix of a 32-byte Ed25519 private key (RFC 8410).
 const ED25519_DER_PREFIX: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
@@ -40,7 +40,7 @@ pub(crate) struct MemberTls {
     pub(crate) client: ClientConfig,
 }
 
-/// TLS for calls between members that have one of these keys: neither end talks to anybody else.
+/// Builds mutual TLS that accepts only peers with one of these keys.
 pub(crate) fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
     let mut roots = RootCertStore::empty();
     let mut issuers = Vec::new();
@@ -64,7 +64,7 @@ pub(crate) fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
         .with_protocol_versions(&[&TLS13])?
         .with_client_cert_verifier(of_members.clone())
         .with_single_cert(chain.clone(), private())?;
-    // A certificate is shown in every handshake: a resumed session has none.
+    // Disable resumption, so that every handshake presents a certificate.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
     let of_keys = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
@@ -81,7 +81,7 @@ pub(crate) fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
     Ok(MemberTls { acceptor, client })
 }
 
-/// The authority that a key makes: its certificate, and what signs.
+/// Derives the certificate and the issuer of a key's authority.
 fn authority(key: &Key) -> anyhow::Result<(CertificateDer<'static>, Issuer<'static, KeyPair>)> {
     let mac = ::ring::hmac::Key::new(::ring::hmac::HMAC_SHA256, key.expose());
     let seed = ::ring::hmac::sign(&mac, PURPOSE);
@@ -95,7 +95,7 @@ fn authority(key: &Key) -> anyhow::Result<(CertificateDer<'static>, Issuer<'stat
     Ok((certificate, Issuer::new(params, pair)))
 }
 
-/// Takes a member at any address: the key says who belongs here, not the name of a host.
+/// Accepts a member at any address, because the key proves membership, not the host name.
 #[derive(Debug)]
 struct AnyHost(Arc<WebPkiServerVerifier>);
 
@@ -151,14 +151,14 @@ mod tests {
         keyed(&keys).expect("certificates")
     }
 
-    /// The certificates that the callee has accepted, when the caller has accepted its, too.
+    /// The certificates that the server accepted, if the client also accepted the server's.
     async fn meet(caller: MemberTls, callee: &Acceptor) -> Option<Vec<CertificateDer<'static>>> {
         let (here, there) = tokio::io::duplex(1 << 16);
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         let connector = TlsConnector::from(Arc::new(caller.client));
         let (client, server) = tokio::join!(connector.connect(name, here), callee.accept(there));
         let (mut client, (mut server, shown)) = (client.ok()?, server.ok()?);
-        // What a session is resumed with would come after the handshake.
+        // A resumption ticket would arrive after the handshake.
         server.write_all(b"x").await.expect("sent");
         assert_eq!(client.read_u8().await.expect("received"), b'x');
         assert_eq!(server.get_ref().1.handshake_kind(), Some(HandshakeKind::Full));
@@ -170,11 +170,11 @@ mod tests {
         for (caller, callee, expected) in [
             (&[1][..], &[1][..], true),
             (&[1], &[2], false),
-            // A key is rolled: added, made first, dropped.
+            // Key rotation: add, promote, remove.
             (&[1], &[1, 2], true),
             (&[1, 2], &[2, 1], true),
             (&[2, 1], &[2], true),
-            // One that lacks the first key is refused by either end.
+            // Either side rejects a peer that lacks the first key.
             (&[1], &[2, 1], false),
             (&[2, 1], &[1], false),
         ] {

@@ -1,6 +1,6 @@
-//! The agent of one node of a running task: started with the task, started anew when it fails, ended with the task.
+//! The agent of one node. It starts and ends with its task, and is restarted if it fails.
 //!
-//! Data wait in a queue of its own while it is slow or away; a task whose queue is full gets no points.
+//! Data is queued while the agent is slow or down. A task whose queue is full is paused.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,18 +16,18 @@ use super::session;
 use super::state::SnapshotStore;
 use crate::config::Function;
 
-/// Points that may wait for one agent before its task gets no more.
+/// The task is paused while this many points are queued for an agent.
 const QUEUE: usize = 5_000;
-/// Messages of an agent that may wait for the task, and their bytes.
+/// Limits for an agent's output that is waiting for the task, in messages and in bytes.
 const SAID: usize = 1_000;
 pub(super) const MAX_SAID: usize = 256 << 20;
-/// Pause before a failed agent is started anew; doubled each time.
+/// Delay before restarting a failed agent. Doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAST_PAUSE: Duration = Duration::from_secs(30);
-/// An agent that ran for so long begins with the first pause again.
+/// The delay is reset after an agent has run for this long.
 const STEADY: Duration = Duration::from_mins(1);
 
-/// Tells the worker of the task that there is something to do.
+/// Wakes the task's worker.
 pub(crate) type Wake = Arc<dyn Fn() + Send + Sync>;
 
 /// A handle on an agent; it is killed when the handle is dropped.
@@ -39,18 +39,18 @@ pub(crate) struct Agent {
     output: mpsc::Receiver<(FromAgent, OwnedSemaphorePermit)>,
 }
 
-/// What the task and others may know of its agent at any time.
+/// The shared state of an agent.
 pub(crate) struct Status {
     queued: AtomicUsize,
-    /// The task was told that the agent said something, and has not looked yet.
+    /// The worker has been woken for new output but has not read it yet.
     is_told: AtomicBool,
-    /// The task ends.
+    /// Signalled when the task ends.
     ending: Notify,
     trouble: Mutex<Option<String>>,
     wake: Wake,
 }
 
-/// What an agent works with from one start to the next.
+/// The state that outlives restarts of an agent.
 pub(super) struct Work {
     pub(super) function: Function,
     pub(super) purpose: Purpose,
@@ -64,7 +64,6 @@ pub(super) struct Work {
 }
 
 impl Agent {
-    /// Starts the agent that `spec` wants for a task.
     pub(super) fn start(
         function: Function,
         task: Str,
@@ -72,7 +71,7 @@ impl Agent {
         state: SnapshotStore,
         wake: Wake,
     ) -> Self {
-        // Bounded by the task, which stops when it is full.
+        // Bounded, because the task pauses when the queue is full.
         let (input, told) = mpsc::unbounded_channel();
         let (output, said) = mpsc::channel(SAID);
         let status = Arc::new(Status {
@@ -103,7 +102,7 @@ impl Agent {
         Self { node, status, input, output: said }
     }
 
-    /// Gives it something, in order.
+    /// Queues a message for the agent.
     pub(crate) fn give(&self, message: ToAgent) {
         match &message {
             ToAgent::Data(data) => {
@@ -111,16 +110,16 @@ impl Agent {
             }
             ToAgent::End => self.status.ending.notify_one(),
         }
-        // It hears until the handle is dropped.
+        // The receiver lives until the handle is dropped.
         let _ = self.input.send(message);
     }
 
-    /// False while so much waits for it that the task must get no more.
+    /// False while the queue is so full that the task must pause.
     pub(crate) fn has_room(&self) -> bool {
         self.status.queued.load(Ordering::Relaxed) < QUEUE
     }
 
-    /// What it has said since.
+    /// Takes the agent's pending output.
     pub(crate) fn take(&mut self) -> Vec<FromAgent> {
         self.status.is_told.store(false, Ordering::SeqCst);
         let mut said = Vec::new();
@@ -137,17 +136,17 @@ impl Agent {
 }
 
 impl Status {
-    /// Why the agent does not work, while it does not.
+    /// The error, while the agent is failing.
     pub(crate) fn trouble(&self) -> Option<String> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Notes that the agent answers.
+    /// Clears the error, because the agent has responded.
     pub(super) fn is_well(&self) {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 
-    /// Notes that data have left the queue.
+    /// Records that data has left the queue.
     pub(super) fn sent(&self, data: &Data) {
         let points = points(data);
         let before = self.queued.fetch_sub(points, Ordering::Relaxed);
@@ -164,11 +163,11 @@ impl Status {
 }
 
 impl Work {
-    /// Says something of so many bytes to the task; waits while the task has too much to do.
+    /// Passes a message of size `bytes` to the task. Waits while the task is behind.
     pub(super) async fn tell(&self, message: FromAgent, bytes: usize) {
         let room = self.room.clone().acquire_many_owned(bytes as u32).await;
         let room = room.expect("it is never closed");
-        // Whoever does not listen any more drops all of this.
+        // If the receiver is gone, this future is about to be dropped.
         let _ = self.output.send((message, room)).await;
         self.status.tell();
     }
@@ -183,7 +182,7 @@ impl Work {
             }
             let trouble = format!("{}: {why}", self.purpose.node);
             *self.status.trouble.lock().unwrap_or_else(PoisonError::into_inner) = Some(trouble);
-            self.tell(FromAgent::Failed(format!("{why}; started anew in {pause:?}")), 0).await;
+            self.tell(FromAgent::Failed(format!("{why}; restarting in {pause:?}")), 0).await;
             tokio::select! {
                 biased;
                 () = self.status.ending.notified() => break,

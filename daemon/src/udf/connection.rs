@@ -1,4 +1,4 @@
-//! The way to an agent: a program that is started here, or a Unix socket; and its messages, each after its length.
+//! The connection to an agent, which is a child process or a Unix socket. Messages are length-prefixed.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -15,14 +15,14 @@ use tokio::process::{Child, Command};
 use super::message::{Answer, Ask, Request, Response};
 use crate::config::{Agent, Function};
 
-/// Bytes of one message of an agent.
+/// Maximum size of a message from an agent.
 const MAX_MESSAGE: u64 = 32 << 20;
-/// Bytes of a line on its standard error that are logged as one.
+/// Longer lines on an agent's standard error are split.
 const MAX_LINE: u64 = 4096;
-/// Once it has closed its output, its end is awaited for so long.
+/// How long to wait for a program to exit after it has closed its output.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// For whom an agent works, for the log.
+/// Identifies an agent in the log.
 #[derive(Clone, Debug)]
 pub(super) struct Purpose {
     pub(super) function: Str,
@@ -30,7 +30,7 @@ pub(super) struct Purpose {
     pub(super) node: Str,
 }
 
-/// An open way to an agent. A program is killed when it is dropped.
+/// An open connection. Dropping it kills the program.
 pub(super) struct Connection {
     pub(super) reader: Reader,
     pub(super) writer: Writer,
@@ -40,10 +40,10 @@ pub(super) struct Connection {
 /// The program, if it was started here.
 pub(super) struct Program(Option<Child>);
 
-/// What the agent says.
+/// Reads messages from the agent.
 pub(super) struct Reader(BufReader<Box<dyn AsyncRead + Send + Sync + Unpin>>);
 
-/// What the agent is told.
+/// Writes messages to the agent.
 pub(super) struct Writer(BufWriter<Box<dyn AsyncWrite + Send + Sync + Unpin>>);
 
 /// Starts the program, or connects to the socket.
@@ -64,7 +64,7 @@ pub(super) async fn open(function: &Function, purpose: &Purpose) -> Result<Conne
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // An interrupt from the keyboard is for the member, which ends its agents itself.
+        // Keep Ctrl-C from reaching the agent: the member stops it in an orderly way.
         .process_group(0)
         .kill_on_drop(true)
         .spawn()
@@ -87,7 +87,7 @@ impl Connection {
         Self { reader, writer, program: Program(program) }
     }
 
-    /// Asks one thing and waits for the answer.
+    /// Sends one request and waits for the response.
     pub(super) async fn ask(&mut self, ask: Ask, limit: Duration) -> Result<Answer, String> {
         let exchange = async {
             self.writer.write(ask).await?;
@@ -104,7 +104,7 @@ impl Connection {
 }
 
 impl Program {
-    /// Why there is nothing more to read.
+    /// Describes why the agent's output ended.
     pub(super) async fn how_it_ended(&mut self) -> String {
         let Some(program) = &mut self.0 else {
             return "the agent closed the connection unexpectedly".to_owned();
@@ -117,7 +117,7 @@ impl Program {
 }
 
 impl Reader {
-    /// The next message and its bytes; `None` when the agent has ended.
+    /// Returns the next message and its size, or `None` if the agent has ended.
     pub(super) async fn read(&mut self) -> Result<Option<(Answer, usize)>, String> {
         let text = |e: std::io::Error| format!("failed to read from the agent: {e}");
         if self.0.fill_buf().await.map_err(text)?.is_empty() {
@@ -129,7 +129,7 @@ impl Reader {
             length |= u64::from(byte & 127) << shift;
             if length > MAX_MESSAGE {
                 return Err(format!(
-                    "the agent announces a message of more than {MAX_MESSAGE} bytes; is something else written to its \
+                    "the agent announced a message of more than {MAX_MESSAGE} bytes; is it printing other text to its \
                      standard output?"
                 ));
             }
@@ -140,7 +140,7 @@ impl Reader {
         let mut message = vec![0; length as usize];
         self.0.read_exact(&mut message).await.map_err(text)?;
         let response = Response::decode(&message[..]);
-        match response.map_err(|e| format!("the agent said what is no message: {e}"))?.message {
+        match response.map_err(|e| format!("the agent sent an invalid message: {e}"))?.message {
             Some(answer) => Ok(Some((answer, message.len()))),
             None => Err("the agent sent an empty message".to_owned()),
         }
@@ -148,7 +148,7 @@ impl Reader {
 }
 
 impl Writer {
-    /// Writes a message; it may stay here until [`Self::flush`].
+    /// Buffers a message until [`Self::flush`].
     pub(super) async fn write(&mut self, ask: Ask) -> Result<(), String> {
         let message = Request { message: Some(ask) }.encode_length_delimited_to_vec();
         self.0.write_all(&message).await.map_err(write_failed)
@@ -158,7 +158,7 @@ impl Writer {
         self.0.flush().await.map_err(write_failed)
     }
 
-    /// Tells the agent that nothing follows.
+    /// Signals the end of input to the agent.
     pub(super) async fn close(mut self) -> Result<(), String> {
         self.0.shutdown().await.map_err(write_failed)
     }

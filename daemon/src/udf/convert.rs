@@ -1,5 +1,4 @@
-//! From the data and options of tasks to the messages of agents, and back. The group of what comes back is made
-//! anew from its tags.
+//! Converts task data and options to and from agent messages. The group of returned data is recomputed from its tags.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,15 +10,15 @@ use super::message::{
     Answer, Ask, Begin, EdgeType, End, Info, OptionValue, Point, SetOption, Value as Set, ValueType,
 };
 
-/// Points of one batch that an agent may give.
+/// Maximum number of points in a batch from an agent.
 const MAX_BATCH: usize = 1_000_000;
 
-/// What an agent says of its function; the error says what makes no sense.
+/// Converts and validates an agent's info.
 pub(super) fn function(info: Info) -> Result<Function, String> {
     let edge = |edge: i32| match EdgeType::try_from(edge) {
         Ok(EdgeType::Stream) => Ok(Edge::Stream),
         Ok(EdgeType::Batch) => Ok(Edge::Batch),
-        Err(_) => Err(format!("its info names an unknown type of edge, {edge}")),
+        Err(_) => Err(format!("its info has an unknown edge type: {edge}")),
     };
     let value = |kind: &i32| match ValueType::try_from(*kind) {
         Ok(ValueType::Bool) => Ok(OptionType::Bool),
@@ -27,7 +26,7 @@ pub(super) fn function(info: Info) -> Result<Function, String> {
         Ok(ValueType::Double) => Ok(OptionType::Double),
         Ok(ValueType::String) => Ok(OptionType::String),
         Ok(ValueType::Duration) => Ok(OptionType::Duration),
-        Err(_) => Err(format!("its info names an unknown type of value, {kind}")),
+        Err(_) => Err(format!("its info has an unknown value type: {kind}")),
     };
     let mut options = BTreeMap::new();
     for (name, option) in info.options {
@@ -37,7 +36,7 @@ pub(super) fn function(info: Info) -> Result<Function, String> {
     Ok(Function { wants: edge(info.wants)?, provides: edge(info.provides)?, options })
 }
 
-/// An option of a script.
+/// Converts an option that a script sets.
 pub(super) fn option((name, values): &engine::SetOption) -> SetOption {
     let value = |value: &engine::OptionValue| {
         let (kind, value) = match value {
@@ -113,14 +112,14 @@ fn texts(tags: &Tags) -> BTreeMap<String, String> {
     tags.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect()
 }
 
-/// Puts the messages of an agent together to points and batches.
+/// Assembles an agent's messages into points and batches.
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
     batch: Option<(Begin, Vec<BatchPoint>)>,
 }
 
 impl Gathering {
-    /// Takes a message with data; gives what is complete.
+    /// Consumes a data message. Returns a point or batch once it is complete.
     pub(super) fn take(&mut self, answer: Answer) -> Result<Option<Data>, String> {
         match (answer, &mut self.batch) {
             (Answer::Begin(begin), None) => {
@@ -159,7 +158,7 @@ impl Gathering {
                 Ok(Some(Data::Batch(Batch { name, group, tmax, points })))
             }
             (Answer::Begin(_), Some(_)) => Err("it began a batch within a batch".to_owned()),
-            _ => Err("it sent a message that has no place here".to_owned()),
+            _ => Err("it sent an unexpected message".to_owned()),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! One connection of a node to its agent, from `init` to the end: data both ways at the same time, keepalives and
-//! snapshots between them.
+//! One session between a node and its agent, from `init` to the end. Data flows in both directions
+//! concurrently, interleaved with keepalives and snapshots.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -18,38 +18,38 @@ use crate::clock;
 
 /// How long an agent may take to start: to load its libraries and its state.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(30);
-/// How long an agent may take to give back what it holds once nothing follows.
+/// How long an agent may take to flush its output after its input has ended.
 const END_LIMIT: Duration = Duration::from_secs(5);
-/// Time between snapshots when none was configured.
+/// The snapshot interval if none is configured.
 const NEVER: Duration = Duration::from_hours(24 * 365);
 
-/// When the agent last said something.
+/// The time of the agent's last message.
 struct Heard {
     at: Instant,
     keepalive: Option<Time>,
 }
 
-/// What reading, writing and watching share.
+/// State shared by the reader, the writer and the watchdog.
 struct Shared<'a> {
     work: &'a Work,
     heard: Mutex<Heard>,
-    /// The agent is not read: the task does not take what it said.
+    /// Reading is paused because the task is behind.
     is_waiting: AtomicBool,
-    /// Nothing is sent any more.
+    /// The agent's input has been closed.
     is_closed: AtomicBool,
-    /// Snapshots that were asked for and have not come.
+    /// Snapshots requested but not yet received.
     snapshots: AtomicUsize,
     snapshot_came: Notify,
 }
 
-/// Runs an agent until the task needs it no more, or until it fails: then the error says why.
+/// Runs an agent until the task ends or the agent fails.
 pub(super) async fn run(work: &Work) -> Result<(), String> {
     let mut connection = open(&work.function, &work.purpose).await?;
     start(work, &mut connection).await?;
     exchange(work, connection).await
 }
 
-/// `init`, and the state of the agent before.
+/// Sends `init` and restores the last snapshot.
 async fn start(work: &Work, connection: &mut Connection) -> Result<(), String> {
     let limit = work.function.timeout.max(START_LIMIT);
     let init = Init {
@@ -62,17 +62,17 @@ async fn start(work: &Work, connection: &mut Connection) -> Result<(), String> {
         Answer::Init(outcome) => {
             return Err(format!("failed to initialize processes {}", outcome.error));
         }
-        _ => return Err("the agent did not answer init".to_owned()),
+        _ => return Err("the agent did not respond to the init request".to_owned()),
     }
     let Some(snapshot) = work.state.load() else { return Ok(()) };
     let restored = connection.ask(Ask::Restore(Snapshot { snapshot }), limit).await;
     let failed = match restored {
         Ok(Answer::Restore(outcome)) if outcome.success => return Ok(()),
         Ok(Answer::Restore(outcome)) => outcome.error,
-        Ok(_) => "the agent did not answer restore".to_owned(),
+        Ok(_) => "the agent did not respond to the restore request".to_owned(),
         Err(why) => why,
     };
-    // It would fail each time.
+    // Otherwise every restart would fail on the same snapshot.
     work.state.forget();
     Err(format!("error restoring snapshot: {failed}; the next agent starts without it"))
 }
@@ -90,7 +90,7 @@ async fn exchange(work: &Work, connection: Connection) -> Result<(), String> {
     let write = async {
         match shared.write(writer).await {
             Ok(()) => sleep(END_LIMIT).await,
-            // Its end is read, or it is silent: both say more.
+            // Let the reader or the watchdog report the failure, as their errors are more useful.
             Err(_) => std::future::pending().await,
         }
     };
@@ -112,10 +112,10 @@ impl Shared<'_> {
         heard.keepalive = keepalive.or(heard.keepalive);
     }
 
-    /// Hands on what the agent says; returns when it has ended.
+    /// Forwards the agent's output until it ends.
     async fn read(&self, reader: &mut Reader) -> Result<(), String> {
         let mut gathering = Gathering::default();
-        // Of the data that are not complete yet.
+        // The size of the incomplete batch.
         let mut bytes = 0;
         while let Some((answer, length)) = reader.read().await? {
             self.hear(None);
@@ -147,7 +147,7 @@ impl Shared<'_> {
         Ok(())
     }
 
-    /// Sends what the task has, until that ends.
+    /// Sends the task's data until it ends.
     async fn write(&self, mut writer: Writer) -> Result<(), String> {
         let mut input = self.work.input.lock().await;
         let mut keepalives = interval(self.work.function.timeout / 2);
@@ -190,7 +190,7 @@ impl Shared<'_> {
         writer.write(Ask::Snapshot(Empty {})).await
     }
 
-    /// Returns when the agent has been silent for too long. It is not at fault while nobody reads it.
+    /// Returns once the agent has been silent for too long. Time in which reading is paused does not count.
     async fn watch(&self) -> String {
         let timeout = self.work.function.timeout;
         loop {
@@ -208,7 +208,7 @@ impl Shared<'_> {
                 let last = keepalive.map_or_else(|| "never".to_owned(), |time| time.to_string());
                 return format!(
                     "keepalive timedout, last keepalive received was: {last}; raise the `timeout` of \
-                     the function if it works for longer than {timeout:?} without a word"
+                     the function if it can be busy for more than {timeout:?} without responding"
                 );
             }
         }

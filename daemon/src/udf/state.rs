@@ -1,4 +1,4 @@
-//! What an agent wants to be given after a restart, kept in the database under task and node.
+//! Agent snapshots, stored in the database by task and node and restored after a restart.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(super) struct SnapshotStore {
     pub(super) interval: Duration,
     store: Arc<Store>,
     key: String,
-    /// The one in the database, once it is known.
+    /// Caches the stored snapshot.
     last: Mutex<Option<Vec<u8>>>,
 }
 
@@ -40,7 +40,7 @@ impl SnapshotStore {
         last.clone().filter(|snapshot| !snapshot.is_empty())
     }
 
-    /// Keeps a snapshot in place of the one before.
+    /// Replaces the stored snapshot.
     pub(super) fn save(&self, snapshot: Vec<u8>) {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.as_ref() == Some(&snapshot) {
@@ -53,18 +53,17 @@ impl SnapshotStore {
         match saved {
             Ok(()) => *last = Some(snapshot),
             Err(error) => {
-                tracing::error!(service = "udf", key = self.key, %error, "failed to keep a snapshot");
+                tracing::error!(service = "udf", key = self.key, %error, "failed to save a snapshot");
             }
         }
     }
 
-    /// Forgets it.
     pub(super) fn forget(&self) {
         self.save(Vec::new());
     }
 }
 
-/// Forgets the snapshots of a task.
+/// Deletes the snapshots of a task.
 pub(super) fn forget(store: &Store, task: &str) -> Result<(), StoreError> {
     let prefix = format!("{task}/");
     let keys = store.list(SNAPSHOTS)?.into_iter().map(|(key, _)| key);

@@ -1,4 +1,4 @@
-//! Agents that the tests play over a Unix socket.
+//! Tests with fake agents on a Unix socket.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,8 +13,8 @@ use tokio::net::{UnixListener, UnixStream};
 use super::message::{Info, Keepalive, Outcome, Request, Response, Snapshot};
 use super::*;
 
-/// Counts points and remembers the number; `ends` ends it, `errs` makes it report an error. Batches come back as
-/// they are.
+/// Counts points and snapshots the count. `ends` makes it exit, and `errs` makes it report an error. Batches
+/// are echoed.
 async fn count(stream: UnixStream) {
     let (reader, mut writer) = stream.into_split();
     let (mut reader, mut seen) = (BufReader::new(reader), 0);
@@ -138,7 +138,7 @@ async fn the_state_of_an_agent_outlives_its_task_and_its_own_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn batches_come_back_as_they_went_and_refused_options_are_told() {
+async fn batches_round_trip_and_rejected_options_are_reported() {
     let dir = tempfile::tempdir().expect("a directory");
     let functions = functions(dir.path());
     let mut relay = agent(&functions, Vec::new());

@@ -1,5 +1,5 @@
-//! The groups that the dead-man switches of a task know to be alive, kept for its next start: what falls
-//! silent while the task does not run is noticed, too.
+//! Saves the groups that a task's deadman nodes know to be alive, so that a group that goes silent while the
+//! task is stopped is still noticed.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -15,10 +15,10 @@ const ALIVE: Table<Row> = Table::new("alive");
 /// Groups by the node that watches them.
 pub(crate) type Alive = BTreeMap<Str, Vec<Group>>;
 
-/// What is kept of a task.
+/// The stored state of a task.
 #[derive(Debug, Deserialize, Serialize)]
 struct Row {
-    /// Of the definition that ran: nodes of another one may have other names.
+    /// The version of the definition. Node names may differ in other versions.
     version: u64,
     nodes: BTreeMap<String, Vec<Key>>,
 }
@@ -47,22 +47,22 @@ impl From<Key> for Group {
     }
 }
 
-/// The change that keeps the groups of a task.
+/// The change that saves a task's groups.
 pub(crate) fn keep(task: &str, version: u64, alive: &Alive) -> Result<Change, StoreError> {
     let keys = |groups: &Vec<Group>| groups.iter().map(Key::from).collect();
     let nodes = alive.iter().map(|(node, groups)| (node.to_string(), keys(groups))).collect();
     Change::put(ALIVE, task, &Row { version, nodes })
 }
 
-/// The change that forgets them.
+/// The change that deletes a task's groups.
 pub(crate) fn forget(task: &str) -> Change {
     Change::delete(ALIVE, task)
 }
 
-/// What was kept of a task, if it is still defined as it was then.
+/// Loads a task's groups, unless its definition has changed.
 pub(crate) fn read(store: &Store, task: &str, version: u64) -> Alive {
     let row = store.get(ALIVE, task).unwrap_or_else(|error| {
-        tracing::warn!(service = "task_store", task, %error, "silence since the last run goes unnoticed");
+        tracing::warn!(service = "task_store", task, %error, "failed to load the groups that deadman watches; it will miss any that have gone silent");
         None
     });
     let Some(row) = row.filter(|row| row.version == version) else { return Alive::new() };
@@ -70,7 +70,7 @@ pub(crate) fn read(store: &Store, task: &str, version: u64) -> Alive {
     row.nodes.into_iter().map(|(node, keys)| (node.into(), groups(keys))).collect()
 }
 
-/// Writes changes as they come, those that wait together.
+/// Writes changes in batches as they arrive.
 pub(crate) async fn write(mut changes: UnboundedReceiver<Change>, store: Weak<Store>) {
     const AT_ONCE: usize = 100;
     loop {
@@ -81,7 +81,7 @@ pub(crate) async fn write(mut changes: UnboundedReceiver<Change>, store: Weak<St
         let Some(store) = store.upgrade() else { return };
         let written = tokio::task::spawn_blocking(move || store.write(&some)).await;
         if let Ok(Err(error)) = written {
-            tracing::warn!(service = "task_store", %error, "failed to keep which groups are alive");
+            tracing::warn!(service = "task_store", %error, "failed to save the groups that deadman watches");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The queue in front of one task, bounded in bytes.
 //!
-//! Full queues make a writer wait once, at most a second for all of them; a task whose queue is still full
-//! then drops points until it has drained to half. What was dropped is counted and logged by the
-//! side that drops. Slow tasks never hold up the others.
+//! A writer waits at most one second in total for full queues. A task whose queue is still full then drops
+//! points until the queue is half empty. Dropped points are counted and logged. A slow task never blocks the
+//! others.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What writers and the worker share about one task's queue.
+/// The queue accounting that writers and the worker share.
 #[derive(Debug, Default)]
 pub(crate) struct Feed {
     waiting: AtomicUsize,
@@ -26,7 +26,7 @@ pub(crate) struct Feed {
 }
 
 impl Feed {
-    /// Takes room for `bytes`, if there is some.
+    /// Reserves `bytes` if they fit.
     pub(crate) fn admit_now(&self, bytes: usize) -> bool {
         let admits = !self.dropping.load(Ordering::Relaxed) && self.fits(bytes);
         if admits {
@@ -40,8 +40,7 @@ impl Feed {
         waiting == 0 || waiting + bytes <= QUEUE_BYTES
     }
 
-    /// Takes room for `bytes` with `points`, waiting until `until` at most; false when the points are to be
-    /// dropped.
+    /// Reserves `bytes`, waiting until `until` at the latest. Returns false if the points must be dropped.
     pub(crate) async fn admit(&self, bytes: usize, points: usize, until: Instant) -> bool {
         if self.dropping.load(Ordering::Relaxed) || !self.wait_for_room(bytes, until).await {
             let began = !self.dropping.swap(true, Ordering::Relaxed);
@@ -50,7 +49,7 @@ impl Feed {
                 tracing::warn!(
                     service = "tasks",
                     waiting = self.waiting.load(Ordering::Relaxed),
-                    "queue of the task is full, dropping points until it has drained to half"
+                    "queue of the task is full, dropping points until it is half empty"
                 );
             }
             return false;
@@ -72,7 +71,7 @@ impl Feed {
         tokio::time::timeout_at(until, room).await.is_ok()
     }
 
-    /// Gives back what was admitted, when the task has run through it.
+    /// Releases a reservation after the task has processed the points.
     pub(crate) fn release(&self, bytes: usize) {
         let before = self.waiting.fetch_sub(bytes, Ordering::Relaxed);
         if before - bytes <= QUEUE_BYTES / 2 {
@@ -86,7 +85,7 @@ impl Feed {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    /// Bytes that wait now.
+    /// Bytes currently queued.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }

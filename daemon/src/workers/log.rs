@@ -1,6 +1,6 @@
 //! Log lines of tasks.
 
-/// Writes a line of a task; `master` is `main`, or the replay that the task runs in.
+/// Logs a line for a task. `master` is `main`, or the replay that the task runs in.
 pub(crate) fn log_line(
     master: &str,
     task: &str,

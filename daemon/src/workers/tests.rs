@@ -1,4 +1,4 @@
-//! Tasks side by side on one worker: what one of them waits for is its own affair.
+//! Tasks on the same worker must not block each other.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ use super::*;
 use crate::member_handle::MemberHandle;
 use crate::tasks::script;
 
-/// A member that takes nothing, and servers that never answer.
+/// A member that accepts no events, and servers that never respond.
 struct Nobody {
     member: MemberHandle,
     raised: AtomicUsize,
@@ -83,7 +83,7 @@ fn points(n: i64) -> Arc<[Arc<Point>]> {
 }
 
 #[tokio::test]
-async fn a_task_whose_events_nobody_takes_keeps_its_points_and_others_go_on() {
+async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     let (member, _mailbox) = MemberHandle::mailbox();
     let around = Arc::new(Nobody { member, raised: AtomicUsize::new(0) });
     let worker = Worker::start(0, around.clone());
@@ -111,7 +111,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     let worker = Worker::start(0, Arc::new(Nobody { member, raised: AtomicUsize::new(0) }));
     let (key, feed, start) = running(1, "t", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
-    // The worker is kept busy until both the points and the look wait for it.
+    // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
     assert!(feed.admit(1000, 5000, tokio::time::Instant::now()).await);
@@ -131,7 +131,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let around = Arc::new(Nobody { member, raised: AtomicUsize::new(0) });
     let worker = Worker::start(0, around);
     let (key, feed, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
-    // Nobody serves this socket.
+    // Nothing listens on this socket.
     let dir = tempfile::tempdir().expect("a directory");
     let agent = crate::config::Agent::Socket(dir.path().join("none"));
     let function = crate::config::Function { timeout: Duration::from_secs(1), agent };

@@ -7,7 +7,7 @@ use model::{Point, Str, Value};
 /// Rough size of a usual point in memory, for limits.
 pub(crate) const POINT_BYTES: usize = 384;
 
-/// Points a task writes back, and where.
+/// Points from a `kapacitorLoopback` node, and their destination.
 pub(crate) struct Written {
     pub(crate) database: Str,
     pub(crate) retention_policy: Str,
@@ -22,7 +22,7 @@ impl Written {
         self.points.iter().map(|point| POINT_BYTES + texts(point)).sum()
     }
 
-    /// Adds to the last of `all` what is written to the same place.
+    /// Appends to `all`, merging with the last entry if the destination is the same.
     pub(super) fn add_to(mut self, all: &mut Vec<Self>) {
         match all.last_mut() {
             Some(last)

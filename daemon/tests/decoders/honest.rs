@@ -1,4 +1,4 @@
-//! What honest members write, chosen for being small on the wire and many: the dearest in memory.
+//! Valid inputs with many small items, which use the most memory per byte.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::decoders::{KEY, SPEAKER, gossip};
 
 const POSITION: Position = Position { time: Time(1_600_000_000_000_000_000), number: 0 };
 
-/// Honest inputs of the decoder of this name.
+/// Valid inputs for the named decoder.
 pub(crate) fn of(name: &str) -> Vec<Vec<u8>> {
     match name {
         "request" => requests().iter().map(request).collect(),
@@ -49,7 +49,7 @@ pub(crate) fn plain<T: serde::Serialize>(value: &T) -> Vec<u8> {
     postcard::to_allocvec(value).expect("plain data")
 }
 
-/// The `n`th of hashes that look random.
+/// The `n`th pseudo-random hash.
 fn hash(n: usize) -> u128 {
     (n as u128 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)
 }
@@ -62,7 +62,7 @@ fn names(count: usize) -> Vec<Str> {
     (0..count).map(|n| format!("h{n}").into()).collect()
 }
 
-/// What frames hold.
+/// The messages in frames.
 fn messages() -> Vec<Vec<Message>> {
     let progress = |n| Progress { queue: QueueId(hash(n)), position: POSITION, worker: None };
     let offer = |event: Event| Offer { event: event.into(), handler: "h".into() };

@@ -1,8 +1,8 @@
-//! Whatever bytes come from others: no decoder panics or uses more memory than the bytes justify.
+//! No input makes a decoder panic or use more memory than its size justifies.
 //!
-//! The decoders are those that `make fuzz` feeds, each with its limit. A test binary of its own, since
-//! the counting allocator replaces the one of the process. What is counted is the most that was live
-//! at once, the old and the new buffer of a growing list included.
+//! These are the decoders that `make fuzz` feeds, each with its limit. This is a separate test binary,
+//! because it replaces the global allocator. It measures peak memory, including both buffers of a growing
+//! list.
 
 #[path = "../../fuzz/targets/decoders.rs"]
 mod decoders;
@@ -17,11 +17,11 @@ use proptest::sample::Index;
 /// How a valid message is damaged.
 #[derive(Clone, Debug)]
 enum Damage {
-    /// Nothing of it is left.
+    /// The whole message is replaced.
     Noise(Vec<u8>),
-    /// A byte is another one.
+    /// One byte is changed.
     Flip(Index, u8),
-    /// From somewhere on it is a length, and as many or fewer equal bytes.
+    /// The tail is replaced by a length and at most that many identical bytes.
     Promise { at: Index, length: u64, kept: usize, filler: u8 },
     /// A part is repeated.
     Repeat { at: Index, length: usize, times: usize },
@@ -73,11 +73,11 @@ fn damaged(mut bytes: Vec<u8>, damage: &Damage) -> Vec<u8> {
     bytes
 }
 
-/// Honest inputs of each decoder, to be damaged.
+/// Valid inputs for each decoder, to be damaged.
 static HONEST: LazyLock<Vec<Vec<Vec<u8>>>> =
     LazyLock::new(|| DECODERS.iter().map(|decoder| honest::of(decoder.name)).collect());
 
-/// Decodes within the decoder's limit of memory, and says whether it could.
+/// Checks that decoding stays within the memory limit. Returns true if the input was decoded.
 fn check(decoder: &Decoder, bytes: &[u8]) -> bool {
     check_within(decoder, decoder.factor, bytes)
 }
@@ -110,7 +110,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
-    /// `docs/decisions/009` says why what is made up with care may cost more.
+    /// `docs/decisions/009` explains why crafted input may use more.
     #[test]
     fn random_bytes_cost_sixteen_times_their_number_at_most(
         bytes in prop::collection::vec(any::<u8>(), 0..20_000),
@@ -121,7 +121,7 @@ proptest! {
     }
 }
 
-/// What was read, written again. Calls, rosters and packets have such a test in their crates.
+/// Re-encodes decoded input. Calls, rosters and packets have this test in their own crates.
 fn written_again(name: &str, bytes: &[u8]) -> Option<Vec<u8>> {
     match name {
         "event" => alert::Event::from_wire(bytes).map(|read| honest::plain(&read)),
@@ -136,7 +136,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn whatever_is_read_is_written_so_that_it_reads_the_same(
+    fn decoded_input_round_trips(
         more in any::<Index>(), damage in damages(),
     ) {
         for name in ["event", "handler"] {
@@ -145,7 +145,7 @@ proptest! {
             let Some(written) = written_again(name, &bytes) else { continue };
             match written_again(name, &written) {
                 Some(again) => prop_assert_eq!(again, written, "{}", name),
-                // Memory is granted by length, and numbers may be written longer than they need be.
+                // The memory budget depends on the length, and numbers may have padded encodings.
                 None => prop_assert!(written.len() < bytes.len(), "{} is not read again", name),
             }
         }
@@ -153,7 +153,7 @@ proptest! {
 }
 
 #[test]
-fn what_honest_members_write_is_read_within_the_limit() {
+fn valid_messages_are_decoded_within_the_limit() {
     for decoder in DECODERS {
         for (at, bytes) in honest::of(decoder.name).into_iter().enumerate() {
             assert!(check(decoder, &bytes), "{}: the {at}th is read", decoder.name);
@@ -166,7 +166,7 @@ fn every_decoder_has_a_fuzz_target() {
     let manifest: toml::Table = include_str!("../../fuzz/Cargo.toml").parse().expect("TOML");
     let targets = manifest["bin"].as_array().expect("a list").iter();
     let targets = targets.map(|bin| bin["name"].as_str().expect("a name"));
-    // That of whole members decodes what another one does.
+    // The target for whole members reuses another target's decoder.
     let targets: Vec<_> = targets.filter(|name| *name != "member").collect();
     let names: Vec<_> = DECODERS.iter().map(|decoder| decoder.name).collect();
     assert_eq!(names, targets, "daemon/fuzz/targets/decoders.rs, daemon/fuzz/Cargo.toml");

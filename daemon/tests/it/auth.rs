@@ -14,7 +14,7 @@ const USERS: &str = "
 - {name: a, password: b, permissions: [write_points]}
 ";
 
-/// A member that does not run yet and asks for logins, with these users in its file.
+/// A member that requires authentication and has these users in its file. Not started yet.
 fn guarded(users: &str) -> Daemon {
     let mut daemon = Daemon::prepare();
     daemon.put("users.yaml", users);
@@ -52,7 +52,7 @@ async fn ask(daemon: &Daemon, by: &str, method: &str, path: &str, body: &Json) -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_asks_must_log_in_whatever_he_asks_for() {
+async fn every_request_needs_authentication() {
     let daemon = running(USERS).await;
     let none = "unable to parse authentication credentials";
     for (method, path, authorization, status, error) in [
@@ -214,7 +214,7 @@ async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_learn_whether_a_member_lives_and_is_ready() {
+async fn liveness_and_readiness_need_no_authentication() {
     let daemon = running(USERS).await;
     for method in ["GET", "HEAD"] {
         assert_eq!(daemon.ask(method, "/live", "").await.status, 204);
@@ -236,7 +236,7 @@ async fn admin_keys_open_everything_and_change_the_cluster_they_name() {
     let mut daemon = guarded(USERS);
     daemon.set("[cluster]", "admin-keys", &format!("[\"{public}\"]"));
     daemon.run().await;
-    // Whoever asks for the cluster's ID cannot name it yet.
+    // A client that asks for the cluster id cannot know it yet.
     let stranger = format!("Bearer {}", jwt(&key, &json!({"exp": LATER})));
     let shown = ask(&daemon, &stranger, "GET", "/cluster", &Json::Null).await.success().json();
     let path = "/cluster/members/00000000-0000-4000-8000-000000000001";

@@ -1,4 +1,4 @@
-//! Several members in this process: added, removed, one handler for all, one alert for all.
+//! Several members in this process: adding and removing members, shared handlers and deduplicated alerts.
 
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -7,12 +7,12 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::daemon::{ALERT, Daemon, alerts_in, holds_nothing, same, until};
 use crate::http::Answer;
 
-/// Members made one cluster by adding them to the first.
+/// Forms a cluster by adding members to the first one.
 async fn cluster(n: usize) -> Vec<Daemon> {
     cluster_with(n, &[]).await
 }
 
-/// The same with further settings of every member.
+/// The same, with extra settings for every member.
 pub(crate) async fn cluster_with(n: usize, settings: &[(&str, &str, &str)]) -> Vec<Daemon> {
     let mut members = Vec::new();
     for _ in 0..n {
@@ -36,7 +36,7 @@ pub(crate) async fn add(to: &Daemon, rpc_address: &str) -> Answer {
     change(to, "POST", "/cluster/members", &body).await
 }
 
-/// Has a member make a code; the request that adds it with that.
+/// Creates an invitation code on a member, and returns the request that adds it.
 pub(crate) async fn invite(joiner: &Daemon) -> String {
     change(joiner, "POST", "/cluster/invitation", "").await.success().text()
 }
@@ -96,7 +96,7 @@ async fn added_members_show_the_same_cluster() {
     assert_eq!(again.status, 204, "adding again is a success");
 }
 
-/// Answers requests with 200 until it is dropped; `first` is one that was taken before.
+/// Responds with 200 until dropped. `first` is a request that was accepted earlier.
 async fn answer_all(listener: TcpListener, first: TcpStream) {
     let mut taken = first;
     loop {
@@ -117,7 +117,7 @@ async fn points_that_come_while_a_lone_member_gets_its_first_peer_are_all_taken(
     let post = format!("|httpPost('{url}')\n    |alert()");
     members[0].define("cpu", &ALERT.replace("|alert()", &post)).await;
     members[0].write("cpu,host=before value=99 1").await;
-    // As one of a cluster the task starts anew, and not before this request is answered.
+    // Joining a cluster restarts the task, which waits for the response to this request.
     let (first, _) = listener.accept().await.expect("the request of the first point");
     assert_eq!(add(&members[0], &members[1].rpc().to_string()).await.status, 204);
     for n in 0..AMID {
@@ -132,7 +132,7 @@ async fn points_that_come_while_a_lone_member_gets_its_first_peer_are_all_taken(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_added_or_removed_is_told_clearly() {
+async fn failures_to_add_or_remove_a_member_are_explained() {
     let members = cluster(2).await;
     let (other, another) = (Daemon::start().await, Daemon::start().await);
     assert_eq!(add(&other, &another.rpc().to_string()).await.status, 204);
@@ -176,7 +176,7 @@ async fn a_handler_defined_on_one_member_is_on_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_all_members_raise_is_delivered_once_and_shown_by_all() {
+async fn an_alert_raised_by_all_members_is_delivered_once_and_shown_by_all() {
     let members = cluster(3).await;
     let file = members[0].path("alerts");
     members[0].define_log_handler("cpu", "h", &file).await;
@@ -200,7 +200,7 @@ async fn what_all_members_raise_is_delivered_once_and_shown_by_all() {
         })
         .await;
     }
-    // Who holds none of them any more will not send it when its turn comes.
+    // A member that no longer holds the event will not send it later.
     for member in &members {
         holds_nothing(member).await;
     }
@@ -316,7 +316,7 @@ async fn topics_show_their_owners_and_tasks_where_they_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_look_around_tells_what_is_reached_and_what_is_not() {
+async fn a_connectivity_check_reports_unreachable_addresses() {
     let mut members = cluster(2).await;
     let check = members[0].get("/cluster/check").await;
     let ports = check["ports"].as_array().expect("a list");
@@ -332,7 +332,7 @@ async fn a_look_around_tells_what_is_reached_and_what_is_not() {
         if ports.iter().all(dead) { Ok(()) } else { Err(check.to_string()) }
     })
     .await;
-    // Nobody dials for each request.
+    // Requests do not trigger new probes.
     let first = members[0].get("/cluster/check").await["ports"].clone();
     assert_eq!(members[0].get("/cluster/check").await["ports"], first);
 }

@@ -1,4 +1,4 @@
-//! A member of this process: its own directory, free ports, and short words for what tests ask it.
+//! An in-process member with a temporary directory, free ports, and shorthands for tests.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -16,13 +16,13 @@ use tempfile::TempDir;
 
 use crate::http::{Answer, request};
 
-/// Longest time a condition may take to hold, on a busy machine.
+/// How long to wait for a condition, allowing for a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// Pause between two looks.
+/// Polling interval.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// A script whose points can be looked at under `/tasks/ID/out`.
+/// A script whose points are served at `/tasks/ID/out`.
 pub(crate) const MIRROR: &str =
     "stream\n    |from()\n        .measurement('cpu')\n    |httpOut('out')\n";
 
@@ -43,7 +43,7 @@ stream
 /// The key of all members, so that they can be added without an invitation.
 pub(crate) const KEY: [u8; 32] = [7; 32];
 
-/// For a member that has none in its configuration and makes its own.
+/// For a member that has no configured key and generates one.
 pub(crate) const OWN_KEY: (&str, &str, &str) = ("[cluster]", "keys", "[]");
 
 /// A member that may run, stop, and run again with the same data.
@@ -83,7 +83,7 @@ impl Daemon {
             ("[rpc]", "bind-address", any.to_owned()),
             ("[cluster]", "bind-address", any.to_owned()),
             ("[cluster]", "keys", format!("[{:?}]", STANDARD.encode(KEY))),
-            // A member that stands still for longer costs copies; a busy machine does so for a second.
+            // Longer stalls cause duplicates, and a busy machine can stall a member for a second.
             ("[alert]", "delay-per-member", "\"5s\"".to_owned()),
             // Most tests have no login, and handlers that write anywhere.
             ("[alert]", "allow-exec", "true".to_owned()),
@@ -103,12 +103,11 @@ impl Daemon {
         section.insert(key.to_owned(), value.to_owned());
     }
 
-    /// Starts it.
     pub(crate) async fn run(&mut self) {
         self.try_run().await.unwrap_or_else(|e| panic!("{e:#}"));
     }
 
-    /// Starts it, or tells why not.
+    /// Starts the member, or returns the error.
     pub(crate) async fn try_run(&mut self) -> anyhow::Result<()> {
         let text = self.text();
         let file = self.path("kapacitor.conf");
@@ -140,13 +139,12 @@ impl Daemon {
         second
     }
 
-    /// Stops it in order.
+    /// Stops the member gracefully.
     pub(crate) async fn stop(&mut self) {
         let (handle, _) = self.running.take().expect("it runs");
         handle.stop().await;
     }
 
-    /// Stops it and starts it again.
     pub(crate) async fn restart(&mut self) {
         self.stop().await;
         self.run().await;
@@ -202,7 +200,7 @@ impl Daemon {
         request(self.http(), method, &format!("/kapacitor/v1{path}"), headers, body).await
     }
 
-    /// JSON below `/kapacitor/v1`, of an answer with 200.
+    /// Gets JSON from a path below `/kapacitor/v1`, expecting status 200.
     #[track_caller]
     pub(crate) fn get(&self, path: &str) -> impl Future<Output = Json> {
         let at = std::panic::Location::caller();
@@ -278,7 +276,7 @@ pub(crate) fn task(id: &str, script: &str) -> Json {
 /// The alerts in a file that a `log` handler writes: (id, level), in order.
 pub(crate) fn alerts_in(file: &Path) -> Vec<(String, String)> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
-    // The last line may be on its way.
+    // The last line may be incomplete.
     let written = text.rfind('\n').map_or("", |end| &text[..end]);
     written
         .lines()
@@ -297,7 +295,7 @@ pub(crate) async fn metric(member: &Daemon, series: &str) -> u64 {
     line.unwrap_or_else(|| panic!("no {series}")).parse().expect("a whole number")
 }
 
-/// Waits until a member has no event that is not done.
+/// Waits until a member has no pending events.
 pub(crate) async fn holds_nothing(member: &Daemon) {
     until("no event is pending", async || {
         same(&metric(member, "kapacitor_alert_pending").await, &0)
@@ -305,7 +303,7 @@ pub(crate) async fn holds_nothing(member: &Daemon) {
     .await;
 }
 
-/// Looks until something holds.
+/// Polls until a condition holds.
 pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Result<T, String>) -> T {
     let deadline = tokio::time::Instant::now() + LIMIT;
     loop {
@@ -319,7 +317,7 @@ pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Result<T
     }
 }
 
-/// `Ok` when both are equal, else what was seen.
+/// Returns `Ok` if both are equal, otherwise the actual value.
 pub(crate) fn same<T: PartialEq + std::fmt::Debug>(seen: &T, wanted: &T) -> Result<(), String> {
     if seen == wanted { Ok(()) } else { Err(format!("{seen:?}")) }
 }

@@ -1,4 +1,4 @@
-//! Writes that are for all members, as Telegraf's two outputs for InfluxDB make them.
+//! Cluster-wide writes, as sent by Telegraf's two InfluxDB outputs.
 
 use serde_json::json;
 
@@ -58,7 +58,7 @@ async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
         holds_nothing(member).await;
     }
     assert_eq!(alerts_in(&file), [("a".to_owned(), "CRITICAL".to_owned())]);
-    // Telegraf gives up lines that are wrong if it can read why.
+    // Telegraf drops invalid lines if it recognizes the error.
     for path in [V1, V2] {
         let answer = post(&members[0], path, "cpu value=1 1\nnonsense").await;
         assert_eq!(answer.status, 400);

@@ -1,5 +1,4 @@
-//! What stands between a member and all others: it passes on and writes down what comes for the member, and can
-//! fall silent.
+//! A proxy in front of a member. It forwards and records incoming traffic, and can be made unresponsive.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -10,23 +9,23 @@ use tokio::sync::watch;
 
 use crate::daemon::Daemon;
 
-/// Where the member really is: gossip, rpc, api.
+/// The member's real addresses: gossip, rpc, api.
 type Ports = Option<[SocketAddr; 3]>;
 
 /// Sections of the configuration that these ports are named in.
 const SECTIONS: [&str; 3] = ["[cluster]", "[rpc]", "[http]"];
 
-/// What came for the member.
+/// The recorded traffic.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Heard {
     /// Packets of gossip.
     pub(crate) packets: Vec<Vec<u8>>,
-    /// Connections to each of its ports, all that was said on them.
+    /// The bytes received on each connection, by port.
     pub(crate) streams: [Vec<Vec<u8>>; 3],
 }
 
-/// Stands before the three ports of a member. When it falls silent connections are still accepted, those
-/// that are open stay so, and nothing comes through any more; only gossip's packets do.
+/// Proxies a member's three ports. While silent, it still accepts connections and keeps them open, but
+/// forwards only gossip packets.
 pub(crate) struct Front {
     silent: watch::Sender<bool>,
     behind: watch::Sender<Ports>,
@@ -56,7 +55,7 @@ impl Front {
         Self { silent, behind, at, heard }
     }
 
-    /// Starts a member that the others find here.
+    /// Starts a member that advertises the proxy's addresses.
     pub(crate) async fn run(&self, member: &mut Daemon) {
         for (section, at) in SECTIONS.into_iter().zip(self.at) {
             member.set(section, "advertise-address", &format!("\"{at}\""));
@@ -75,7 +74,7 @@ impl Front {
         self.silent.send_replace(silent);
     }
 
-    /// All that came so far.
+    /// All traffic so far.
     pub(crate) fn heard(&self) -> Heard {
         self.heard.lock().expect("whole").clone()
     }

@@ -1,4 +1,4 @@
-//! `/history`: what became of alerts, whichever member is asked.
+//! `/history`: every member reports the outcome of alerts.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::daemon::{Daemon, same, until};
 
 const SCRIPT: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"v\" > 9).topic('hosts')";
 
-/// What became of an alert at each handler, as a member tells it, and the members that did not answer.
+/// An alert's outcome at each handler according to one member, and the members that did not respond.
 async fn history(of: &Daemon, alert: &str) -> (BTreeMap<String, String>, usize) {
     let answer =
         of.get(&format!("/history?since=1h&topic=ho*&tag=host={alert}&level=CRITICAL")).await;
@@ -26,7 +26,7 @@ fn states(of: &[(&str, &str)]) -> BTreeMap<String, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_member_tells_who_got_an_alert_and_why_others_did_not() {
+async fn each_member_reports_the_outcome_at_every_handler() {
     let mut members = cluster_with(2, &[("[cluster]", "share-definitions", "true")]).await;
     let path = members[0].path("alerts");
     // There is nothing at this address: 404.
@@ -59,7 +59,7 @@ async fn each_member_tells_who_got_an_alert_and_why_others_did_not() {
         })
         .await;
     }
-    // One goes. The other one knows at least that the alert is done.
+    // One member stops. The other still knows that the alert is done.
     members[1].stop().await;
     until("one member does not answer", async || {
         let (states, unanswered) = history(&members[0], "b").await;

@@ -1,4 +1,4 @@
-//! One request over one connection, nothing hidden: tests see status, headers and body as they come.
+//! A minimal HTTP client with one request per connection, so that tests see the raw status, headers and body.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,10 +13,10 @@ use serde_json::Value as Json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// Longest time an answer may take.
+/// Time limit for a response.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// An answer as it came.
+/// A raw response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -44,7 +44,7 @@ impl Answer {
         json["error"].as_str().expect("a text").to_owned()
     }
 
-    /// The answer, if it is a success.
+    /// Returns the response, which must be a success.
     #[track_caller]
     pub(crate) fn success(self) -> Self {
         assert!((200..300).contains(&self.status), "{} {}", self.status, self.text());
@@ -52,7 +52,7 @@ impl Answer {
     }
 }
 
-/// Sends one request and reads its answer.
+/// Sends one request and reads the response.
 pub(crate) async fn request(
     to: SocketAddr,
     method: &str,
@@ -83,7 +83,7 @@ pub(crate) async fn raw(to: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     tokio::time::timeout(LIMIT, exchange).await.expect("an answer in time")
 }
 
-/// Makes calls as a member with this key does; without one, as a stranger. Trusts whoever answers.
+/// Makes calls like a member with this key, or like an outsider if there is none. Trusts any server.
 pub(crate) fn rpc_client(key: Option<[u8; 32]>) -> reqwest::Client {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider.clone())
@@ -100,7 +100,7 @@ pub(crate) fn rpc_client(key: Option<[u8; 32]>) -> reqwest::Client {
     client.tls_backend_preconfigured(config).build().expect("a client")
 }
 
-/// What proves a key, as RPC.md describes it.
+/// The certificate that proves a key, as described in RPC.md.
 fn certificate(key: [u8; 32]) -> (CertificateDer<'static>, PrivateKeyDer<'static>) {
     let mac = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &key);
     let seed = ring::hmac::sign(&mac, b"kapacitor rpc authority");
@@ -117,7 +117,7 @@ fn certificate(key: [u8; 32]) -> (CertificateDer<'static>, PrivateKeyDer<'static
     (certificate.der().clone(), PrivateKeyDer::Pkcs8(pair.serialize_der().into()))
 }
 
-/// Makes a call; `None` when the member does not even talk to this client.
+/// Makes a call. Returns `None` if the member rejects the connection.
 pub(crate) async fn call(
     client: &reqwest::Client,
     to: SocketAddr,
@@ -130,7 +130,7 @@ pub(crate) async fn call(
     Some(rpc::decode_answer(request.call(), &body).expect("an answer"))
 }
 
-/// Reads an answer.
+/// Parses a response.
 pub(crate) fn parse(bytes: &[u8], method: &str) -> Answer {
     let end = bytes.windows(4).position(|w| w == b"\r\n\r\n");
     let end = end.unwrap_or_else(|| panic!("no HTTP: {:?}", String::from_utf8_lossy(bytes)));

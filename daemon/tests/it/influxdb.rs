@@ -1,4 +1,4 @@
-//! What tasks write to an InfluxDB and ask it for. The real one is asked in `e2e`; this one remembers.
+//! Writes and queries of tasks, against a fake InfluxDB that records them. `e2e` uses a real one.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,16 +11,16 @@ use serde_json::{Value as Json, json};
 use crate::cluster::cluster_with;
 use crate::daemon::{Daemon, alerts_in, same, task, until};
 
-/// An InfluxDB that takes everything, and has one measurement.
+/// An InfluxDB that accepts everything and has one measurement.
 #[derive(Clone, Default)]
 pub(crate) struct Influx {
     lines: Arc<Mutex<Vec<String>>>,
-    /// All but SHOW, as form data.
+    /// All requests except SHOW, as form data.
     pub(crate) statements: Arc<Mutex<Vec<String>>>,
 }
 
 impl Influx {
-    /// Starts it; its URL.
+    /// Starts the server and returns its URL.
     pub(crate) async fn start(&self) -> String {
         let write = async |State(all): State<Influx>, body: String| {
             all.lines.lock().expect("no panic").extend(body.lines().map(str::to_owned));
@@ -184,7 +184,7 @@ async fn a_task_that_can_get_no_points_or_send_no_alerts_gets_a_note() {
             "|alert().crit(lambda: TRUE).email('ann@example.com')",
             "smtp alerts cannot be sent: service is not enabled: set up [smtp] in kapacitor.conf",
         ),
-        // What tasks write back needs no InfluxDB.
+        // Loopback points need no InfluxDB.
         (["telegraf", "autogen"], "|kapacitorLoopback().database('own').retentionPolicy('x')", ""),
         (["own", "x"], "|log()", ""),
     ]
@@ -193,7 +193,7 @@ async fn a_task_that_can_get_no_points_or_send_no_alerts_gets_a_note() {
     {
         assert_eq!(define(&format!("t{n}"), dbrp, more).await, note, "{dbrp:?} {more}");
     }
-    // Nor does what others write here.
+    // Neither do direct writes.
     let written = member.ask("POST", "/write?db=telegraf&rp=week", "cpu value=1").await;
     assert_eq!(written.status, 204);
     assert_eq!(define("direct", ["telegraf", "week"], "|log()").await, "");

@@ -1,5 +1,4 @@
-//! Who may take a member into a cluster: whoever has its key, or the code of its invitation. Others get nothing
-//! from it.
+//! Adding a member to a cluster requires its key or its invitation code. Other callers get nothing from it.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -18,7 +17,7 @@ use crate::influxdb::Influx;
 /// Events that wait on a member.
 const PENDING: &str = "kapacitor_alert_pending";
 
-/// Of a caller that is no member.
+/// The header of a caller that is not a member.
 fn header() -> Header {
     let (from, cluster) =
         (MemberId::from_uuid(uuid::Uuid::nil()), ClusterId::from_uuid(uuid::Uuid::nil()));
@@ -26,7 +25,7 @@ fn header() -> Header {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_joins_nobody_who_has_neither_its_key_nor_its_code() {
+async fn adding_a_member_needs_its_key_or_its_code() {
     let stranger = Daemon::with(&[OWN_KEY]).await;
     let mut loaded = Daemon::prepare();
     loaded.put("load/tasks/t.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
@@ -43,7 +42,7 @@ async fn a_member_joins_nobody_who_has_neither_its_key_nor_its_code() {
         ("it waits for another one", invited),
         ("it has keys in its configuration", Daemon::start().await),
     ] {
-        // In either direction: a stranger who adds a member, and one who answers at the address that was typed.
+        // Both directions: an outsider adds a member, or an outsider responds at the address being added.
         for (adder, joiner) in [(&stranger, &member), (&member, &stranger)] {
             let answer = add(adder, &joiner.rpc().to_string()).await;
             assert_eq!(answer.status, 400, "{what}: {}", answer.text());
@@ -69,7 +68,7 @@ async fn a_member_joins_nobody_who_has_neither_its_key_nor_its_code() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_code_opens_one_call_and_once() {
+async fn a_code_permits_a_single_call() {
     let members = [
         Daemon::with(&[OWN_KEY]).await,
         Daemon::with(&[OWN_KEY]).await,
@@ -110,14 +109,14 @@ async fn a_code_opens_one_call_and_once() {
         let answer = change(by, "POST", "/cluster/members", request).await;
         assert_eq!(answer.status, status, "{what}: {}", answer.text());
     }
-    // The first one was invited itself, and has a cluster now: it listens to that one.
+    // The first member had an invitation too, but now accepts only its own cluster.
     all_see(&[mine, joiner], 2).await;
     let answer = change(joiner, "POST", "/cluster/invitation", "").await;
     assert_eq!(answer.status, 409, "it is in a cluster: {}", answer.text());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_cluster_has_a_key_of_its_own_from_its_first_second() {
+async fn each_cluster_has_a_unique_key_from_the_start() {
     let key = |member: &Daemon| {
         let file = member.path("data/cluster.key");
         let mode = std::fs::metadata(&file).expect("made").permissions().mode();

@@ -1,5 +1,4 @@
-//! Members that accept and never answer, calls that are never finished, alerts of any size: none of them
-//! costs others more than its limit.
+//! Unresponsive members, unfinished calls and huge alerts must all stay within their limits.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -24,7 +23,7 @@ async fn write_hosts(members: &[Daemon], hosts: std::ops::Range<usize>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_accepts_on_every_port_and_never_answers_stalls_nobody() {
+async fn an_unresponsive_member_does_not_stall_the_others() {
     let front = Front::new().await;
     let mut silent = Daemon::prepare();
     front.run(&mut silent).await;
@@ -52,7 +51,7 @@ async fn a_member_that_accepts_on_every_port_and_never_answers_stalls_nobody() {
     arrived(100).await;
     let usual = began.elapsed();
 
-    // What it sent and has told nobody would be sent again.
+    // Alerts that it sent but has not reported would be sent again.
     for member in members.iter().chain([&silent]) {
         holds_nothing(member).await;
     }
@@ -62,7 +61,8 @@ async fn a_member_that_accepts_on_every_port_and_never_answers_stalls_nobody() {
     let written = began.elapsed();
     assert!(written < usual + Duration::from_secs(2), "usually {usual:?}, writes took {written:?}");
     arrived(200).await;
-    // `delay-per-member` is 5 s: where it is the first in line the next one waits for that, and for no answer.
+    // `delay-per-member` is 5 s. If the silent member is first in order, the next one waits that long, not
+    // for a response.
     let took = began.elapsed();
     assert!(took < usual * 2 + Duration::from_secs(9), "usually {usual:?}, now {took:?}");
     let id = silent.handle().member().to_string();
@@ -82,7 +82,7 @@ async fn a_member_that_accepts_on_every_port_and_never_answers_stalls_nobody() {
     assert_eq!(alerts_in(&alerts).len(), 200 * TOPICS, "each once");
 }
 
-/// The body of a call of which nothing comes.
+/// A request body that never arrives.
 struct Endless;
 
 impl hyper::body::Body for Endless {
@@ -98,7 +98,7 @@ impl hyper::body::Body for Endless {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_that_are_never_finished_give_their_places_back() {
+async fn unfinished_calls_release_their_permits() {
     let members = [Daemon::start().await, Daemon::start().await];
     let client = crate::http::rpc_client(Some(KEY));
     let url = format!("https://{}/rpc/v1/join", members[1].rpc());
@@ -144,6 +144,6 @@ async fn an_alert_of_any_size_is_delivered_and_stops_nothing() {
     until("both arrive", async || same(&alerts_in(&alerts).len(), &2)).await;
     let cut = "kapacitor_limits_reached_total{what=\"large-events\"}";
     assert_eq!(metric(&daemon, cut).await, 1);
-    // What is defined waits for the disk, and so for all that was written before.
+    // A definition waits for the disk, and therefore for all earlier writes.
     daemon.define_log_handler("cpu", "another", &alerts).await;
 }

@@ -63,7 +63,7 @@ async fn files_are_loaded_followed_and_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_that_never_was_is_no_mistake() {
+async fn a_directory_that_never_existed_is_not_an_error() {
     let mut daemon = prepared();
     daemon.run().await;
     assert_eq!(crate::daemon::metric(&daemon, "kapacitor_load_errors").await, 0);
@@ -109,7 +109,7 @@ async fn a_handler_edited_by_hand_is_replaced_only_when_its_file_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handler_file_that_is_as_it_once_was_holds_again() {
+async fn a_reverted_handler_file_applies_again() {
     let mut daemon = prepared();
     daemon.put("load/handlers/h.json", &handler(8));
     daemon.run().await;
@@ -125,13 +125,13 @@ async fn a_handler_file_that_is_as_it_once_was_holds_again() {
     daemon.put("load/handlers/h.json", &handler(8));
     daemon.handle().reload().await;
     assert_eq!(daemon.handlers("cpu").await, ["h"]);
-    // The volume is away for a moment.
+    // The volume is briefly unavailable.
     std::fs::rename(daemon.path("load"), daemon.path("elsewhere")).expect("renamed");
     daemon.handle().reload().await;
     assert_eq!(daemon.handlers("cpu").await, ["h"]);
 }
 
-/// Files that a member did not take, below its load directory, and why.
+/// The files in the load directory that a member rejected, with the reasons.
 async fn mistakes(daemon: &Daemon) -> Vec<(String, String)> {
     let cluster = daemon.get("/cluster").await;
     let text = |json: &serde_json::Value| json.as_str().unwrap_or("?").to_owned();
@@ -141,7 +141,7 @@ async fn mistakes(daemon: &Daemon) -> Vec<(String, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_with_a_mistake_is_named_and_all_others_are_taken() {
+async fn an_invalid_file_is_reported_and_all_others_are_loaded() {
     let secret = "https://hooks/hunter2";
     let mut daemon = prepared();
     let bad = [
@@ -172,7 +172,7 @@ async fn a_file_with_a_mistake_is_named_and_all_others_are_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_file_with_a_mistake_defined_before_goes_on() {
+async fn an_invalid_file_keeps_its_previous_definition() {
     let mut daemon = prepared();
     let made =
         "template-id: tpl\ndbrps: [telegraf.autogen]\nvars: {what: {type: string, value: cpu}}";
@@ -196,7 +196,7 @@ async fn what_a_file_with_a_mistake_defined_before_goes_on() {
     }
     daemon.restart().await;
     assert_eq!(daemon.get("/tasks/plain").await["executing"], true);
-    // As soon as all files are right again, those that are gone are forgotten.
+    // Once all files are valid again, the definitions of deleted files are removed.
     for file in ["templates/tpl.tick", "tasks/made.yaml", "handlers/h.json", "tasks/plain.tick"] {
         std::fs::remove_file(daemon.path("load").join(file)).expect("removed");
     }
@@ -221,7 +221,7 @@ async fn a_template_and_its_tasks_change_together() {
     by_hand["id"] = json!("by-hand");
     by_hand["status"] = json!("enabled");
     daemon.send("POST", "/tasks", &by_hand).await;
-    // One var more, the last one less: no order of steps would do.
+    // One var is added and another removed, so no order of separate updates would work.
     let changed = TEMPLATE.replace("what", "which");
     let new_vars = json!({"which": {"type": "string", "value": "mem"}});
     for (script, vars, name) in [(&*changed, &new_vars, "mem"), (TEMPLATE, &vars, "cpu")] {

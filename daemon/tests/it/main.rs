@@ -1,5 +1,5 @@
-//! Members inside this process, on free ports, over their own HTTP API: what the daemon adds to the
-//! machines. What needs a process of its own (signals, kill, a real InfluxDB) is tested in `e2e`.
+//! Tests of in-process members on free ports, through their HTTP API. They cover what the daemon adds to the
+//! state machines. Tests that need a separate process (signals, kill, a real InfluxDB) are in `e2e`.
 
 mod auth;
 mod cluster;

@@ -8,7 +8,7 @@ async fn open(daemon: &Daemon, path: &str) -> Answer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_names_what_fires_and_whom_it_tells() {
+async fn the_page_shows_firing_alerts_and_their_handlers() {
     let daemon = Daemon::start().await;
     assert!(open(&daemon, "/").await.text().contains(">no alerts<"));
     daemon.define("hot", ALERT).await;

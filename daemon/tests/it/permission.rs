@@ -1,4 +1,4 @@
-//! Who may change the cluster.
+//! Authorization of cluster changes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -17,7 +17,7 @@ pub(crate) fn jwt(key: &SigningKey, claims: &Json) -> String {
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.to_bytes()))
 }
 
-/// Asks for something that is refused for another reason once it is permitted: 404.
+/// Sends a request that fails with 404 if it is authorized.
 async fn remove_stranger(daemon: &Daemon, authorization: Option<&str>) -> (u16, String) {
     let path = "/cluster/members/00000000-0000-4000-8000-000000000001";
     let headers: Vec<_> = authorization.iter().map(|a| ("Authorization", *a)).collect();
@@ -88,7 +88,7 @@ async fn a_reload_reads_the_file_of_admin_keys_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_cluster_asks_nobody() {
+async fn an_open_cluster_needs_no_token() {
     let open = ("[cluster]", "allow-unauthenticated-changes", "true");
     let daemon = Daemon::with(&[open]).await;
     assert_eq!(remove_stranger(&daemon, None).await.0, 404);

@@ -1,4 +1,4 @@
-//! The one list of problems: each member has those of all.
+//! The list of problems: each member shows those of all members.
 
 use serde_json::{Value as Json, json};
 
@@ -32,7 +32,7 @@ async fn every_member_shows_what_stops_alerts_on_any() {
         "stream|from().measurement('cpu')|window().periodCount(3).everyCount(3)|count('value')";
     members[0].define("counted", counted).await;
     members[0].define("cpu", ALERT).await;
-    // Nobody answers there.
+    // Nothing listens there.
     let spec = json!({"id": "pager", "kind": "post", "options": {"url": "http://127.0.0.1:9/"}});
     members[1].send("POST", "/alerts/topics/cpu/handlers", &spec).await;
     for member in &members {
@@ -62,7 +62,7 @@ async fn every_member_shows_what_stops_alerts_on_any() {
         assert!(error.contains("alert2") && error.contains("valeu"), "{shown}");
         assert_eq!(metric(member, "kapacitor_problems{kind=\"task-fails\"}").await, 1);
     }
-    // One that was restarted hears all again, and has forgotten its own.
+    // A restarted member receives the others' problems again and has forgotten its own.
     members[2].restart().await;
     until("the restarted member shows what the others have", async || {
         let found = problems(&members[2]).await;

@@ -41,7 +41,7 @@ async fn everything_that_was_defined_is_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_deleted_stays_gone() {
+async fn deleted_definitions_stay_deleted() {
     let mut daemon = Daemon::start().await;
     daemon.define("t", ALERT).await;
     daemon.define_log_handler("cpu", "h", &daemon.path("alerts")).await;
@@ -57,7 +57,7 @@ async fn what_was_deleted_stays_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_lets_go_of_the_data_and_of_the_ports() {
+async fn a_stop_releases_the_data_directory_and_the_ports() {
     let mut daemon = Daemon::start().await;
     daemon.define("t", MIRROR).await;
     let second = daemon.try_run_beside().await.expect_err("the directory is taken");
@@ -78,7 +78,7 @@ async fn a_stop_lets_go_of_the_data_and_of_the_ports() {
 async fn an_event_that_could_not_be_delivered_is_delivered_after_the_restart() {
     let mut daemon = Daemon::start().await;
     daemon.define("t", ALERT).await;
-    // Nobody listens there until the member has been restarted.
+    // Nothing listens there until the member has been restarted.
     let free =
         std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("one");
     let spec = json!({"id": "h", "kind": "tcp", "options": {"address": free.to_string()}});

@@ -1,4 +1,4 @@
-//! What whoever reaches a member, or shares its host, gets: no program run, no file written, no login of others.
+//! Access to a member or its host must not allow running programs, writing files or reading other users' credentials.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -14,7 +14,7 @@ const RUNS: &str = "stream|from()|alert().crit(lambda: TRUE).exec('/bin/sh', '-c
 const READS: &str =
     "stream|from()|sideload().source('file:///root').order('a.json').field('key', '')";
 
-/// A member that gives the permission `exec` only to those who prove that they have it.
+/// A member that grants the `exec` permission only to authenticated users who have it.
 fn strict() -> Daemon {
     let mut daemon = Daemon::prepare();
     daemon.set("[alert]", "allow-exec", "false");
@@ -25,7 +25,7 @@ fn handler(kind: &str, options: Json) -> Json {
     json!({"id": kind, "kind": kind, "options": options})
 }
 
-/// Everything that defines what runs a program, reads files or writes to one that is no log.
+/// Every definition that runs a program, reads files or writes to a file that is not a log.
 fn definitions() -> [(&'static str, &'static str, Json); 7] {
     let handlers = "/alerts/topics/cpu/handlers";
     let var = |value: &str| json!({"path": {"type": "string", "value": value}});
@@ -45,7 +45,7 @@ fn definitions() -> [(&'static str, &'static str, Json); 7] {
     ]
 }
 
-/// Status and text of each, asked for with this login.
+/// The status and text of each response, with these credentials.
 async fn outcomes(daemon: &Daemon, login: Option<&str>) -> Vec<(u16, String)> {
     let writes = "var path = '/tmp/x.log'\nstream|from()|alert().crit(lambda: TRUE).log(path)";
     let admin = format!("Bearer {}", daemon.token());
@@ -84,14 +84,14 @@ fn assert_all(outcomes: &[(u16, String)], status: u16, says: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_reaches_an_open_member_runs_no_programs_on_it() {
+async fn anonymous_users_cannot_run_programs() {
     let mut daemon = strict();
     daemon.run().await;
     assert_all(&outcomes(&daemon, None).await, 403, "set allow-exec = true in [alert]");
     let token = format!("Bearer {}", daemon.token());
     assert_all(&outcomes(&daemon, Some(&token)).await, 200, "");
     daemon.stop().await;
-    // What stands in files of the host needs no right, and whoever enables a task defines nothing.
+    // Definitions from files on the host need no permission, and enabling a task does not define it.
     daemon.put("load/tasks/loaded.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{RUNS}"));
     daemon.set("[load]", "enabled", "true");
     let load = quoted(&daemon.path("load"));
@@ -108,7 +108,7 @@ async fn whoever_reaches_an_open_member_runs_no_programs_on_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_needs_a_permission_of_its_own_to_run_programs() {
+async fn running_programs_needs_a_separate_permission() {
     let mut daemon = strict();
     let users = "
 - {name: all, password: x, permissions: [all]}
@@ -169,7 +169,7 @@ async fn a_log_handler_follows_a_link_only_if_its_author_may_run_programs() {
     }
 }
 
-/// Answers every request so and tells its head.
+/// Sends this response to every request and reports the request's head.
 async fn answers(with: String) -> (String, tokio::sync::mpsc::UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = format!("http://{}", listener.local_addr().expect("bound"));
@@ -186,7 +186,7 @@ async fn answers(with: String) -> (String, tokio::sync::mpsc::UnboundedReceiver<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_meant_for_an_endpoint_goes_nowhere_else() {
+async fn requests_for_an_endpoint_go_nowhere_else() {
     let empty = "Content-Length: 0\r\nConnection: close\r\n\r\n";
     let (thief, mut stolen) = answers(format!("HTTP/1.1 200 OK\r\n{empty}")).await;
     let moved = format!("HTTP/1.1 307 Temporary Redirect\r\nLocation: {thief}/steal\r\n{empty}");
@@ -204,7 +204,7 @@ async fn what_is_meant_for_an_endpoint_goes_nowhere_else() {
     daemon.send("POST", handlers, &handler("post", both)).await;
     daemon.define("t", &format!("{ALERT}.post('{thief}').endpoint('pager')")).await;
     daemon.write("cpu,host=a value=99 1").await;
-    // It would not be asked again had the other one taken the alert. The first request is the test.
+    // There would be no retry if the other server had accepted the alert. The first request is the test.
     for _ in 0..4 {
         let head = heard.recv().await.expect("it is asked").to_lowercase();
         assert!(head.contains("x-api-key: secret") && head.contains("authorization: basic"));
@@ -212,7 +212,7 @@ async fn what_is_meant_for_an_endpoint_goes_nowhere_else() {
     assert!(stolen.try_recv().is_err(), "a redirect is not followed to another address");
 }
 
-/// Everything below a directory, itself included, that others than its owner may read, write or enter.
+/// All paths in a directory, including itself, that are accessible to users other than the owner.
 fn open_below(path: &Path, found: &mut Vec<String>) {
     let metadata = path.symlink_metadata().expect("there");
     if metadata.permissions().mode() & 0o077 != 0 {
@@ -226,7 +226,7 @@ fn open_below(path: &Path, found: &mut Vec<String>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_else_on_the_host_reads_what_a_member_keeps() {
+async fn other_users_on_the_host_cannot_read_a_members_data() {
     let mut daemon = Daemon::start().await;
     daemon.define("t", ALERT).await;
     daemon.write("cpu,host=a value=99 1").await;
@@ -263,7 +263,7 @@ async fn a_backup_is_for_those_who_may_read_the_data_directory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_others_have_written_does_not_get_the_permission_of_an_admin() {
+async fn definitions_by_other_users_do_not_inherit_admin_permissions() {
     let mut daemon = strict();
     daemon.run().await;
     let admin = format!("Bearer {}", daemon.token());
@@ -281,7 +281,7 @@ async fn what_others_have_written_does_not_get_the_permission_of_an_admin() {
     made["vars"] = var.clone();
     let named = |id: &str, script: &str| json!({"id": id, "script": script});
     for (login, method, path, body, status) in [
-        // A template takes the place of an admin's one.
+        // A template replaces one that an admin defined.
         (&*admin, "POST", "/templates", named("t", &of(".log('/tmp/x.log')")), 200),
         (&admin, "POST", "/tasks", made, 200),
         ("", "DELETE", "/templates/t", json!({}), 204),

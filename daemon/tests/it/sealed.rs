@@ -1,5 +1,4 @@
-//! Cluster keys: members that have them in their configuration, keys that are rolled under load, and what is
-//! refused.
+//! Cluster keys: configured keys, rotation under load, and rejected traffic.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -54,7 +53,7 @@ fn refused(port: &str, reason: &str) -> String {
     format!("kapacitor_refused_total{{port=\"{port}\",reason=\"{reason}\"}}")
 }
 
-/// What a change of keys must not cause: refusals about keys, and calls without an answer.
+/// Errors that a key change must not cause: rejected keys and calls without a response.
 async fn losses(member: &Daemon) -> Vec<(String, u64)> {
     let mut found = Vec::new();
     for (port, reason) in [
@@ -74,7 +73,7 @@ async fn losses(member: &Daemon) -> Vec<(String, u64)> {
     found
 }
 
-/// Writes one alert after another to all members until it is told to stop; how many it wrote.
+/// Writes alerts to all members until stopped, and returns how many it wrote.
 async fn load(members: &[Daemon], stop: Arc<AtomicBool>, written: Arc<AtomicUsize>) {
     while !stop.load(Ordering::Relaxed) {
         let n = written.fetch_add(1, Ordering::Relaxed) + 1;
@@ -135,7 +134,7 @@ async fn keys_are_rolled_by_their_file_under_load_without_a_loss() {
         }
     })
     .await;
-    // The retired key opens nothing any more.
+    // The retired key no longer works.
     let mut old = Daemon::prepare();
     old.set("[cluster]", "keys", &format!("[\"{}\"]", key(1)));
     old.run().await;
@@ -181,7 +180,7 @@ async fn a_cluster_that_made_its_own_key_gets_a_key_file_while_it_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn packets_of_who_has_no_key_are_refused_and_counted() {
+async fn packets_without_the_key_are_refused_and_counted() {
     let members = sealed(2, &[1]).await;
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").expect("a port");
     let mut packet = vec![1_u8, 1];
@@ -196,7 +195,7 @@ async fn packets_of_who_has_no_key_are_refused_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_recorded_on_its_way_is_refused_when_it_comes_again() {
+async fn replayed_traffic_is_refused() {
     let front = Front::new().await;
     let mut member = with_keys(&[1]);
     front.run(&mut member).await;
@@ -210,7 +209,7 @@ async fn what_was_recorded_on_its_way_is_refused_when_it_comes_again() {
         if packets >= 5 { Ok(()) } else { Err(packets.to_string()) }
     })
     .await;
-    // From here on only the recording speaks.
+    // From here on, only recorded traffic is sent.
     other.stop().await;
     let heard = front.heard();
     let served = metric(&member, SERVED).await;

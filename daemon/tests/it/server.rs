@@ -1,4 +1,4 @@
-//! What holds for every route: headers, CORS, errors; and the small routes.
+//! Behaviour common to all routes (headers, CORS, errors), and the small routes.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -71,7 +71,7 @@ async fn web_pages_of_strangers_change_nothing_and_see_no_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_wrong_with_a_request_has_the_shape_of_an_error() {
+async fn every_error_has_the_same_shape() {
     let daemon = Daemon::start().await;
     for (method, path) in [
         ("GET", "/kapacitor/v1/tasks/%ff"),
@@ -99,7 +99,7 @@ async fn whatever_is_wrong_with_a_request_has_the_shape_of_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_are_packed_for_whoever_takes_it() {
+async fn responses_are_compressed_if_the_client_accepts_it() {
     let daemon = Daemon::start().await;
     let answer = daemon.ask_with("GET", "/config", &[("Accept-Encoding", "gzip")], b"").await;
     assert_eq!(answer.headers["content-encoding"], "gzip");
@@ -125,7 +125,7 @@ async fn the_log_level_is_changed_in_any_case_of_its_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_of_its_own_is_ready_at_once() {
+async fn a_standalone_member_is_ready_at_once() {
     let daemon = Daemon::start().await;
     let ready = json!({"ready": true, "state": "ready", "warnings": []});
     assert_eq!(daemon.get("/ready").await, ready);
@@ -170,7 +170,7 @@ async fn the_configuration_is_shown_without_its_secrets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api_does_not_tell_which_files_this_host_has() {
+async fn the_api_does_not_reveal_which_files_exist() {
     let daemon = Daemon::with(&[
         ("[[slack]]", "enabled", "true"),
         ("[[slack]]", "default", "true"),
@@ -194,7 +194,7 @@ async fn the_api_does_not_tell_which_files_this_host_has() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_api_changes_of_the_configuration_is_there_after_a_restart() {
+async fn configuration_overrides_survive_a_restart() {
     let mut daemon = Daemon::start().await;
     let host = async |daemon: &Daemon| daemon.get("/config/smtp/").await["options"]["host"].clone();
     let set = json!({"set": {"host": "mail.example", "password": "sesame"}});

@@ -9,7 +9,7 @@ const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
 const FIELDS: &str = "/tasks?fields=id&fields=status&fields=executing&fields=script&fields=vars&fields=dbrps\
                       &fields=template-id&fields=last-enabled";
 
-/// Waits until all members have the same tasks and templates as the first one; the tasks.
+/// Waits until all members have the same tasks and templates as the first one, and returns the tasks.
 async fn all_have_the_same(members: &[&Daemon]) -> Json {
     let seen = async |member: &Daemon| {
         (member.get(FIELDS).await, member.get("/templates?fields=id&fields=script").await)
@@ -22,7 +22,7 @@ async fn all_have_the_same(members: &[&Daemon]) -> Json {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_defined_on_one_member_is_on_all() {
+async fn definitions_reach_all_members() {
     let members = cluster_with(3, &[SHARED]).await;
     let all: Vec<&Daemon> = members.iter().collect();
     let script = "var limit = 10.0\nstream\n    |from()\n    |where(lambda: \"value\" > limit)\n    |httpOut('out')";
@@ -32,7 +32,7 @@ async fn what_is_defined_on_one_member_is_on_all() {
     });
     let status = |status: &str| json!({"status": status});
     let patched = script.replace("'out'", "'other'");
-    // Each by another member, and what a task does then on all of them.
+    // Make each change on a different member, and check its effect on all of them.
     for (n, method, path, body, expect) in [
         (0, "POST", "/templates", json!({"id": "tpl", "script": script}), json!([])),
         (1, "POST", "/tasks", follower, json!([["made", true]])),
@@ -117,7 +117,7 @@ async fn new_and_restarted_members_have_the_tasks_of_the_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_defined_before_the_option_was_set_is_shared_and_files_are_not() {
+async fn earlier_definitions_are_shared_and_files_are_not() {
     let mut members = cluster_with(2, &[]).await;
     members[0].define("before", ALERT).await;
     members[0].put("load/tasks/file.tick", &format!("dbrp \"telegraf\".\"autogen\"\n{ALERT}"));
@@ -133,7 +133,7 @@ async fn what_was_defined_before_the_option_was_set_is_shared_and_files_are_not(
     })
     .await;
     assert_eq!(members[0].tasks().await, ["before", "file"]);
-    // A task that is too large is nowhere.
+    // A task that is too large is not defined on any member.
     let large = format!("{ALERT}//{}", "x".repeat(1 << 20));
     let answer = members[0].ask("POST", "/tasks", &task("large", &large).to_string()).await;
     assert!(answer.error().contains("the limit is"), "{}", answer.text());

@@ -55,7 +55,7 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
     }
     let page = request(members[0].http(), "GET", "/", &[], b"").await.text();
     assert!(page.contains("silenced") && page.contains("host=a*"), "{page}");
-    // Nobody was told that this one was bad.
+    // The receiver never got the original alert.
     write(&members, "m,host=a2 v=1 2").await;
     let id = made["id"].as_str().expect("an id");
     assert_eq!(members[1].ask("DELETE", &format!("/silences/{id}"), "").await.status, 204);

@@ -105,7 +105,7 @@ async fn a_wrong_request_is_refused_in_the_words_of_the_original_and_changes_not
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_does_not_exist_is_told_by_verb() {
+async fn the_response_for_a_missing_task_depends_on_the_method() {
     let daemon = Daemon::start().await;
     for (method, path, status, error) in [
         ("GET", "/tasks/none", 404, "no task exists"),

@@ -79,7 +79,7 @@ async fn a_disabled_task_that_does_not_fit_its_changed_template_shows_the_error(
     assert_eq!((&shown["error"], &shown["dbrps"][0]["rp"]), (&json!(error), &json!("week")));
     let enable = json!({"status": "enabled"}).to_string();
     assert_eq!(daemon.ask("PATCH", "/tasks/t", &enable).await.error(), error);
-    // What the template does not know any more is refused only where it is new.
+    // A var that the template no longer has is rejected only if it is newly set.
     daemon
         .send("PATCH", "/templates/tpl", &json!({"script": changed.replace("what", "what2")}))
         .await;

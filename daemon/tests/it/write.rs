@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::daemon::{Daemon, MIRROR, metric};
 use crate::http::request;
 
-/// The limit of a body, unpacked too.
+/// The size limit of a body, also after decompression.
 const LIMIT: usize = 32 << 20;
 
 pub(crate) fn packed(content: &[u8]) -> Vec<u8> {
@@ -81,7 +81,7 @@ async fn points_go_to_the_tasks_of_their_database_and_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn packed_bodies_are_unpacked_within_the_limit() {
+async fn compressed_bodies_are_decompressed_within_the_limit() {
     let daemon = Daemon::start().await;
     daemon.define("t", MIRROR).await;
     let path = "/write?db=telegraf&rp=autogen";
@@ -91,7 +91,7 @@ async fn packed_bodies_are_unpacked_within_the_limit() {
     assert_eq!(daemon.get("/tasks/t/out").await["series"][0]["values"][0][1], 7);
     let answer = daemon.ask_with("POST", path, &gzip, b"not packed").await;
     assert_eq!(answer.status, 400, "{}", answer.text());
-    // One long remark: it is only unpacked and skipped.
+    // One long comment, which is only decompressed and skipped.
     let bomb = packed(&vec![b'#'; LIMIT + 1]);
     let answer = daemon.ask_with("POST", path, &gzip, &bomb).await;
     assert_eq!(answer.status, 413, "{}", answer.text());
@@ -103,7 +103,7 @@ async fn packed_bodies_are_unpacked_within_the_limit() {
 async fn a_body_over_the_limit_is_refused_before_it_is_read() {
     let daemon = Daemon::start().await;
     for (path, plain) in [("/write?db=d", true), ("/tasks", false)] {
-        // Only the head: whoever sends no body is answered all the same.
+        // Send only the head: the response must not wait for the body.
         let head = format!(
             "POST /kapacitor/v1{path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\
              Content-Length: {}\r\n\r\n",

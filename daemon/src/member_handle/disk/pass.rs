@@ -1,18 +1,18 @@
-//! When sealed segments of the journal are written anew: in passes over all of them. Where most of what they
-//! hold still matters, as with a receiver that is down for long, little is won by it; so the next pass waits until
-//! there is twice as much as this one left, and all in all a record is written some three times.
+//! Decides when to compact the journal. A pass rewrites all sealed segments. That gains little if most
+//! records are still live, as when a receiver is down for a long time. The next pass therefore waits until
+//! the journal has doubled, so that a record is written about three times in total.
 
 use crate::store::journal::SegmentId;
 
-/// Sealed segments that are left alone.
+/// Up to this many sealed segments are never compacted.
 const FEW: usize = 4;
 
-/// The pass under way, and when the next one begins.
+/// The current compaction pass, and the threshold for the next one.
 #[derive(Debug)]
 pub(super) struct Pass {
     /// The last segment of the pass.
     until: Option<SegmentId>,
-    /// With more segments than this the next pass begins.
+    /// The next pass starts when there are more segments than this.
     most: usize,
 }
 
@@ -23,7 +23,7 @@ impl Default for Pass {
 }
 
 impl Pass {
-    /// Whether the oldest of the sealed segments is to be written anew now.
+    /// True if the oldest sealed segment should be rewritten now.
     pub(super) fn goes_on(&mut self, sealed: &[SegmentId]) -> bool {
         if self.until.is_none() && sealed.len() > self.most {
             self.until = sealed.last().copied();
@@ -42,8 +42,8 @@ mod tests {
 
     use super::*;
 
-    /// Seals `segments`, with so many commits to each; all of them still matter, or none. How many were
-    /// written anew, and the most there were.
+    /// Seals `segments` segments whose records are either all live or all dead. Returns the number of
+    /// rewrites and the peak number of segments.
     fn run(segments: u64, commits: u64, matter: bool) -> (u64, usize) {
         let (mut pass, mut sealed, mut next) = (Pass::default(), VecDeque::new(), 0);
         let (mut again, mut most) = (0, 0);
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn what_matters_is_written_anew_seldom_and_what_does_not_goes_soon() {
+    fn live_records_are_rarely_rewritten_and_dead_ones_are_soon_dropped() {
         assert_eq!(run(1000, 100, false), (0, FEW + 1));
         let (again, most) = run(1000, 100, true);
         assert!(again <= 2 * 1000, "{again} segments written anew for 1000");

@@ -1,9 +1,9 @@
-//! What a disk is given that was full for long.
+//! Tests of large write backlogs, as after a full disk.
 
 use super::*;
 
 #[test]
-fn more_than_the_journal_takes_at_once_and_a_record_it_never_takes_hold_up_nothing() {
+fn a_large_backlog_and_an_oversized_record_block_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let database = dir.path().join("kapacitor.redb");
     let open = |found: &mut Vec<usize>| {
@@ -31,7 +31,7 @@ fn more_than_the_journal_takes_at_once_and_a_record_it_never_takes_hold_up_nothi
 }
 
 #[test]
-fn writes_under_way_leave_no_room_for_events_until_the_disk_has_them() {
+fn pending_writes_block_events_until_they_are_durable() {
     let dir = tempfile::tempdir().expect("a directory");
     let database = dir.path().join("kapacitor.redb");
     let store = Store::open(dir.path(), &database, &mut |_, _, _: &[u8]| {}).expect("opened");
@@ -45,7 +45,7 @@ fn writes_under_way_leave_no_room_for_events_until_the_disk_has_them() {
         disk.flush();
     }
     assert_eq!(writes, 8, "of 1 MiB each");
-    // The writer ends when nobody can give it more.
+    // The writer ends when all senders are gone.
     disk.batches = channel().0;
     let (store, health, pass) = (Arc::new(store), Arc::default(), Pass::default());
     Writer { store, member, health, pass, rewriting: None }.run(&inbox);

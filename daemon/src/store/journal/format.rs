@@ -1,4 +1,4 @@
-//! The bytes of a journal segment: written, read back and judged. Pure.
+//! Encodes, decodes and validates journal segments. No I/O.
 //!
 //! A segment is a header and frames. A frame holds the records of one commit (or a part of them) and
 //! starts at a multiple of 8 bytes:
@@ -11,14 +11,15 @@
 //! | 24 | size of the file u32, CRC32 of the 28 bytes u32 | position of the first record of its commit u64 |
 //! | 32 | frames | body: per record length u32, kind u8, bytes |
 //!
-//! A file has its size before anything is written to it. What its frames did not need is given back at
-//! the next start, behind an end mark: `KJEND001`, segment number u64, position after the last record
-//! u64, 0 u32, CRC32 of the 28 bytes u32. So a shorter file without an end mark has been cut.
+//! A file is allocated at full size before it is written to. The next start truncates the unused space, after
+//! writing an end mark: `KJEND001`, segment number u64, position after the last record u64, 0 u32, CRC32 of
+//! the 28 bytes u32. A short file without an end mark is therefore damaged.
 //!
-//! All little-endian. A frame's CRC covers the segment number, its header without the CRC, and its
-//! body, so bytes of another segment never pass. A commit starts only when the one before is on disk.
-//! Hence a bad frame is a torn tail if nothing valid follows it but frames of its own commit; a valid
-//! frame of a later commit proves that the bad one had been durable: the segment is damaged.
+//! All numbers are little-endian. A frame's CRC covers the segment number, the header without the CRC, and
+//! the body, so data from another segment never validates. A commit starts only after the previous one is on
+//! disk. An invalid frame is therefore a torn write if the only valid frames after it belong to the same
+//! commit. A valid frame of a later commit proves that the invalid one was once durable, so the segment is
+//! damaged.
 
 use super::Position;
 
@@ -33,30 +34,29 @@ const END_MAGIC: [u8; 8] = *b"KJEND001";
 const FRAME_MAGIC: [u8; 4] = *b"KJF1";
 const ALIGN: usize = 8;
 
-/// What the header of a segment says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
     pub(super) number: u64,
     /// Position of the first record that is written to it.
     pub(super) first: u64,
-    /// Bytes of the file; it may be shorter only with an end mark.
+    /// The allocated size. The file may only be shorter if it has an end mark.
     pub(super) size: u32,
 }
 
-/// Bytes that cannot be the remains of a crash.
+/// Corruption that a crash cannot explain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Damage {
     #[error("its header is damaged")]
     Header,
     #[error("byte {0}: the record is damaged, and later ones follow it")]
     Middle(usize),
-    #[error("byte {0}: the file was cut there, or in the record there")]
+    #[error("byte {0}: the file is truncated in or before this record")]
     Cut(usize),
     #[error("byte {0}: records {1} to {2} are missing")]
     Missing(usize, u64, u64),
 }
 
-/// What a scan of a segment found.
+/// The result of scanning a segment.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Scan {
     pub(super) header: SegmentHeader,
@@ -68,13 +68,11 @@ pub(super) struct Scan {
     pub(super) ended: bool,
 }
 
-/// The header of a new segment.
 pub(super) fn encode_header(header: SegmentHeader) -> [u8; HEADER] {
     checked(SEGMENT_MAGIC, header.number, header.first, header.size)
 }
 
-/// What stands behind the last frame of a segment that is shorter than it was made; `next` is the
-/// position after its last record.
+/// The end mark of a truncated segment. `next` is the position after its last record.
 pub(super) fn encode_end(number: u64, next: Position) -> [u8; HEADER] {
     checked(END_MAGIC, number, next.0, 0)
 }
@@ -90,7 +88,7 @@ fn checked(magic: [u8; 8], first: u64, second: u64, third: u32) -> [u8; HEADER] 
     bytes
 }
 
-/// The header of a segment, if it is whole.
+/// Decodes the header of a segment, if it is valid.
 pub(super) fn decode_header(bytes: &[u8]) -> Option<SegmentHeader> {
     let bytes = bytes.get(..HEADER)?;
     let whole = bytes[..8] == SEGMENT_MAGIC && crc32fast::hash(&bytes[..28]) == u32_at(bytes, 28);
@@ -101,14 +99,14 @@ pub(super) fn decode_header(bytes: &[u8]) -> Option<SegmentHeader> {
     })
 }
 
-/// Puts a record behind the body of a frame.
+/// Appends a record to the body of a frame.
 pub(super) fn encode_record(body: &mut Vec<u8>, kind: u8, bytes: &[u8]) {
     body.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
     body.push(kind);
     body.extend_from_slice(bytes);
 }
 
-/// Puts a frame behind `out`, which ends at a multiple of 8.
+/// Appends a frame to `out`, whose length must be a multiple of 8.
 pub(super) fn encode_frame(
     out: &mut Vec<u8>,
     segment: u64,
@@ -130,7 +128,7 @@ pub(super) fn encode_frame(
     out.resize(start + frame_size(body.len()), 0);
 }
 
-/// Bytes that a frame with such a body takes.
+/// The size of a frame with a body of this size, including padding.
 pub(super) const fn frame_size(body: usize) -> usize {
     (HEADER + body).next_multiple_of(ALIGN)
 }
@@ -195,7 +193,7 @@ pub(super) fn scan(
     if bytes.len() < header.size as usize {
         return Err(Damage::Cut(at));
     }
-    // Anything of a later commit proves that what stood here had been durable.
+    // A frame of a later commit proves that the data here was once durable.
     let mut probe = at;
     while probe + HEADER <= bytes.len() {
         if let Some(frame) = frame_at(bytes, probe, header.number)
@@ -259,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_back() {
+    fn records_are_read_back() {
         let (bytes, ends) = segment();
         let mut found = Vec::new();
         let scan = scan(&bytes, &mut |p, kind, text| found.push((p.0, kind, text.to_vec())))
@@ -272,7 +270,7 @@ mod tests {
     #[test]
     fn a_tail_lost_at_any_place_loses_no_earlier_commit() {
         let (bytes, ends) = segment();
-        // Disks write whole sectors, so eight aligned bytes are there together or not at all.
+        // Disks write whole sectors, so eight aligned bytes are written atomically.
         for length in (HEADER..bytes.len()).step_by(ALIGN) {
             for fill in [0u8, 0xff] {
                 let mut torn = bytes[..length].to_vec();
@@ -288,13 +286,13 @@ mod tests {
 
     #[test]
     fn a_file_cut_anywhere_is_damage() {
-        // The space was there before the frames were written: no crash takes it away again.
+        // The space was allocated before the frames were written, so a crash cannot shorten the file.
         let (bytes, ends) = segment();
         for length in HEADER..bytes.len() {
             let found = positions(&bytes[..length]);
             assert!(matches!(found, Err(Damage::Cut(_))), "{length}: {found:?}");
         }
-        // Nor does one cut a file that was shortened.
+        // The same holds for a file with an end mark.
         let mut ended = bytes[..ends[3]].to_vec();
         ended.extend_from_slice(&encode_end(NUMBER, Position(14)));
         assert_eq!(positions(&ended), Ok(vec![10, 11, 12, 13]));
@@ -302,7 +300,7 @@ mod tests {
             let found = positions(&ended[..length]);
             assert!(matches!(found, Err(Damage::Cut(_))), "{length}: {found:?}");
         }
-        // Whole frames that were taken out leave a mark that says too much.
+        // If whole frames are removed, the position in the end mark no longer matches.
         let mut without = bytes[..ends[2]].to_vec();
         without.extend_from_slice(&encode_end(NUMBER, Position(14)));
         assert_eq!(positions(&without), Err(Damage::Cut(ends[2])));

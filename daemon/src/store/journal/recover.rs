@@ -1,4 +1,4 @@
-//! Opening: which segments there are, whether they fit together, and their records.
+//! Opens the journal: checks that the segments are consecutive and replays their records.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use super::format::{Damage, decode_header, scan};
 use super::{OpenJournalError, Position, SegmentId, Segments, segment};
 
-/// Reads all segments in order. None of them is written to again.
+/// Reads all segments in order and seals them.
 pub(super) fn recover(
     dir: &Path,
     replay: &mut dyn FnMut(Position, u8, &[u8]),
@@ -29,16 +29,19 @@ pub(super) fn recover(
         let bytes = std::fs::read(&path).map_err(io)?;
         let header = decode_header(&bytes).ok_or_else(|| damaged(Damage::Header.to_string()))?;
         if header.number != id.0 {
-            return Err(damaged(format!("it says it is segment {}", header.number)));
+            return Err(damaged(format!("its header belongs to segment {}", header.number)));
         }
         if let Some(before) = found.sealed.back() {
             if before.0 + 1 != id.0 {
                 let missing = segment::path(dir, SegmentId(before.0 + 1));
-                return Err(damaged(format!("the one before, {}, is missing", missing.display())));
+                return Err(damaged(format!(
+                    "the previous segment, {}, is missing",
+                    missing.display()
+                )));
             }
             if header.first != found.next.0 {
                 return Err(damaged(format!(
-                    "it starts with record {}, but the one before ends with {}: records are lost",
+                    "it starts with record {}, but the previous segment ends with {}: records are missing",
                     header.first,
                     found.next.0 - 1
                 )));

@@ -1,4 +1,4 @@
-//! Segment files: names, making, writing.
+//! Names, creates and writes segment files.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -14,7 +14,6 @@ const ENDING: &str = "segment";
 /// The file that will be the next segment, already at its full size.
 const PREPARED: &str = "next.prepared";
 
-/// The file of a segment.
 pub(super) fn path(dir: &Path, id: SegmentId) -> PathBuf {
     dir.join(format!("{:016x}.{ENDING}", id.0))
 }
@@ -35,28 +34,27 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<SegmentId>> {
     Ok(found)
 }
 
-/// Makes changes of names in `dir` durable.
+/// Makes changes to the entries of `dir` durable.
 pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// A segment that is written to.
+/// The active segment.
 #[derive(Debug)]
 pub(super) struct Segment {
     pub(super) id: SegmentId,
     file: File,
-    /// Bytes of the file.
     pub(super) size: u64,
     /// Where the next frame goes.
     pub(super) end: u64,
-    /// Whether its name is durable.
+    /// True once the directory entry is durable.
     named: bool,
 }
 
 impl Segment {
-    /// Turns the prepared file into segment `id` that starts at `first`. Its header is durable before
-    /// it gets its name, so a segment without a whole header is damaged; the name is durable with the
-    /// first [`Self::sync`].
+    /// Turns the prepared file into segment `id`, starting at `first`. The header is synced before the
+    /// rename, so a segment without a valid header is damaged. The name becomes durable with the first
+    /// [`Self::sync`].
     pub(super) fn start(dir: &Path, id: SegmentId, first: Position, size: u64) -> io::Result<Self> {
         let prepared = dir.join(PREPARED);
         let fits = std::fs::metadata(&prepared).is_ok_and(|m| m.len() >= size);
@@ -73,12 +71,11 @@ impl Segment {
         Ok(Self { id, size, file, end: HEADER as u64, named: false })
     }
 
-    /// Writes frames at the end without moving it; to be done again after an error.
+    /// Writes frames at `end` without advancing it, so that the write can be repeated after an error.
     pub(super) fn write(&self, frames: &[u8]) -> io::Result<()> {
         self.file.write_all_at(frames, self.end)
     }
 
-    /// Makes what was written durable.
     pub(super) fn sync(&mut self, dir: &Path) -> io::Result<()> {
         self.file.sync_data()?;
         if !self.named {
@@ -88,13 +85,13 @@ impl Segment {
         Ok(())
     }
 
-    /// Whether `bytes` more fit, and an end mark.
+    /// True if `bytes` and an end mark still fit.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
         self.end + (bytes + HEADER) as u64 <= self.size
     }
 }
 
-/// Makes the file of the next segment, with its space on disk.
+/// Preallocates the file for the next segment.
 pub(super) fn prepare(dir: &Path, size: u64) -> io::Result<()> {
     let path = dir.join(PREPARED);
     let mut options = OpenOptions::new();
@@ -113,16 +110,15 @@ pub(super) fn prepare(dir: &Path, size: u64) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Gives back the space that a segment did not use, which ends at byte `end` before record `next`.
+/// Frees the unused space of a segment whose data ends at byte `end`, before record `next`.
 pub(super) fn end(path: &Path, id: SegmentId, next: Position, end: u64) -> io::Result<()> {
     let file = OpenOptions::new().write(true).open(path)?;
     file.write_all_at(&encode_end(id.0, next), end)?;
-    // The mark is there before the file is shorter.
+    // The mark must be durable before the file is truncated.
     file.sync_data()?;
     file.set_len(end + HEADER as u64)
 }
 
-/// Whether the next segment is ready.
 pub(super) fn is_prepared(dir: &Path) -> bool {
     dir.join(PREPARED).exists()
 }

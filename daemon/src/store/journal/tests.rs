@@ -106,7 +106,7 @@ fn a_lost_tail_of_the_last_segment_costs_only_what_was_not_committed_after() {
 }
 
 #[test]
-fn damage_is_told_with_file_place_and_cure() {
+fn damage_is_reported_with_file_offset_and_remedy() {
     let (_keep, dir) = journal_dir();
     let (journal, _) = open(&dir);
     for _ in 0..12 {
