@@ -2,10 +2,11 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use anyhow::Context as _;
+use parking_lot::Mutex;
 use rustls::crypto::ring;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -42,7 +43,7 @@ impl Certificate {
     }
 
     fn current(&self) -> Arc<CertifiedKey> {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         let stamps = [stamp(&self.chain), stamp(&self.key)];
         if stamps != taken.stamps {
             taken.stamps = stamps;
@@ -134,7 +135,7 @@ mod tests {
         let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
         let (one, other) = (made(), made());
         for (first, second, expect) in [
-            ("", one.1.as_str(), "tls.crt holds no certificate"),
+            ("", one.1.as_str(), "tls.crt contains no certificate"),
             (&one.0, "", "failed to read the key in"),
             (&one.0, &other.1, "tls.key"),
         ] {

@@ -1,6 +1,6 @@
 //! Tracks failures to write to the disk.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 /// The result of the last write, shown in `/ready` and in metrics.
 #[derive(Debug, Default)]
@@ -9,12 +9,12 @@ pub(crate) struct DiskHealth(Mutex<Option<String>>);
 impl DiskHealth {
     /// The error, while writes fail.
     pub(crate) fn trouble(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 
     /// Records a result. Returns true if writes have just started or stopped failing.
     pub(crate) fn set(&self, trouble: Option<String>) -> bool {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let news = known.is_some() != trouble.is_some();
         *known = trouble;
         news

@@ -9,12 +9,13 @@ pub(crate) mod turn;
 pub(crate) mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use connect::{Guard, Tls, Trust};
 use engine::Outage;
 use influx::{Client, Login, Settings};
 use model::Str;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
 use crate::config::InfluxDb;
@@ -58,16 +59,16 @@ pub(crate) struct InfluxDbs {
 
 impl InfluxDbs {
     pub(crate) fn set(&self, clients: Clients) {
-        *self.clients.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(clients);
+        *self.clients.write() = Arc::new(clients);
     }
 
     pub(crate) fn now(&self) -> Arc<Clients> {
-        self.clients.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.clients.read().clone()
     }
 
     /// The semaphore that limits concurrent batch queries to this InfluxDB.
     fn queries_of(&self, name: &Str) -> Arc<Semaphore> {
-        let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queries = self.queries.lock();
         let new = || Arc::new(Semaphore::new(query::MAX_QUERIES));
         Arc::clone(queries.entry(name.clone()).or_insert_with(new))
     }

@@ -3,11 +3,12 @@
 pub(crate) mod loopback_quota;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use engine::{Index, TaskKey};
 use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
 use model::{Point, Str, Time};
+use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 
 use self::loopback_quota::LoopbackQuota;
@@ -62,21 +63,21 @@ impl Ingest {
         wanted: &[engine::Filter],
         target: Target,
     ) {
-        let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = self.routes.write();
         routes.index.insert(key, dbrps, wanted);
         routes.targets.insert(key, target);
     }
 
     /// Stops routing points to a task.
     pub(crate) fn disconnect(&self, key: TaskKey) {
-        let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = self.routes.write();
         routes.index.remove(key);
         routes.targets.remove(&key);
     }
 
     /// The tag conditions under which the task is indexed.
     pub(crate) fn conditions(&self, key: TaskKey) -> BTreeSet<String> {
-        self.routes.read().unwrap_or_else(PoisonError::into_inner).index.conditions(key)
+        self.routes.read().index.conditions(key)
     }
 
     /// Ingests a body of line protocol and returns the number of points. One invalid line rejects the whole
@@ -113,13 +114,13 @@ impl Ingest {
     /// Returns a warning, once per database, if points without a retention policy reach no task because the
     /// tasks use a different policy.
     fn missed(&self, database: &Str, policy: &Str) -> Option<String> {
-        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let routes = self.routes.read();
         if routes.index.matches(database, policy).is_some() {
             return None;
         }
         let wanted: Vec<&str> = routes.index.policies(database).into_iter().map(|p| &**p).collect();
         let one = wanted.first()?;
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut told = self.told.lock();
         if told.len() >= COUNTED || !told.insert(database.clone()) {
             return None;
         }
@@ -140,7 +141,7 @@ impl Ingest {
         body: &[u8],
     ) -> Result<Selection, LineErrors> {
         let nobody = |_: &Str| false;
-        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let routes = self.routes.read();
         let wanted: &dyn Wanted = match routes.index.matches(database, policy) {
             Some(matches) => matches,
             None => &nobody,
@@ -165,7 +166,7 @@ impl Ingest {
 
     /// True if any task reads this database and retention policy.
     pub(crate) fn is_wanted(&self, database: &Str, policy: &Str) -> bool {
-        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let routes = self.routes.read();
         routes.index.matches(database, policy).is_some()
     }
 
@@ -213,7 +214,7 @@ impl Ingest {
 
     /// Splits the points by task.
     fn shares(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) -> Vec<Share> {
-        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let routes = self.routes.read();
         let Some(matches) = routes.index.matches(database, policy) else { return Vec::new() };
         let share = |(key, points)| Some((routes.targets.get(&key)?.clone(), key, points));
         matches.share(points).into_iter().filter_map(share).collect()
@@ -226,7 +227,7 @@ impl Ingest {
         policy: &Str,
         points: impl Iterator<Item = (&'a Str, usize)>,
     ) {
-        let mut received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut received = self.received.lock();
         for (measurement, number) in points {
             let mut key = (database.clone(), policy.clone(), measurement.clone());
             if received.len() >= COUNTED && !received.contains_key(&key) {
@@ -238,7 +239,7 @@ impl Ingest {
 
     /// Points received by (database, retention policy, measurement).
     pub(crate) fn received(&self) -> BTreeMap<(Str, Str, Str), u64> {
-        self.received.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.received.lock().clone()
     }
 }
 
@@ -257,7 +258,7 @@ mod tests {
         }
         let missed = |db: &str| ingest.missed(&db.into(), &"".into());
         let text = missed("lab").expect("its points reach no task");
-        assert!(text.contains("its tasks take those of [\"autogen\", \"week\"]. Write"), "{text}");
+        assert!(text.contains("its tasks only read [\"autogen\", \"week\"]. Write"), "{text}");
         for database in ["lab", "here", "nobody's"] {
             assert_eq!(missed(database), None, "{database}");
         }

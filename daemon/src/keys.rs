@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gossip::{Key, KeyRing};
 use member::{Input, NewCluster};
 use model::ClusterId;
+use parking_lot::Mutex;
 
 use crate::auth::admin::AdminAccess;
 use crate::config::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};

@@ -16,10 +16,11 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use parking_lot::{Mutex, RwLock};
 use rustix::fs::FileType;
 use tokio::sync::mpsc;
 use tracing::level_filters::LevelFilter;
@@ -202,7 +203,7 @@ impl Log {
     pub fn reopen(&self) -> Result<(), LogError> {
         if matches!(self.shared.target, Target::File(_)) {
             let sink = Sink::open(&self.shared.target)?;
-            *self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner) = sink;
+            *self.shared.sink.lock() = sink;
         }
         Ok(())
     }
@@ -221,7 +222,7 @@ impl Log {
 
     /// Lines lost since start-up.
     pub fn lost(&self) -> u64 {
-        let of_pipe = match &*self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner) {
+        let of_pipe = match &*self.shared.sink.lock() {
             Sink::File(_) => 0,
             Sink::Pipe(pipe) => pipe.lost(),
         };
@@ -230,7 +231,7 @@ impl Log {
 
     /// Waits briefly for pending lines to be written. Call it before the process exits.
     pub fn flush(&self) {
-        let flush = match &*self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner) {
+        let flush = match &*self.shared.sink.lock() {
             Sink::File(_) => return,
             Sink::Pipe(pipe) => pipe.flush(),
         };
@@ -314,7 +315,7 @@ impl<S: Subscriber> Layer<S> for Log {
             return;
         }
         let line = line.render(self.shared.format, now);
-        let mut sink = self.shared.sink.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sink = self.shared.sink.lock();
         if sink.write(line.as_bytes()).is_err() {
             self.shared.lost.fetch_add(1, Ordering::Relaxed);
         }

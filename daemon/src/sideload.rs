@@ -8,12 +8,13 @@ mod files;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use connect::response::read;
 use engine::Sideload;
 use model::Value;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::runtime::Handle;
 
 use crate::deliver::http::causes;
@@ -66,7 +67,7 @@ impl Source {
     fn has_changed(&self) -> bool {
         let Some(directory) = self.directory() else { return false };
         let now = files::fingerprint(&directory);
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         let [taken, last] = *seen;
         seen[1] = now;
         now == last && now != taken
@@ -75,7 +76,7 @@ impl Source {
 
 impl Sideload for Source {
     fn value(&self, path: &str, key: &str) -> Option<Value> {
-        let values = self.values.read().unwrap_or_else(PoisonError::into_inner);
+        let values = self.values.read();
         values.get(path)?.get(key).cloned()
     }
 }
@@ -100,8 +101,8 @@ impl Sideloads {
         Self { services, runtime, open: Mutex::default() }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Weak<Source>>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Weak<Source>>> {
+        self.open.lock()
     }
 
     fn sources(&self) -> Vec<Arc<Source>> {
@@ -146,7 +147,7 @@ impl Sideloads {
         let values = match source.directory() {
             Some(directory) => {
                 let now = files::fingerprint(&directory);
-                *source.seen.lock().unwrap_or_else(PoisonError::into_inner) = [now; 2];
+                *source.seen.lock() = [now; 2];
                 files::read(&directory).map_err(|error| {
                     let directory = directory.display();
                     format!(
@@ -156,7 +157,7 @@ impl Sideloads {
             }
             None => tokio::task::block_in_place(|| self.runtime.block_on(self.ask(&source.name)))?,
         };
-        *source.values.write().unwrap_or_else(PoisonError::into_inner) = values;
+        *source.values.write() = values;
         Ok(())
     }
 

@@ -14,7 +14,7 @@ mod syncs;
 mod unheard;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use connect::Guard;
@@ -23,6 +23,7 @@ use influx::subscription::{
 };
 use influx::{Client, Error};
 use model::{ClusterId, MemberId};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use rpc::ClusterState;
 use tokio::sync::{mpsc, oneshot};
 
@@ -31,7 +32,7 @@ use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::store::StoreError;
 use crate::udp::Packets;
 use sockets::Sockets;
-pub(crate) use syncs::SubscriptionSyncs;
+pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
 use unheard::Transfers;
 
 /// Bounds of the delay between retries.
@@ -170,7 +171,7 @@ impl Subscriptions {
     }
 
     fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<Ask>>> {
-        self.asks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.asks.lock()
     }
 
     fn add(&self, name: &str, ask: mpsc::Sender<Ask>) {
@@ -184,11 +185,11 @@ impl Subscriptions {
     }
 
     fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, Health>> {
-        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+        self.health.lock()
     }
 
     fn names(&self) -> Names {
-        *self.names.read().unwrap_or_else(PoisonError::into_inner)
+        *self.names.read()
     }
 
     /// The state of each InfluxDB, by name.

@@ -49,10 +49,10 @@ impl TaskHost {
         services: Arc<Services>,
         influxdbs: Arc<InfluxDbs>,
         outlet: Arc<Outlet>,
-        runtime: Handle,
         ingest: &Arc<Ingest>,
         store: &Arc<Store>,
     ) -> Self {
+        let runtime = Handle::current();
         // Bounded by the loopback quota.
         let (written, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);

@@ -108,7 +108,7 @@ impl Functions {
         self.known.subscribe()
     }
 
-    /// Waits until every function has answered, for `limit` at most.
+    /// Waits up to `limit` for all functions to respond.
     pub(crate) async fn wait(&self, limit: Duration) {
         let mut known = self.follow();
         let all = known.wait_for(|known| known.values().all(Result::is_ok));

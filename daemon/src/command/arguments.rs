@@ -133,7 +133,7 @@ mod tests {
             ("-confg /c", "flag provided but not defined: -confg"),
             ("run -config", "flag needs an argument: -config"),
             ("run fast", "unexpected argument \"fast\""),
-            ("-cpuprofile x", "-cpuprofile is Go's profiler, which does not exist here"),
+            ("-cpuprofile x", "-cpuprofile is not supported: it controls Go's profiler"),
         ] {
             assert_eq!(of(line).expect_err(line).to_string(), expect);
         }

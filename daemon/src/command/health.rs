@@ -102,7 +102,7 @@ mod tests {
             ("HTTP/1.1 200 OK\r\nA: b\r\n\r\n{}", Ok("{}")),
             ("HTTP/1.1 204 No Content\r\n\r\n", Ok("")),
             ("HTTP/1.1 503 Busy\r\n\r\nsyncing\n", Err("status 503: syncing")),
-            ("SSH-2.0-x\r\n", Err("failed to ask: ")),
+            ("SSH-2.0-x\r\n", Err("request failed: ")),
         ] {
             match (answering(answer).await, expect) {
                 (Ok(text), expect) => assert_eq!(Ok(&*text), expect),

@@ -1,12 +1,13 @@
 //! Detects InfluxDB outages, so that `deadman` does not report every host as silent.
 
 use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use engine::Outage;
 use influx::Error;
 use model::{Str, Time};
+use parking_lot::MutexGuard;
 use tokio::task::JoinSet;
 
 use super::InfluxDbs;
@@ -18,7 +19,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 impl InfluxDbs {
     /// The latest outage of each InfluxDB, by name.
     fn outages(&self) -> MutexGuard<'_, BTreeMap<Str, Outage>> {
-        self.outages.lock().unwrap_or_else(PoisonError::into_inner)
+        self.outages.lock()
     }
 
     /// An outage that was still going on after `after`, if any.
@@ -89,7 +90,7 @@ mod tests {
 
     #[test]
     fn outages_are_found_by_time() {
-        let (influxdbs, name) = (InfluxDbs::new(), Str::from("a"));
+        let (influxdbs, name) = (InfluxDbs::default(), Str::from("a"));
         let ask = |after| influxdbs.outage(after).map(|it| (it.why.to_string(), it.end.is_some()));
         let before = clock::now();
         influxdbs.note(&name, None);

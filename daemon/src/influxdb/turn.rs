@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use engine::{Destination, Write};
 use model::Str;
-use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, interval};
 
@@ -41,10 +40,10 @@ pub(crate) struct Outlet {
 }
 
 impl Outlet {
-    pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>, runtime: &Handle) -> Self {
+    pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>) -> Self {
         let (messages, inbox) = mpsc::unbounded_channel();
         let turns = Turns { member, writer: Arc::clone(&writer), kept: BTreeMap::new(), bytes: 0 };
-        runtime.spawn(turns.run(inbox));
+        tokio::spawn(turns.run(inbox));
         Self { messages, writer }
     }
 

@@ -1,10 +1,10 @@
 //! Limits the memory of `kapacitorLoopback` points in transit. A task that reads its own output would
 //! otherwise produce points without bound.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use gossip::LogRateLimit;
+use parking_lot::Mutex;
 
 use crate::clock;
 

@@ -58,7 +58,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
         (question("replicationcontrollers", "old", None), Ok(0)),
         (
             question("deployments", "secret", None),
-            Err("the API server answered 403: bot cannot get scale".to_owned()),
+            Err("the API server returned 403: bot cannot get scale".to_owned()),
         ),
     ] {
         assert_eq!(scale(&all, &question, &Guard::default()).await, expect, "{question:?}");
@@ -76,7 +76,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
     let (away, question) =
         ([cluster("", &["http://127.0.0.1:1"])], question("deployments", "web", None));
     let error = scale(&away, &question, &Guard::default()).await.expect_err("nobody is there");
-    assert!(error.starts_with("no answer of the API server: "), "{error}");
+    assert!(error.starts_with("no response from the API server: "), "{error}");
 }
 
 #[test]
@@ -108,6 +108,9 @@ fn a_pod_finds_its_service_account() {
     );
     assert_eq!(access.trust, Trust::Only(b"PEM".to_vec()));
     let error = |of: Result<Access, String>| of.err().expect("refused");
-    assert!(error(Access::of_pod(account.path(), [None, None])).contains("runs in no pod"));
+    assert!(
+        error(Access::of_pod(account.path(), [None, None]))
+            .contains("not running in a Kubernetes pod")
+    );
     assert!(error(Access::of_pod(Path::new("/none"), address("h"))).contains("/none/token"));
 }

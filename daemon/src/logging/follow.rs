@@ -1,9 +1,9 @@
 //! Clients that follow the log over HTTP, each with its own filter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use model::Time;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 use tracing::Level;
@@ -58,7 +58,7 @@ impl Followers {
 
     pub(super) fn add(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
         let (lines, receiver) = mpsc::channel(WAITING);
-        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.all.lock();
         all.push(Follower { format, filter, lines });
         self.are_there.store(true, Ordering::Relaxed);
         receiver
@@ -66,7 +66,7 @@ impl Followers {
 
     /// Sends a line to the matching followers. Returns false if no followers are left.
     pub(super) fn give(&self, line: &Line, now: Time) -> bool {
-        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.all.lock();
         all.retain(|follower| {
             if !follower.filter.passes(line) {
                 return !follower.lines.is_closed();
@@ -79,6 +79,6 @@ impl Followers {
     }
 
     pub(super) fn clear(&self) {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.all.lock().clear();
     }
 }

@@ -90,7 +90,7 @@ impl Caller {
         let timed_out = error.is_timeout();
         let certificate = crate::tls::is_about_certificates(&error);
         if crate::tls::is_no_tls(&error) {
-            return Err(CallError::NotRpc("it does not use TLS".to_owned()));
+            return Err(CallError::NotRpc("it does not speak TLS".to_owned()));
         }
         let text = crate::deliver::http::causes(error);
         // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2 keeps only

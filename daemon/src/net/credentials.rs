@@ -3,10 +3,10 @@
 //! An invited member accepts only a caller that has the invitation code, and only the call that delivers the
 //! cluster key. The code grants nothing else. After that call the member authenticates like any other.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use gossip::Key;
+use parking_lot::{Mutex, MutexGuard};
 use rpc::Call;
 use rustls_pki_types::CertificateDer;
 use tokio::sync::watch;
@@ -118,6 +118,6 @@ impl Credentials {
     }
 
     fn state(&self) -> MutexGuard<'_, KeysInUse> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

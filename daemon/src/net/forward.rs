@@ -2,11 +2,11 @@
 //! it would with a subscription. Misses are counted, and logged at most once a minute.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use gossip::LogRateLimit;
 use member::{Callee, Member};
 use model::MemberId;
+use parking_lot::Mutex;
 use rpc::{Call, Request, Write};
 use tokio::task::JoinSet;
 
@@ -61,7 +61,7 @@ impl Forwarder {
 
     fn miss(&self, member: MemberId, points: usize, problem: &str) {
         let writes = {
-            let mut missed = self.missed.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut missed = self.missed.lock();
             *missed.points.entry(member).or_default() += points as u64;
             missed.told.note(clock::elapsed(), member)
         };
@@ -72,7 +72,7 @@ impl Forwarder {
 
     /// How many points each member has missed.
     pub(crate) fn missed(&self) -> BTreeMap<MemberId, u64> {
-        self.missed.lock().unwrap_or_else(PoisonError::into_inner).points.clone()
+        self.missed.lock().points.clone()
     }
 }
 

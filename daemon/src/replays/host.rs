@@ -58,7 +58,7 @@ impl Host for ReplayHost<'_> {
                 let is_over = || self.job.control.check().is_err();
                 self.task_host.wait_to_write(&self.name, write, is_over);
             }
-            Effect::CreateDatabase(to) => self.task_host.create_database_for(&to),
+            Effect::CreateDatabase(to) => self.task_host.outlet.create_database(&to),
             Effect::Agent { node, message } => {
                 if let Some(agent) = self.agents.iter().find(|agent| agent.node == node) {
                     agent.give(message);

@@ -1,6 +1,9 @@
 //! The sockets of a member, bound before anything else starts.
 
+use std::sync::Arc;
+
 use anyhow::Context as _;
+use gossip::Addresses;
 use model::{ClusterId, MemberId};
 use rpc::ClusterState;
 use tokio::net::{TcpListener, UdpSocket};
@@ -13,13 +16,24 @@ use crate::config::address::Listen;
 const PORT_TRIES: usize = 16;
 
 pub(super) struct Sockets {
-    pub(super) udp: UdpSocket,
+    pub(super) udp: Arc<UdpSocket>,
     pub(super) gossip: TcpListener,
     pub(super) rpc: TcpListener,
     pub(super) http: TcpListener,
 }
 
 impl Addrs {
+    /// The addresses under which other members reach this one.
+    pub(super) fn advertised(&self, config: &Config) -> Addresses {
+        let host = &config.hostname;
+        let (gossip, rpc, api) = (&config.cluster, &config.rpc, &config.http);
+        Addresses {
+            gossip: gossip.bind.advertised(&gossip.advertise, host, self.gossip.port()).into(),
+            rpc: rpc.bind.advertised(&rpc.advertise, host, self.rpc.port()).into(),
+            api: api.bind.advertised(&api.advertise, host, self.http.port()).into(),
+        }
+    }
+
     /// Logs the addresses.
     pub(super) fn announce(&self, member: MemberId, cluster: ClusterId, state: ClusterState) {
         tracing::info!(
@@ -40,7 +54,7 @@ impl Sockets {
     pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let (gossip, udp) = bind_both(&config.cluster.bind).await?;
         Ok(Self {
-            udp,
+            udp: Arc::new(udp),
             gossip,
             rpc: bind("[rpc] bind-address", &config.rpc.bind).await?,
             http: bind("[http] bind-address", &config.http.bind).await?,

@@ -3,8 +3,9 @@
 use std::fs::{OpenOptions, Permissions};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use redb::{
     Database as Redb, Durability, ReadableDatabase as _, ReadableTable as _, TableDefinition,
     TableError, TableHandle as _,

@@ -17,9 +17,9 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use format::{HEADER, encode_frame, encode_record, frame_size};
+use parking_lot::{Mutex, MutexGuard};
 use segment::Segment;
 
 /// Largest record, in bytes.
@@ -110,7 +110,7 @@ impl Journal {
     }
 
     fn lock(&self) -> MutexGuard<'_, Segments> {
-        self.segments.lock().unwrap_or_else(PoisonError::into_inner)
+        self.segments.lock()
     }
 
     /// Appends records atomically and durably. Returns the position of the last one.

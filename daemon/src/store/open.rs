@@ -5,8 +5,8 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -114,13 +114,13 @@ impl Store {
     pub fn write(&self, changes: &[Change]) -> Result<(), StoreError> {
         let result = self.database.write(changes);
         let trouble = result.as_ref().err().map(ToString::to_string);
-        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+        *self.trouble.lock() = trouble;
         result
     }
 
     /// The error of the last database write, if it failed.
     pub fn trouble(&self) -> Option<String> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.trouble.lock().clone()
     }
 
     /// Stores a definition durably.
@@ -165,7 +165,7 @@ impl Store {
     /// with this file restores both.
     pub fn back_up(&self) -> Result<File, StoreError> {
         let failed = |error: &dyn Display| StoreError::Write(error.to_string());
-        let _one = self.backup.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one = self.backup.lock();
         let path = self.path.with_extension("backup");
         // A crash may have left the file behind.
         let _ = std::fs::remove_file(&path);

@@ -150,7 +150,7 @@ fn a_journal_that_lost_its_newest_segment_is_seen_after_a_clean_stop() {
     let text = open(&dir).expect_err("cut").to_string();
     assert!(text.contains("ends with record 1, but the member had written 2"), "{text}");
     std::fs::remove_dir_all(dir.join("journal")).expect("moved away");
-    for start in ["without the events", "after a crash of that one"] {
+    for start in ["without its events", "after a crash of that one"] {
         drop(open(&dir).expect(start));
     }
 }

@@ -2,12 +2,13 @@
 //!
 //! Data is queued while the agent is slow or down. A task whose queue is full is paused.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::{AgentSpec, Data, FromAgent, SetOption, ToAgent};
 use model::Str;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep};
 
@@ -138,12 +139,12 @@ impl Agent {
 impl Status {
     /// The error, while the agent is failing.
     pub(crate) fn trouble(&self) -> Option<String> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.trouble.lock().clone()
     }
 
     /// Clears the error, because the agent has responded.
     pub(super) fn is_well(&self) {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.trouble.lock().take();
     }
 
     /// Records that data has left the queue.
@@ -181,7 +182,7 @@ impl Work {
                 pause = FIRST_PAUSE;
             }
             let trouble = format!("{}: {why}", self.purpose.node);
-            *self.status.trouble.lock().unwrap_or_else(PoisonError::into_inner) = Some(trouble);
+            *self.status.trouble.lock() = Some(trouble);
             self.tell(FromAgent::Failed(format!("{why}; restarting in {pause:?}")), 0).await;
             tokio::select! {
                 biased;

@@ -2,11 +2,11 @@
 //! concurrently, interleaved with keepalives and snapshots.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::{FromAgent, ToAgent};
 use model::Time;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at, sleep, sleep_until};
 
@@ -107,7 +107,7 @@ async fn exchange(work: &Work, connection: Connection) -> Result<(), String> {
 
 impl Shared<'_> {
     fn hear(&self, keepalive: Option<Time>) {
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut heard = self.heard.lock();
         heard.at = Instant::now();
         heard.keepalive = keepalive.or(heard.keepalive);
     }
@@ -195,7 +195,7 @@ impl Shared<'_> {
         let timeout = self.work.function.timeout;
         loop {
             let (at, keepalive) = {
-                let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+                let heard = self.heard.lock();
                 (heard.at, heard.keepalive)
             };
             if at.elapsed() < timeout {

@@ -1,10 +1,11 @@
 //! Agent snapshots, stored in the database by task and node and restored after a restart.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
 use crate::store::{Change, Store, StoreError, Table};
@@ -28,7 +29,7 @@ impl SnapshotStore {
 
     /// The last snapshot, unless it was empty.
     pub(super) fn load(&self) -> Option<Vec<u8>> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.is_none() {
             let stored = block_in_place(|| self.store.get(SNAPSHOTS, &self.key));
             let stored = stored.unwrap_or_else(|error| {
@@ -42,7 +43,7 @@ impl SnapshotStore {
 
     /// Replaces the stored snapshot.
     pub(super) fn save(&self, snapshot: Vec<u8>) {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.as_ref() == Some(&snapshot) {
             return;
         }

@@ -128,7 +128,7 @@ async fn the_state_of_an_agent_outlives_its_task_and_its_own_end() {
     assert_eq!(number(&mut second).await, 3);
     second.give(point("ends"));
     let FromAgent::Failed(why) = next(&mut second).await else { panic!("it ended") };
-    assert!(why.contains("closed the connection unexpectedly; started anew in 1s"), "{why}");
+    assert!(why.contains("closed the connection unexpectedly; restarting in 1s"), "{why}");
     assert!(second.status.trouble().expect("it is away").starts_with("count2: "));
     assert_eq!(number(&mut second).await, 3, "the last snapshot is that of the first one's end");
     drop(second);

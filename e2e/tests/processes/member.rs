@@ -125,7 +125,7 @@ fn a_start_that_fails_says_why() {
     let seeds = [("[cluster]", "keys", "[]"), ("[cluster]", "seeds", "[\"a:9091\"]")];
     for (options, expect) in [
         (https, "[http] https-certificate: failed to read /no.pem: "),
-        (seeds, "[cluster] seeds: members join only those with the same key"),
+        (seeds, "[cluster] seeds: all members need the same key"),
     ] {
         let Some(mut member) = Member::prepare() else { return };
         for (section, key, value) in options {
@@ -141,7 +141,7 @@ fn a_start_that_fails_says_why() {
 fn a_time_zone_that_nobody_knows_is_named() {
     let Some(mut member) = Member::prepare() else { return };
     member.set_variable("TZ", "Asia/Tokio").run();
-    let expect = "TZ=Asia/Tokio: there is no such time zone";
+    let expect = "TZ=Asia/Tokio: unknown time zone";
     assert!(member.log().contains(expect), "{}", member.log());
 }
 

@@ -124,9 +124,9 @@ fn damage_is_reported_with_file_offset_and_remedy() {
     assert!(text.contains("Restore the data directory from a backup"), "{text}");
 
     std::fs::write(&one, &whole[..2000]).expect("cut inside a record");
-    assert!(damage(&dir).contains("byte 1520: the file was cut there"));
+    assert!(damage(&dir).contains("byte 1520: the file is truncated"));
     std::fs::write(&one, &whole[..1520]).expect("cut between records");
-    assert!(damage(&dir).contains("byte 1520: the file was cut there"));
+    assert!(damage(&dir).contains("byte 1520: the file is truncated"));
     std::fs::write(&one, b"").expect("written");
     assert!(damage(&dir).contains("its header is damaged"));
     std::fs::write(&one, &whole).expect("written");

@@ -1,0 +1,273 @@
+//! Creates the parts of a member, connects them and starts their threads.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use alert::ServerInfo;
+use member::{Member, Readiness};
+use model::Str;
+use rpc::ClusterState;
+use tokio::net::UdpSocket;
+use tokio::runtime::Handle as Runtime;
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::restore::Restored;
+use crate::app::App;
+use crate::auth::Auth;
+use crate::auth::admin::AdminAccess;
+use crate::auth::host::HostRight;
+use crate::auth::origin::Origins;
+use crate::clock;
+use crate::config::Config;
+use crate::deliver::Deliverer;
+use crate::deliver::crash_guard::CrashGuard;
+use crate::deliver::http::Clients;
+use crate::deliver::kafka::Producers;
+use crate::deliver::log::Files;
+use crate::deliver::mqtt::Publisher;
+use crate::deliver::services::Services;
+use crate::health::DiskHealth;
+use crate::history::Recorder;
+use crate::influxdb::turn::Outlet;
+use crate::influxdb::write::Writer;
+use crate::influxdb::{InfluxDbs, outage};
+use crate::ingest::Ingest;
+use crate::keys::{self, Keys};
+use crate::listener::refused::Refused;
+use crate::load::Loader;
+use crate::logging::Log;
+use crate::member_handle::{self, Disk, MemberHandle};
+use crate::net::call::Caller;
+use crate::net::credentials::Credentials;
+use crate::net::datagram;
+use crate::net::forward::Forwarder;
+use crate::net::probe::{Dialer, api_client};
+use crate::outputs::{Notice, OutputExecutor};
+use crate::overrides::Overrides;
+use crate::recordings::Recordings;
+use crate::replays::Replays;
+use crate::sideload::Sideloads;
+use crate::store::Store;
+use crate::subscribe::{Here, Names, SubscriptionSyncs, Subscriptions, Tokens};
+use crate::task_host::TaskHost;
+use crate::tasks::shared::SharedChanges;
+use crate::tasks::{Cluster, Common, Runner, Tasks};
+use crate::udf::Functions;
+use crate::udp::Packets;
+use crate::workers::Worker;
+
+/// Maximum number of task threads. There is at most one per core.
+const MAX_WORKERS: usize = 8;
+
+/// The parts that the member thread, the tasks and the API all build on.
+pub(super) struct Base {
+    config: Arc<Config>,
+    store: Arc<Store>,
+    member: MemberHandle,
+    names: Names,
+    services: Arc<Services>,
+    dialer: Dialer,
+    disk: Arc<DiskHealth>,
+    ingest: Arc<Ingest>,
+    influxdbs: Arc<InfluxDbs>,
+    writer: Arc<Writer>,
+    task_host: Arc<TaskHost>,
+    workers: Vec<Worker>,
+    shared: Option<Arc<SharedChanges>>,
+}
+
+impl Base {
+    /// Starts the task workers, the disk thread and the member thread.
+    pub(super) fn start(
+        config: Arc<Config>,
+        store: Arc<Store>,
+        restored: Restored,
+        gossip: Arc<UdpSocket>,
+        notices: UnboundedSender<Notice>,
+    ) -> anyhow::Result<Self> {
+        let Restored { member, header, addresses } = restored;
+        let (handle, mailbox) = MemberHandle::mailbox();
+        let services = services(&config, &store, &member, &addresses.api)?;
+        let credentials =
+            Credentials::new(keys::configured(&config.cluster), member.key().clone())?;
+        let caller =
+            Caller { credentials: Arc::new(credentials), refused: Arc::new(Refused::new("rpc")) };
+        let ingest = Arc::new(Ingest::new(&config.default_retention_policy));
+        let influxdbs = Arc::<InfluxDbs>::default();
+        tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
+        let writer = Writer::new(influxdbs.clone(), Runtime::current());
+        let outlet = Arc::new(Outlet::new(handle.clone(), writer.clone()));
+        let host = TaskHost::new(
+            handle.clone(),
+            services.clone(),
+            influxdbs.clone(),
+            outlet,
+            &ingest,
+            &store,
+        );
+        let task_host = Arc::new(host);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let workers = (0..cores.min(MAX_WORKERS)).map(|n| Worker::start(n, task_host.clone()));
+        let base = Self {
+            names: Names {
+                cluster: header.cluster,
+                member: header.from,
+                in_cluster: member.state() == ClusterState::Initialized,
+                joining: member.readiness() == Readiness::Joining,
+            },
+            dialer: Dialer { caller, api: api_client()?, header },
+            workers: workers.collect(),
+            shared: config.cluster.share_definitions.then(Arc::default),
+            disk: Arc::default(),
+            member: handle,
+            config,
+            store,
+            services,
+            ingest,
+            influxdbs,
+            writer,
+            task_host,
+        };
+        let executor = base.executor(&member, gossip, notices);
+        member_handle::start(member, mailbox, executor);
+        Ok(base)
+    }
+
+    fn executor(
+        &self,
+        member: &Member,
+        gossip: Arc<UdpSocket>,
+        notices: UnboundedSender<Notice>,
+    ) -> OutputExecutor {
+        OutputExecutor {
+            member: self.member.clone(),
+            runtime: Runtime::current(),
+            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk.clone()),
+            packets: datagram::Sender::new(Runtime::current(), gossip),
+            dialer: self.dialer.clone(),
+            deliverer: Deliverer {
+                runtime: Runtime::current(),
+                member: self.member.clone(),
+                services: self.services.clone(),
+                disabled: self.config.disabled_handlers.clone(),
+            },
+            workers: self.workers.clone(),
+            notices,
+            shared: self.shared.clone(),
+            key: member.key().clone(),
+        }
+    }
+
+    /// Reads the task definitions without starting any task.
+    fn open_tasks(&self) -> anyhow::Result<Arc<Tasks>> {
+        let Self { config, store, services, names, .. } = self;
+        let server = Arc::new(ServerInfo {
+            hostname: config.hostname.as_str().into(),
+            cluster_id: names.cluster.to_string().into(),
+            server_id: names.member.to_string().into(),
+        });
+        let cluster =
+            Cluster { server, align_windows: names.in_cluster && config.cluster.align_windows };
+        let disabled = &config.disabled_handlers;
+        let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
+        let context = Common {
+            services: services.clone(),
+            influxdbs: self.influxdbs.clone(),
+            disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
+            zone: clock::zone(),
+            functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
+            deadman: config.deadman.clone(),
+            history_influxdb: config.alert.history_influxdb,
+            sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
+        };
+        let (workers, ingest) = (self.workers.clone(), self.ingest.clone());
+        let runner = Runner::new(workers, ingest, self.member.clone(), cluster, context);
+        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone())?))
+    }
+
+    /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.
+    pub(super) fn into_app(self, port: u16, log: Log) -> anyhow::Result<App> {
+        let tasks = self.open_tasks()?;
+        let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
+        let recordings =
+            Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
+        let auth = Arc::new(Auth::open(&config, &store)?);
+        let permission = Arc::new(AdminAccess {
+            token: store.identity().admin_token()?,
+            token_file: config.data_dir.join("admin.token"),
+            admin_keys: config.cluster.admin_keys.clone().into(),
+            open: config.cluster.allow_unauthenticated_changes,
+        });
+        let Caller { credentials, refused } = dialer.caller.clone();
+        let packets = Packets::new(ingest.clone());
+        let subscriptions = Arc::new(Subscriptions::new(self.names));
+        let here = Here { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
+        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.asks };
+        let subscription_syncs = SubscriptionSyncs::new(
+            subscriptions.clone(),
+            self.influxdbs,
+            here,
+            tokens,
+            packets.clone(),
+        );
+        Ok(App {
+            outlet: task_host.outlet.clone(),
+            replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
+            keys: Arc::new(Keys::new(
+                &config,
+                member.clone(),
+                credentials.clone(),
+                permission.clone(),
+            )),
+            forwarder: Forwarder::new(member.clone(), dialer.caller.clone()),
+            loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
+            overrides: services.overrides.clone(),
+            host: HostRight::new(&config),
+            origins: Origins::new(&config),
+            refused_http: Arc::new(Refused::new("http")),
+            bodies: Arc::default(),
+            ended: Arc::default(),
+            responses: crate::listener::ResponseCounts::default(),
+            writer: self.writer,
+            disk: self.disk,
+            member_id: self.names.member,
+            config,
+            member,
+            tasks,
+            recordings,
+            ingest,
+            packets,
+            subscriptions,
+            subscription_syncs,
+            services,
+            auth,
+            permission,
+            credentials,
+            refused,
+            dialer,
+            log,
+        })
+    }
+}
+
+/// Creates everything that deliveries need. `api` is the advertised address of the HTTP API.
+fn services(
+    config: &Arc<Config>,
+    store: &Arc<Store>,
+    member: &Member,
+    api: &str,
+) -> anyhow::Result<Arc<Services>> {
+    let scheme = if config.http.https.is_some() { "https" } else { "http" };
+    Ok(Arc::new(Services {
+        overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
+        clients: Clients::new(&config.guard)?,
+        guard: config.guard.clone(),
+        hostname: config.hostname.clone(),
+        kafka: Producers::default(),
+        mqtt: Publisher::default(),
+        crashes: CrashGuard::open(&config.data_dir, Instant::now())?,
+        files: Arc::new(Files::new(&config.data_dir)),
+        history: Recorder::start(&config.data_dir, &config.alert),
+        api: format!("{scheme}://{api}/kapacitor/v1"),
+    }))
+}
