@@ -15,7 +15,7 @@ use crate::keys::new_cluster;
 use crate::outputs::Notice;
 use crate::store::files::write_whole;
 use crate::subscribe::warn_of_mode;
-use crate::tasks::{Cluster, shared};
+use crate::tasks::{ClusterInfo, shared};
 
 #[derive(Clone)]
 pub(crate) struct MemberNotices {
@@ -76,7 +76,7 @@ impl MemberNotices {
         server.cluster_id = cluster.to_string().into();
         let align_windows = state == ClusterState::Initialized && config.cluster.align_windows;
         let aligned_before = tasks.runner.cluster().align_windows;
-        tasks.runner.set_cluster(Cluster { server: Arc::new(server), align_windows });
+        tasks.runner.set_cluster(ClusterInfo { server: Arc::new(server), align_windows });
         if aligned_before != align_windows {
             // Windows must be aligned in the same way on all members.
             tasks.restart_running().await;

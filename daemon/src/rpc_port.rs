@@ -20,7 +20,7 @@ use crate::app::App;
 use crate::http::write::take;
 use crate::listener::ConnectionInfo;
 use crate::listener::bodies;
-use crate::listener::refused::Refused;
+use crate::listener::rejections::Rejections;
 use crate::member_handle::MemberHandle;
 use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};

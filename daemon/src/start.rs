@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use crate::app::App;
 use crate::config::{Config, Environment};
 use crate::history::chronograf;
-use crate::listener::{Limits, serve};
+use crate::listener::{ListenerLimits, serve};
 use crate::logging::Log;
 use crate::member_notices::MemberNotices;
 use crate::problems::{self, Problems};
@@ -150,7 +150,7 @@ type Server = (watch::Sender<bool>, JoinHandle<()>);
 
 fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> Server {
     let router = rpc_port::router(rpc_port::Port { app: app.clone(), problems: problems.clone() });
-    let limits = Limits { ended: app.ended.clone(), ..Limits::default() };
+    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
     let (tls, grace) = (Some(app.credentials.acceptor()), Duration::from_secs(1));
     let (stop, stops) = watch::channel(false);
     (stop, tokio::spawn(serve(socket, router, limits, tls, app.refused.clone(), stops, grace)))
@@ -162,7 +162,7 @@ fn serve_http(
     socket: TcpListener,
 ) -> anyhow::Result<Server> {
     let router = http::router(app.clone(), problems);
-    let limits = Limits { ended: app.ended.clone(), ..Limits::default() };
+    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
     let tls = tls::http_server(&app.config)?.map(|acceptor| watch::channel(acceptor).1);
     let (refused, grace) = (app.refused_http.clone(), app.config.http.shutdown_timeout / 2);
     let (stop, stops) = watch::channel(false);
@@ -199,7 +199,7 @@ impl Handle {
                 tracing::error!(service = "run", %problems, "invalid configuration, keeping the previous one");
             }
         }
-        crate::load::reload(&self.app.loader).await;
+        load::reload(&self.app.loader).await;
         // Failures are logged.
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.common.sideloads.reload());
     }

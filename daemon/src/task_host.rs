@@ -66,20 +66,20 @@ impl TaskHost {
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
-    async fn answer(&self, request: Request) -> (Answer, Room) {
+    async fn answer(&self, request: NodeRequest) -> (Answer, Room) {
         let answer = match request {
-            Request::HttpPost(request) => post(&self.services, *request).await,
-            Request::Query(request) => match query(&self.influxdbs, *request).await {
+            NodeRequest::HttpPost(request) => post(&self.services, *request).await,
+            NodeRequest::Query(request) => match query(&self.influxdbs, *request).await {
                 Ok((series, room)) => return (Answer::Series(series), room),
                 Err(why) => Err(why),
             },
             // Only the member that writes the task's points sets replica counts.
-            Request::Scale(scale)
+            NodeRequest::Scale(scale)
                 if scale.replicas.is_some() && !is_turn(&self.member, &scale.task).await =>
             {
                 Ok(Answer::Replicas(None))
             }
-            Request::Scale(scale) => {
+            NodeRequest::Scale(scale) => {
                 let clusters = &self.services.overrides.in_effect().kubernetes;
                 let count = kubernetes::scale(clusters, &scale, &self.services.guard).await;
                 count.map(|count| Answer::Replicas(Some(count)))
@@ -100,7 +100,7 @@ async fn take_back(mut coming: mpsc::UnboundedReceiver<(Written, usize)>, ingest
 
 /// Blocking calls for replays, whose threads may wait.
 impl TaskHost {
-    pub(crate) fn wait_for_answer(&self, request: Request) -> Answer {
+    pub(crate) fn wait_for_answer(&self, request: NodeRequest) -> Answer {
         self.runtime.block_on(self.answer(request)).0
     }
 
@@ -175,7 +175,7 @@ impl World for TaskHost {
 }
 
 impl Host for TaskHost {
-    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>) {
+    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>) {
         let host = self.clone();
         self.runtime.spawn(async move {
             let (answer, room) = host.answer(request).await;

@@ -77,7 +77,7 @@ pub(crate) struct Asker {
 /// A worker's interface to the rest of the daemon.
 pub(crate) trait Host: World + Send + Sync {
     /// Starts a request without blocking. The result is sent to `reply` as [`Job::Answer`].
-    fn request(&self, asker: Asker, request: Request, reply: Sender<Job>);
+    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>);
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
     fn has_room(&self, task: &Running) -> bool;
     /// Accepts the events that a task raised in one slice.

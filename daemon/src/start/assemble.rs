@@ -33,7 +33,7 @@ use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::ingest::Ingest;
 use crate::keys::{self, Keys};
-use crate::listener::refused::Refused;
+use crate::listener::rejections::{Rejections, Tally};
 use crate::load::Loader;
 use crate::logging::Log;
 use crate::member_handle::{self, Disk, MemberHandle};
@@ -51,7 +51,7 @@ use crate::store::Store;
 use crate::subscribe::{Here, Names, SubscriptionSyncs, Subscriptions, Tokens};
 use crate::task_host::TaskHost;
 use crate::tasks::shared::SharedChanges;
-use crate::tasks::{Cluster, Common, Runner, Tasks};
+use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 use crate::udf::Functions;
 use crate::udp::Packets;
 use crate::workers::Worker;
@@ -90,8 +90,10 @@ impl Base {
         let services = services(&config, &store, &member, &addresses.api)?;
         let credentials =
             Credentials::new(keys::configured(&config.cluster), member.key().clone())?;
-        let caller =
-            Caller { credentials: Arc::new(credentials), refused: Arc::new(Refused::new("rpc")) };
+        let caller = Caller {
+            credentials: Arc::new(credentials),
+            refused: Arc::new(Rejections::new("rpc")),
+        };
         let ingest = Arc::new(Ingest::new(&config.default_retention_policy));
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
@@ -167,10 +169,10 @@ impl Base {
             server_id: names.member.to_string().into(),
         });
         let cluster =
-            Cluster { server, align_windows: names.in_cluster && config.cluster.align_windows };
+            ClusterInfo { server, align_windows: names.in_cluster && config.cluster.align_windows };
         let disabled = &config.disabled_handlers;
         let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
-        let context = Common {
+        let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
             disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
@@ -202,7 +204,7 @@ impl Base {
         let packets = Packets::new(ingest.clone());
         let subscriptions = Arc::new(Subscriptions::new(self.names));
         let here = Here { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
-        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.asks };
+        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
         let subscription_syncs = SubscriptionSyncs::new(
             subscriptions.clone(),
             self.influxdbs,
@@ -224,10 +226,10 @@ impl Base {
             overrides: services.overrides.clone(),
             host: HostRight::new(&config),
             origins: Origins::new(&config),
-            refused_http: Arc::new(Refused::new("http")),
+            refused_http: Arc::new(Rejections::new("http")),
             bodies: Arc::default(),
             ended: Arc::default(),
-            responses: crate::listener::ResponseCounts::default(),
+            responses: Tally::default(),
             writer: self.writer,
             disk: self.disk,
             member_id: self.names.member,

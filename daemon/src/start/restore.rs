@@ -32,7 +32,7 @@ pub(super) fn open_store(config: &Config) -> anyhow::Result<(Arc<Store>, Stored)
     let mut stored = Stored { rows: Vec::new(), journal };
     for table in member::TABLES {
         for (key, value) in store.rows(table)? {
-            stored.rows.push((member::Row { table, key }, value));
+            stored.rows.push((member::StoreKey { table, key }, value));
         }
     }
     Ok((Arc::new(store), stored))
