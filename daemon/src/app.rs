@@ -9,7 +9,7 @@ use crate::auth::origin::Origins;
 use crate::config::Config;
 use crate::deliver::services::Services;
 use crate::health::DiskHealth;
-use crate::influxdb::turn::Outlet;
+use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::ingest::Ingest;
 use crate::keys::Keys;
@@ -27,7 +27,7 @@ use crate::recordings::Recordings;
 use crate::replays::Replays;
 use crate::subscribe::{SubscriptionSyncs, Subscriptions};
 use crate::tasks::Tasks;
-use crate::udp::Packets;
+use crate::udp::UdpInputs;
 
 pub(crate) struct App {
     pub(crate) config: Arc<Config>,
@@ -36,11 +36,11 @@ pub(crate) struct App {
     pub(crate) recordings: Arc<Recordings>,
     pub(crate) replays: Replays,
     pub(crate) ingest: Arc<Ingest>,
-    pub(crate) packets: Arc<Packets>,
+    pub(crate) packets: Arc<UdpInputs>,
     pub(crate) subscriptions: Arc<Subscriptions>,
     pub(crate) subscription_syncs: SubscriptionSyncs,
     pub(crate) writer: Arc<Writer>,
-    pub(crate) outlet: Arc<Outlet>,
+    pub(crate) cluster_writer: Arc<ClusterWriter>,
     pub(crate) overrides: Arc<Overrides>,
     pub(crate) services: Arc<Services>,
     pub(crate) auth: Arc<Auth>,
@@ -49,9 +49,9 @@ pub(crate) struct App {
     pub(crate) host: HostRight,
     pub(crate) keys: Arc<Keys>,
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Refused>,
+    pub(crate) refused: Arc<Rejections>,
     /// Rejected TLS connections to the HTTP API.
-    pub(crate) refused_http: Arc<Refused>,
+    pub(crate) refused_http: Arc<Rejections>,
     pub(crate) dialer: Dialer,
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) forwarder: Forwarder,

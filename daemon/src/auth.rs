@@ -25,7 +25,7 @@ use crate::config::user::User;
 use crate::listener::rejections::Tally;
 use crate::logging::Secret;
 use crate::store::{Store, StoreError};
-use crate::watched::{LOOK, Watched};
+use crate::watched::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
     /// `[http] auth-enabled`: true if requests need a login.
@@ -87,7 +87,7 @@ impl Auth {
         let Some(users) = &self.users else { return };
         loop {
             tokio::task::block_in_place(|| self.reload_if_changed(users));
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 

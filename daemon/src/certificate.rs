@@ -54,7 +54,7 @@ impl Certificate {
                     tracing::info!(service = "http", "reloaded the certificate from {file}");
                 }
                 Err(why) => {
-                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}")
+                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}");
                 }
             }
         }

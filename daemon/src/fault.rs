@@ -58,7 +58,7 @@ mod armed {
     use rustix::process::{Signal, getpid, kill_process};
 
     /// How often the clock file is read.
-    const LOOK: Duration = Duration::from_millis(50);
+    const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
     /// The file's last content, and how many more times the step must be reached.
     struct Armed {
@@ -160,7 +160,7 @@ mod armed {
         let Some(file) = file else { return 0 };
         let passed = ORIGIN.get_or_init(Instant::now).elapsed();
         if passed.as_millis() as u64 >= NEXT_LOOK.load(Ordering::Relaxed) {
-            NEXT_LOOK.store((passed + LOOK).as_millis() as u64, Ordering::Relaxed);
+            NEXT_LOOK.store((passed + POLL_INTERVAL).as_millis() as u64, Ordering::Relaxed);
             let seconds = std::fs::read_to_string(file).ok();
             let seconds = seconds.and_then(|text| text.trim().parse::<i64>().ok()).unwrap_or(0);
             SKEW.store(seconds.saturating_mul(1_000_000_000), Ordering::Relaxed);

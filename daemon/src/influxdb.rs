@@ -2,10 +2,10 @@
 //!
 //! Subscriptions, task writes and batch queries share the clients. They are replaced when the configuration changes.
 
+pub(crate) mod cluster_writer;
 pub(crate) mod inventory;
 pub(crate) mod outage;
 pub(crate) mod query;
-pub(crate) mod turn;
 pub(crate) mod write;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use self::loopback_quota::LoopbackQuota;
 use crate::clock;
 use crate::workers::feed::{Feed, WRITE_TIMEOUT};
-use crate::workers::{Job, POINT_BYTES, Worker, Written};
+use crate::workers::{Job, LoopbackPoints, POINT_BYTES, Worker};
 
 /// Size of the interner pool: one for each write that is likely to run concurrently.
 const INTERNERS: usize = 8;
@@ -37,7 +37,7 @@ pub(crate) struct Ingest {
     interners: Mutex<Vec<Interner>>,
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
     /// Databases for which the warning about a missing retention policy has been logged.
-    told: Mutex<BTreeSet<Str>>,
+    logged: Mutex<BTreeSet<Str>>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
 }
 
@@ -120,8 +120,8 @@ impl Ingest {
         }
         let wanted: Vec<&str> = routes.index.policies(database).into_iter().map(|p| &**p).collect();
         let one = wanted.first()?;
-        let mut told = self.told.lock();
-        if told.len() >= COUNTED || !told.insert(database.clone()) {
+        let mut logged = self.logged.lock();
+        if logged.len() >= COUNTED || !logged.insert(database.clone()) {
             return None;
         }
         Some(format!(
@@ -140,11 +140,11 @@ impl Ingest {
         now: Time,
         body: &[u8],
     ) -> Result<Selection, LineErrors> {
-        let nobody = |_: &Str| false;
+        let no_tasks = |_: &Str| false;
         let routes = self.routes.read();
         let wanted: &dyn Wanted = match routes.index.matches(database, policy) {
             Some(matches) => matches,
-            None => &nobody,
+            None => &no_tasks,
         };
         let mut interner = self.interners.lock().pop().unwrap_or_default();
         let selection = line::select(body, now, precision, &mut interner, database, policy, wanted);
@@ -157,8 +157,8 @@ impl Ingest {
     }
 
     /// Ingests points from `kapacitorLoopback`.
-    pub(crate) async fn take_back(&self, written: Written, bytes: usize) {
-        let Written { database, retention_policy, points } = written;
+    pub(crate) async fn take_back(&self, written: LoopbackPoints, bytes: usize) {
+        let LoopbackPoints { database, retention_policy, points } = written;
         let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
         self.count(&database, &retention_policy, runs.map(|run| (&run[0].name, run.len())));
         self.distribute(&database, &retention_policy, points, bytes).await;
@@ -179,8 +179,8 @@ impl Ingest {
     pub(crate) fn check(body: &[u8]) -> Result<(), LineErrors> {
         let nowhere = Str::from("");
         let (precision, mut interner) = (Precision::default(), Interner::new());
-        let nobody = |_: &Str| false;
-        line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &nobody)
+        let no_tasks = |_: &Str| false;
+        line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &no_tasks)
             .map(|_| ())
     }
 
@@ -254,7 +254,7 @@ mod tests {
         let wanted = [engine::Filter::default()];
         let tasks = [[pair("lab", "autogen")], [pair("here", "")], [pair("lab", "week")]];
         for (key, dbrps) in (1..).map(TaskKey).zip(&tasks) {
-            ingest.routes.write().expect("free").index.insert(key, dbrps, &wanted);
+            ingest.routes.write().index.insert(key, dbrps, &wanted);
         }
         let missed = |db: &str| ingest.missed(&db.into(), &"".into());
         let text = missed("lab").expect("its points reach no task");

@@ -16,7 +16,7 @@ use crate::config::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_ke
 use crate::config::{Cluster, Config};
 use crate::member_handle::MemberHandle;
 use crate::net::credentials::Credentials;
-use crate::watched::{LOOK, Watched};
+use crate::watched::{POLL_INTERVAL, Watched};
 
 /// Passes key changes on to the parts that use the keys.
 pub(crate) struct Keys {
@@ -90,10 +90,10 @@ impl Keys {
 
     /// Watches the key files forever.
     pub(crate) async fn watch(self: Arc<Self>) {
-        let mut looks = tokio::time::interval(LOOK);
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut polls = tokio::time::interval(POLL_INTERVAL);
+        polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            looks.tick().await;
+            polls.tick().await;
             tokio::task::block_in_place(|| self.look());
         }
     }

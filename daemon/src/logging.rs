@@ -53,7 +53,7 @@ pub enum Target {
 }
 
 /// How long an exiting process waits for the log's reader.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This project's crates, which are logged at the configured level.
 const OURS: [&str; 15] = [
@@ -235,7 +235,7 @@ impl Log {
             Sink::File(_) => return,
             Sink::Pipe(pipe) => pipe.flush(),
         };
-        flush(LAST_WORDS);
+        flush(FLUSH_TIMEOUT);
     }
 }
 
@@ -276,7 +276,7 @@ fn open_file(path: &Path) -> io::Result<File> {
 impl Log {
     /// The most verbose level that the log or a follower needs.
     fn seen_level(&self) -> LevelFilter {
-        if self.shared.followers.are_there() { LevelFilter::DEBUG } else { self.level().filter() }
+        if self.shared.followers.is_active() { LevelFilter::DEBUG } else { self.level().filter() }
     }
 
     fn shows(metadata: &Metadata<'_>, level: LevelFilter) -> bool {
@@ -307,7 +307,7 @@ impl<S: Subscriber> Layer<S> for Log {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = model::Time(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
         let line = Line::of(event);
-        if self.shared.followers.are_there() && !self.shared.followers.give(&line, now) {
+        if self.shared.followers.is_active() && !self.shared.followers.give(&line, now) {
             // The last follower has gone: disable the call sites that only followers needed.
             tracing::callsite::rebuild_interest_cache();
         }

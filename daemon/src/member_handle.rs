@@ -234,7 +234,7 @@ pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
 
 enum Waiting {
     Events(std::vec::IntoIter<Raise>, Arc<Backlog>),
-    Told(oneshot::Sender<()>),
+    Marker(oneshot::Sender<()>),
 }
 
 struct Driver<E> {
@@ -291,8 +291,8 @@ impl<E: Executor> Driver<E> {
                 self.waiting.push_back(Waiting::Events(events.into_iter(), backlog));
                 self.raise_waiting();
             }
-            Message::Raised(told) => {
-                self.waiting.push_back(Waiting::Told(told));
+            Message::Raised(reached) => {
+                self.waiting.push_back(Waiting::Marker(reached));
                 self.raise_waiting();
             }
             Message::Command(command, answer) => {
@@ -341,8 +341,8 @@ impl<E: Executor> Driver<E> {
                 _ => None,
             };
             let Some((raise, backlog)) = next else {
-                if let Some(Waiting::Told(told)) = self.waiting.pop_front() {
-                    let _ = told.send(());
+                if let Some(Waiting::Marker(reached)) = self.waiting.pop_front() {
+                    let _ = reached.send(());
                 }
                 continue;
             };

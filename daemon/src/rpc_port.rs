@@ -34,28 +34,28 @@ pub(crate) struct Port {
 
 struct Caller {
     address: SocketAddr,
-    visit: Arc<ConnectionInfo>,
+    connection: Arc<ConnectionInfo>,
 }
 
 pub(crate) fn router(port: Port) -> Router {
-    let places = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
+    let permits = Arc::new(Semaphore::new(MAX_INBOUND_CALLS));
     let measure = from_fn_with_state(port.app.bodies.clone(), bodies::measure);
     let writes = Router::new().route(Call::Write.path(), any(answer)).route_layer(measure);
-    writes.fallback(answer).with_state((port, places))
+    writes.fallback(answer).with_state((port, permits))
 }
 
 async fn answer(
-    State((port, places)): State<(Port, Arc<Semaphore>)>,
+    State((port, permits)): State<(Port, Arc<Semaphore>)>,
     ConnectInfo(address): ConnectInfo<SocketAddr>,
-    Extension(visit): Extension<Arc<ConnectionInfo>>,
+    Extension(connection): Extension<Arc<ConnectionInfo>>,
     request: axum::extract::Request,
 ) -> Response {
     let Some(call) = Call::of_path(request.uri().path()) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let caller = Caller { address, visit };
-    let answer = match admitted(&port, &places, call, &caller, request).await {
-        Ok((_place, body)) => {
+    let caller = Caller { address, connection };
+    let answer = match admitted(&port, &permits, call, &caller, request).await {
+        Ok((_permit, body)) => {
             let answer = match read(&port.app.member, &port.app.refused, call, &caller, body) {
                 Ok((header, request)) => port.answered(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
@@ -83,19 +83,20 @@ async fn answer(
 /// calls.
 async fn admitted<'a>(
     port: &Port,
-    places: &'a Semaphore,
+    permits: &'a Semaphore,
     call: Call,
     caller: &Caller,
     request: axum::extract::Request,
 ) -> Result<(Option<SemaphorePermit<'a>>, Bytes), Refusal> {
-    if !port.app.credentials.permits(call, caller.visit.certificates()) {
+    if !port.app.credentials.permits(call, caller.connection.certificates()) {
         return Err(Refusal::Unauthenticated);
     }
     let busy = |_| Refusal::Busy { retry_after_ms: RETRY_AFTER_MS };
-    let place = if call == Call::Write { None } else { Some(places.try_acquire().map_err(busy)?) };
+    let permit =
+        if call == Call::Write { None } else { Some(permits.try_acquire().map_err(busy)?) };
     let body = axum::body::to_bytes(request.into_body(), call.request_limit());
     match timeout(call.deadline(), body).await {
-        Ok(Ok(body)) => Ok((place, body)),
+        Ok(Ok(body)) => Ok((permit, body)),
         _ => Err(Refusal::Malformed("the body is too large or timed out".into())),
     }
 }
@@ -176,7 +177,7 @@ fn read(
     }
     let (header, request) = rpc::decode_request(call.path(), &body)
         .inspect_err(|error| refused.note("undecodable", &caller.address, &error.to_string()))?;
-    caller.visit.at_end(|| {
+    caller.connection.at_end(|| {
         let (handle, member) = (member.clone(), header.from);
         move || handle.tell(Input::HungUp { member })
     });
@@ -194,12 +195,10 @@ mod tests {
         let (member, _mailbox) = MemberHandle::mailbox();
         let refused = Arc::new(Rejections::new("rpc"));
         let address = SocketAddr::from(([127, 0, 0, 1], 9));
-        let caller = Caller { address, visit: Arc::default() };
+        let caller = Caller { address, connection: Arc::default() };
         for (bytes, behind) in [(0, false), (1 << 30, true)] {
             member.load().writes.store(bytes, Ordering::Relaxed);
-            for (call, writes) in
-                [(Call::Frame, true), (Call::PushEvents, true), (Call::Sync, false)]
-            {
+            for (call, writes) in [(Call::Frame, true), (Call::Push, true), (Call::Sync, false)] {
                 // The body is invalid, which only shows once it is decoded.
                 let answer = read(&member, &refused, call, &caller, Bytes::new());
                 let busy = matches!(answer, Err(Refusal::Busy { .. }));

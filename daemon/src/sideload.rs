@@ -24,7 +24,7 @@ use crate::deliver::services::Services;
 type Values = BTreeMap<String, BTreeMap<String, Value>>;
 
 /// Polling interval. A change is applied once two polls in a row see the same files.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time limit for an HTTP source.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
@@ -124,10 +124,10 @@ impl Sideloads {
 
     /// Polls the files forever.
     pub(crate) async fn watch(self: Arc<Self>) {
-        let mut looks = tokio::time::interval(LOOK);
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut polls = tokio::time::interval(POLL_INTERVAL);
+        polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            looks.tick().await;
+            polls.tick().await;
             tokio::task::block_in_place(|| {
                 for source in self.sources().into_iter().filter(|source| source.has_changed()) {
                     match self.read(&source) {

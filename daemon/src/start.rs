@@ -27,7 +27,7 @@ use crate::problems::{self, Problems};
 use crate::store::Store;
 use crate::subscribe::{FirstPasses, warn_of_mode};
 use crate::tasks::shared;
-use crate::udp::Listener;
+use crate::udp::UdpListener;
 use crate::{http, load, net, rpc_port, statistics, tls};
 
 use assemble::Base;
@@ -55,7 +55,7 @@ pub struct Handle {
     http: JoinHandle<()>,
     rpc_stop: watch::Sender<bool>,
     /// The sockets of `[[udp]]`.
-    inputs: Vec<Listener>,
+    inputs: Vec<UdpListener>,
     background: Vec<JoinHandle<()>>,
     stopped: oneshot::Receiver<()>,
     store: Arc<Store>,
@@ -137,7 +137,7 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 3] {
     [functions, files, tokio::spawn(context.sideloads.clone().watch())]
 }
 
-fn listen_on_udp(app: &App) -> anyhow::Result<Vec<Listener>> {
+fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
     let inputs = app.config.udp.iter().map(|udp| {
         let listener = app.packets.listen(udp);
         listener.map_err(|e| anyhow::anyhow!("[[udp]]: failed to listen on {}: {e}", udp.bind))
@@ -220,7 +220,7 @@ impl Handle {
             self.app.replays.runs.stop_all(timeout / 20);
         });
         let _ = tokio::time::timeout_at(by(6), self.app.tasks.stop_all()).await;
-        let _ = tokio::time::timeout_at(by(7), self.app.outlet.flush()).await;
+        let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
         self.app.writer.stop(by(7)).await;
         self.app.member.tell(Input::Stop);
         if tokio::time::timeout_at(by(8), self.stopped).await.is_err() {

@@ -30,21 +30,21 @@ use tokio::sync::{mpsc, oneshot};
 use crate::auth::subscribers::{Grant, Subscribers};
 use crate::config::{Config, InfluxDb, Mode, Protocol, address};
 use crate::store::StoreError;
-use crate::udp::Packets;
+use crate::udp::UdpInputs;
 use sockets::Sockets;
 pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
 use unheard::Transfers;
 
 /// Bounds of the delay between retries.
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const LAST_PAUSE: Duration = Duration::from_secs(15);
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(15);
 
 /// Maximum number of queued requests per InfluxDB. Further callers wait.
-const ASKS: usize = 16;
+const MAX_REQUESTS: usize = 16;
 
 /// The state of one InfluxDB's subscriptions.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Health {
+pub(crate) struct SubscriptionHealth {
     /// The error of the last pass.
     pub(crate) trouble: Option<String>,
     /// The number of our subscriptions after the last successful pass.
@@ -57,7 +57,7 @@ pub(crate) struct Health {
 
 /// The identity that subscriptions are named after.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Names {
+pub(crate) struct SubscriberIdentity {
     pub(crate) cluster: ClusterId,
     pub(crate) member: MemberId,
     /// There are other members.
@@ -77,7 +77,7 @@ pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Trouble {
+enum SyncError {
     #[error(transparent)]
     Influx(#[from] Error),
     #[error("failed to save the subscription tokens: {0}")]
@@ -91,7 +91,7 @@ enum Trouble {
 /// Receives the result of a pass.
 type Answer = oneshot::Sender<Result<(), String>>;
 
-enum Ask {
+enum SyncRequest {
     /// Run a pass now.
     Pass(Answer),
     /// Drop the subscriptions and end.
@@ -100,9 +100,9 @@ enum Ask {
 
 /// All subscriptions of this member.
 pub(crate) struct Subscriptions {
-    names: RwLock<Names>,
-    health: Mutex<BTreeMap<String, Health>>,
-    asks: Mutex<BTreeMap<String, mpsc::Sender<Ask>>>,
+    names: RwLock<SubscriberIdentity>,
+    health: Mutex<BTreeMap<String, SubscriptionHealth>>,
+    asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
 }
 
 /// The credentials of subscriptions.
@@ -115,7 +115,7 @@ pub(crate) struct Tokens {
 
 /// The default destination of subscriptions.
 #[derive(Clone)]
-pub(crate) struct Here {
+pub(crate) struct LocalEndpoint {
     pub(crate) hostname: String,
     /// The port of the HTTP API.
     pub(crate) port: u16,
@@ -137,7 +137,7 @@ struct SubscriptionSync {
 }
 
 impl Subscriptions {
-    pub(crate) fn new(names: Names) -> Self {
+    pub(crate) fn new(names: SubscriberIdentity) -> Self {
         Self { names: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
     }
 
@@ -145,10 +145,10 @@ impl Subscriptions {
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
         let in_cluster = state == ClusterState::Initialized;
         let member = self.names().member;
-        *self.names.write() = Names { cluster, member, in_cluster, joining: false };
+        *self.names.write() = SubscriberIdentity { cluster, member, in_cluster, joining: false };
         for ask in self.asks().values() {
             // If the queue is full, a pass will run anyway.
-            let _ = ask.try_send(Ask::Pass(oneshot::channel().0));
+            let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
         }
     }
 
@@ -159,7 +159,7 @@ impl Subscriptions {
             let (answer, answered) = oneshot::channel();
             let Some(ask) = self.asks().get(&name).cloned() else { continue };
             // A sync that is ending will not respond, but its replacement starts with a pass.
-            let asked = ask.send(Ask::Pass(answer)).await;
+            let asked = ask.send(SyncRequest::Pass(answer)).await;
             drop(ask);
             if asked.is_ok()
                 && let Ok(result) = answered.await
@@ -170,30 +170,30 @@ impl Subscriptions {
         Ok(())
     }
 
-    fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<Ask>>> {
+    fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
         self.asks.lock()
     }
 
-    fn add(&self, name: &str, ask: mpsc::Sender<Ask>) {
-        self.health_mut().insert(name.to_owned(), Health::default());
+    fn add(&self, name: &str, ask: mpsc::Sender<SyncRequest>) {
+        self.health_mut().insert(name.to_owned(), SubscriptionHealth::default());
         self.asks().insert(name.to_owned(), ask);
     }
 
-    fn remove(&self, name: &str) -> Option<mpsc::Sender<Ask>> {
+    fn remove(&self, name: &str) -> Option<mpsc::Sender<SyncRequest>> {
         self.health_mut().remove(name);
         self.asks().remove(name)
     }
 
-    fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, Health>> {
+    fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, SubscriptionHealth>> {
         self.health.lock()
     }
 
-    fn names(&self) -> Names {
+    fn names(&self) -> SubscriberIdentity {
         *self.names.read()
     }
 
     /// The state of each InfluxDB, by name.
-    pub(crate) fn health(&self) -> BTreeMap<String, Health> {
+    pub(crate) fn health(&self) -> BTreeMap<String, SubscriptionHealth> {
         self.health_mut().clone()
     }
 
@@ -202,7 +202,7 @@ impl Subscriptions {
         self.health_mut().values().flat_map(|health| health.unheard.clone()).collect()
     }
 
-    fn note(&self, name: &str, result: &Result<usize, Trouble>) {
+    fn note(&self, name: &str, result: &Result<usize, SyncError>) {
         let mut all = self.health_mut();
         // A sync that is ending has no entry.
         let Some(health) = all.get_mut(name) else { return };
@@ -239,9 +239,9 @@ impl SubscriptionSync {
     fn new(
         config: InfluxDb,
         client: Arc<Client>,
-        here: &Here,
+        here: &LocalEndpoint,
         mut tokens: Tokens,
-        packets: &Arc<Packets>,
+        packets: &Arc<UdpInputs>,
     ) -> Self {
         let is_udp = config.subscription_protocol == Protocol::Udp;
         tokens.needed &= !is_udp;
@@ -254,8 +254,13 @@ impl SubscriptionSync {
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
-    async fn run(mut self, all: Arc<Subscriptions>, mut asks: mpsc::Receiver<Ask>, first: Answer) {
-        let mut pause = FIRST_PAUSE;
+    async fn run(
+        mut self,
+        all: Arc<Subscriptions>,
+        mut asks: mpsc::Receiver<SyncRequest>,
+        first: Answer,
+    ) {
+        let mut pause = MIN_BACKOFF;
         let mut asked = Some(first);
         loop {
             let result = self.pass(all.names()).await;
@@ -265,7 +270,7 @@ impl SubscriptionSync {
             }
             let mut wait = self.config.subscriptions_sync_interval;
             if result.is_ok() {
-                pause = FIRST_PAUSE;
+                pause = MIN_BACKOFF;
                 let name = self.desired(all.names()).name;
                 let unheard = self.transfers.failing(&self.client, &name).await;
                 if let Some(health) = all.health_mut().get_mut(&self.config.name) {
@@ -273,20 +278,20 @@ impl SubscriptionSync {
                 }
             } else {
                 wait = wait.min(pause);
-                pause = LAST_PAUSE.min(pause * 2);
+                pause = MAX_BACKOFF.min(pause * 2);
             }
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 ask = asks.recv() => match ask {
-                    Some(Ask::Pass(answer)) => asked = Some(answer),
-                    Some(Ask::Leave) => return self.leave(all.names()).await,
+                    Some(SyncRequest::Pass(answer)) => asked = Some(answer),
+                    Some(SyncRequest::Leave) => return self.leave(all.names()).await,
                     None => return,
                 },
             }
         }
     }
 
-    async fn leave(mut self, names: Names) {
+    async fn leave(mut self, names: SubscriberIdentity) {
         self.config.disable_subscriptions = true;
         if let Err(error) = self.pass(names).await {
             let (cluster, subscription) = (&self.config.name, self.desired(names).name);
@@ -298,12 +303,12 @@ impl SubscriptionSync {
     }
 
     /// Runs one pass and returns the number of our subscriptions.
-    async fn pass(&mut self, names: Names) -> Result<usize, Trouble> {
+    async fn pass(&mut self, names: SubscriberIdentity) -> Result<usize, SyncError> {
         self.client.ping().await?;
         let desired = self.desired(names);
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
-            self.guard.check_address(&address).await.map_err(Trouble::Refused)?;
+            self.guard.check_address(&address).await.map_err(SyncError::Refused)?;
         }
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {
@@ -374,7 +379,7 @@ impl SubscriptionSync {
         &mut self,
         desired: &DesiredSubscriptions,
         source: &Source,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), SyncError> {
         if self.is_udp() {
             let port = self.sockets.port(source)?;
             let destination = self.destination(port);
@@ -409,7 +414,7 @@ impl SubscriptionSync {
         }
     }
 
-    fn desired(&self, names: Names) -> DesiredSubscriptions {
+    fn desired(&self, names: SubscriberIdentity) -> DesiredSubscriptions {
         let id = match self.config.subscription_mode {
             Mode::Cluster if !names.in_cluster => names.cluster.to_string(),
             Mode::Cluster | Mode::Server => names.member.to_string(),

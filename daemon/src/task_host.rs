@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use alert::{AlertUpdate, DeliveryRecord, DeliveryState, EventState};
-use connect::response::{Room, head};
+use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
 use member::{Input, Raise};
 use model::{Str, Time};
@@ -18,27 +18,27 @@ use crate::deliver::http::{CAPTURE_LIMIT, build, causes, limit};
 use crate::deliver::services::Services;
 use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
+use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
-use crate::influxdb::turn::{Outlet, is_turn};
 use crate::ingest::Ingest;
 use crate::ingest::loopback_quota::LoopbackQuota;
 use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
 use crate::store::{Change, Store};
 use crate::workers::alive;
-use crate::workers::{Asker, Host, Job, Running, Written};
+use crate::workers::{Host, Job, LoopbackPoints, RequestId, RunningTask};
 
 /// How often a blocked replay checks the write queues.
-const ROOM_LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone)]
 pub(crate) struct TaskHost {
     member: MemberHandle,
     services: Arc<Services>,
     influxdbs: Arc<InfluxDbs>,
-    pub(crate) outlet: Arc<Outlet>,
+    pub(crate) cluster_writer: Arc<ClusterWriter>,
     runtime: Handle,
-    written: mpsc::UnboundedSender<(Written, usize)>,
+    written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     alive: mpsc::UnboundedSender<Change>,
 }
@@ -48,7 +48,7 @@ impl TaskHost {
         member: MemberHandle,
         services: Arc<Services>,
         influxdbs: Arc<InfluxDbs>,
-        outlet: Arc<Outlet>,
+        cluster_writer: Arc<ClusterWriter>,
         ingest: &Arc<Ingest>,
         store: &Arc<Store>,
     ) -> Self {
@@ -62,20 +62,29 @@ impl TaskHost {
         // Bounded in practice: a deadman node reports at most once per interval.
         let (alive, changes) = mpsc::unbounded_channel();
         runtime.spawn(alive::write(changes, Arc::downgrade(store)));
-        Self { member, services, influxdbs, outlet, runtime, written, loopback_quota, alive }
+        Self {
+            member,
+            services,
+            influxdbs,
+            cluster_writer,
+            runtime,
+            written,
+            loopback_quota,
+            alive,
+        }
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
-    async fn answer(&self, request: NodeRequest) -> (Answer, Room) {
+    async fn answer(&self, request: NodeRequest) -> (Answer, MemoryReservation) {
         let answer = match request {
             NodeRequest::HttpPost(request) => post(&self.services, *request).await,
             NodeRequest::Query(request) => match query(&self.influxdbs, *request).await {
-                Ok((series, room)) => return (Answer::Series(series), room),
+                Ok((series, reservation)) => return (Answer::Series(series), reservation),
                 Err(why) => Err(why),
             },
             // Only the member that writes the task's points sets replica counts.
             NodeRequest::Scale(scale)
-                if scale.replicas.is_some() && !is_turn(&self.member, &scale.task).await =>
+                if scale.replicas.is_some() && !is_writer_of(&self.member, &scale.task).await =>
             {
                 Ok(Answer::Replicas(None))
             }
@@ -85,12 +94,15 @@ impl TaskHost {
                 count.map(|count| Answer::Replicas(Some(count)))
             }
         };
-        (answer.unwrap_or_else(Answer::Failed), Room::default())
+        (answer.unwrap_or_else(Answer::Failed), MemoryReservation::default())
     }
 }
 
 /// Passes loopback points to ingest, in order.
-async fn take_back(mut coming: mpsc::UnboundedReceiver<(Written, usize)>, ingest: Weak<Ingest>) {
+async fn take_back(
+    mut coming: mpsc::UnboundedReceiver<(LoopbackPoints, usize)>,
+    ingest: Weak<Ingest>,
+) {
     while let Some((written, bytes)) = coming.recv().await {
         let Some(ingest) = ingest.upgrade() else { return };
         ingest.take_back(written, bytes).await;
@@ -119,17 +131,17 @@ impl TaskHost {
 
     /// Writes points to InfluxDB, then waits until the queues have room or `is_over` returns true.
     pub(crate) fn wait_to_write(&self, task: &Str, write: Write, is_over: impl Fn() -> bool) {
-        self.outlet.write(task, write);
+        self.cluster_writer.write(task, write);
         self.runtime.block_on(async {
-            self.outlet.flush().await;
-            while !self.outlet.has_room() && !is_over() {
-                tokio::time::sleep(ROOM_LOOK).await;
+            self.cluster_writer.flush().await;
+            while !self.cluster_writer.has_room() && !is_over() {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
     }
 
     /// Writes points of a task back into the member, in order.
-    pub(crate) fn write_back(&self, task: &str, written: Written) {
+    pub(crate) fn write_back(&self, task: &str, written: LoopbackPoints) {
         let bytes = written.bytes();
         if self.loopback_quota.admit(task, written.points.len(), bytes) {
             // The receiver lives as long as the member does.
@@ -175,23 +187,23 @@ impl World for TaskHost {
 }
 
 impl Host for TaskHost {
-    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>) {
+    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>) {
         let host = self.clone();
         self.runtime.spawn(async move {
-            let (answer, room) = host.answer(request).await;
-            let _ = reply.send(Job::Answer { asker, answer, room });
+            let (answer, reservation) = host.answer(request).await;
+            let _ = reply.send(Job::Answer { request_id, answer, reservation });
         });
     }
 
-    fn has_room(&self, task: &Running) -> bool {
+    fn has_room(&self, task: &RunningTask) -> bool {
         task.backlog.has_room()
     }
 
-    fn raise(&self, task: &Running, events: Vec<Raise>) {
+    fn raise(&self, task: &RunningTask, events: Vec<Raise>) {
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {
-            self.outlet.write(&task.id, write);
+            self.cluster_writer.write(&task.id, write);
         }
         self.member.raise(events, task.backlog.clone());
     }
@@ -202,19 +214,19 @@ impl Host for TaskHost {
         self.services.history.record(AlertUpdate { body, is_raised: false, deliveries });
     }
 
-    fn loopback(&self, task: &Running, written: Written) {
+    fn loopback(&self, task: &RunningTask, written: LoopbackPoints) {
         self.write_back(&task.id, written);
     }
 
-    fn write(&self, task: &Running, write: Write) {
-        self.outlet.write(&task.id, write);
+    fn write(&self, task: &RunningTask, write: Write) {
+        self.cluster_writer.write(&task.id, write);
     }
 
     fn create_database(&self, to: &Arc<Destination>) {
-        self.outlet.create_database(to);
+        self.cluster_writer.create_database(to);
     }
 
-    fn remember(&self, task: &Running) {
+    fn remember(&self, task: &RunningTask) {
         match alive::keep(&task.id, task.version, &task.alive) {
             Ok(change) => _ = self.alive.send(change),
             Err(error) => {

@@ -23,7 +23,7 @@ use model::Str;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-pub(crate) use agent::{Agent, Status, Wake};
+pub(crate) use agent::{Agent, AgentStatus, Wake};
 
 use crate::config::Function;
 use crate::store::Store;
@@ -32,8 +32,8 @@ use message::{Answer, Ask, Empty};
 use state::SnapshotStore;
 
 /// Delay before retrying a function that did not respond. Doubles each time.
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const LAST_PAUSE: Duration = Duration::from_secs(10);
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// All configured functions.
 pub(crate) struct Functions {
@@ -67,7 +67,7 @@ impl Functions {
             // Retries must not keep a stopped member alive.
             let functions = Arc::downgrade(&functions);
             tokio::spawn(async move {
-                let (name, mut pause) = (Str::from(name), FIRST_PAUSE);
+                let (name, mut pause) = (Str::from(name), MIN_BACKOFF);
                 loop {
                     let answer = describe(&name, &function).await;
                     let Some(functions) = functions.upgrade() else { return };
@@ -78,7 +78,7 @@ impl Functions {
                         return;
                     }
                     sleep(pause).await;
-                    pause = (pause * 2).min(LAST_PAUSE);
+                    pause = (pause * 2).min(MAX_BACKOFF);
                 }
             });
         }

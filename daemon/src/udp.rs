@@ -26,14 +26,14 @@ use crate::ingest::Ingest;
 const PACKET_BYTES: usize = 64 * 1024;
 
 /// All open UDP inputs and their counters.
-pub(crate) struct Packets {
+pub(crate) struct UdpInputs {
     ingest: Arc<Ingest>,
-    open: Mutex<BTreeMap<SocketAddr, Arc<Counts>>>,
+    open: Mutex<BTreeMap<SocketAddr, Arc<UdpCounts>>>,
 }
 
 /// The counters of one socket.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct UdpCounts {
     pub(crate) packets: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) points: AtomicU64,
@@ -46,51 +46,51 @@ pub(crate) struct Counts {
 }
 
 /// A socket that accepts points until it is dropped.
-pub(crate) struct Listener {
+pub(crate) struct UdpListener {
     address: SocketAddr,
-    packets: Arc<Packets>,
+    packets: Arc<UdpInputs>,
     running: [JoinHandle<()>; 2],
 }
 
-impl Packets {
+impl UdpInputs {
     pub(crate) fn new(ingest: Arc<Ingest>) -> Arc<Self> {
         Arc::new(Self { ingest, open: Mutex::default() })
     }
 
-    pub(crate) fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<Listener> {
+    pub(crate) fn listen(self: &Arc<Self>, config: &Udp) -> io::Result<UdpListener> {
         let socket = bind(&config.bind.candidates())?;
         if config.read_buffer > 0 {
             SockRef::from(&socket).set_recv_buffer_size(config.read_buffer)?;
         }
         socket.set_nonblocking(true)?;
         let (address, socket) = (socket.local_addr()?, UdpSocket::from_std(socket)?);
-        let counts = Arc::new(Counts::default());
+        let counts = Arc::new(UdpCounts::default());
         self.lock().insert(address, counts.clone());
         let (queue, waiting) = mpsc::channel(config.buffer.max(1));
         let running = [
             tokio::spawn(receive(socket, queue, counts.clone())),
             tokio::spawn(take(self.ingest.clone(), config.clone(), waiting, counts)),
         ];
-        Ok(Listener { address, packets: self.clone(), running })
+        Ok(UdpListener { address, packets: self.clone(), running })
     }
 
     /// The counters of each open socket, by address.
-    pub(crate) fn counts(&self) -> Vec<(SocketAddr, Arc<Counts>)> {
+    pub(crate) fn counts(&self) -> Vec<(SocketAddr, Arc<UdpCounts>)> {
         self.lock().iter().map(|(address, counts)| (*address, counts.clone())).collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<Counts>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<UdpCounts>>> {
         self.open.lock()
     }
 }
 
-impl Listener {
+impl UdpListener {
     pub(crate) fn port(&self) -> u16 {
         self.address.port()
     }
 }
 
-impl Drop for Listener {
+impl Drop for UdpListener {
     fn drop(&mut self) {
         self.running.iter().for_each(JoinHandle::abort);
         self.packets.lock().remove(&self.address);
@@ -109,7 +109,7 @@ fn bind(candidates: &[String]) -> io::Result<Bound> {
     Err(last)
 }
 
-async fn receive(socket: UdpSocket, queue: mpsc::Sender<Bytes>, counts: Arc<Counts>) {
+async fn receive(socket: UdpSocket, queue: mpsc::Sender<Bytes>, counts: Arc<UdpCounts>) {
     let mut buffer = vec![0; PACKET_BYTES];
     loop {
         match socket.recv(&mut buffer).await {
@@ -132,9 +132,9 @@ async fn take(
     ingest: Arc<Ingest>,
     config: Udp,
     mut waiting: mpsc::Receiver<Bytes>,
-    counts: Arc<Counts>,
+    counts: Arc<UdpCounts>,
 ) {
-    let mut told = LogRateLimit::default();
+    let mut log_limit = LogRateLimit::default();
     while let Some(packet) = waiting.recv().await {
         let (database, policy) = (&config.database, &config.retention_policy);
         match ingest.write(database, policy, Precision::default(), clock::now(), packet).await {
@@ -143,7 +143,7 @@ async fn take(
             }
             Err(error) => {
                 counts.refused.fetch_add(1, Ordering::Relaxed);
-                if let Some(packets) = told.note(clock::elapsed(), ()) {
+                if let Some(packets) = log_limit.note(clock::elapsed(), ()) {
                     tracing::warn!(service = "udp", %database, packets, %error, "rejected invalid packets");
                 }
             }
@@ -179,7 +179,7 @@ mod tests {
     #[tokio::test]
     async fn packets_become_points_and_a_bad_line_refuses_its_packet() {
         let ingest = Arc::new(Ingest::new("autogen"));
-        let packets = Packets::new(ingest.clone());
+        let packets = UdpInputs::new(ingest.clone());
         let listener = packets.listen(&config(10)).expect("a free port");
         let [(address, counts)] = &packets.counts()[..] else { panic!("one socket") };
         assert_eq!(address.port(), listener.port());
@@ -200,7 +200,7 @@ mod tests {
     #[tokio::test]
     async fn packets_beyond_the_queue_are_dropped_and_counted() {
         let (queue, mut waiting) = mpsc::channel(2);
-        let counts = Arc::new(Counts::default());
+        let counts = Arc::new(UdpCounts::default());
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
         let address = socket.local_addr().expect("bound");
         let running = tokio::spawn(receive(socket, queue, counts.clone()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// Polling interval. A change counts once two polls in a row see the same content, so that a partly written
 /// file is not used.
-pub(crate) const LOOK: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A file, its content at the last poll, and the content that was last reported.
 pub(crate) struct Watched {
@@ -57,6 +57,6 @@ mod tests {
         assert_eq!(watched.changed(), None, "taken");
         std::fs::remove_file(&path).expect("removed");
         assert_eq!((watched.changed(), watched.changed()), (None, Some(path)), "it is gone");
-        assert_eq!(watched.changed(), None, "which was told");
+        assert_eq!(watched.changed(), None, "already reported");
     }
 }

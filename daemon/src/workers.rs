@@ -15,14 +15,14 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use connect::response::Room;
+use connect::response::MemoryReservation;
 use engine::{Answer, Destination, Effect, NodeRequest, Task, TaskKey, Token, World, Write};
 use member::Raise;
 use model::{Point, Str, Time};
 use tokio::sync::oneshot;
 
 pub(crate) use log::log_line;
-pub(crate) use written::{POINT_BYTES, Written};
+pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 
 use self::alive::Alive;
 use self::feed::Feed;
@@ -34,22 +34,22 @@ use crate::udf::Agent;
 const SLICE: usize = 512;
 
 /// Reads from a worker's tasks.
-type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, Running>) + Send>;
+type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
 
 /// Something for a worker to do.
 pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
-    Start(Box<Running>),
+    Start(Box<RunningTask>),
     /// Points for a task; `bytes` were admitted to its feed.
     Points { key: TaskKey, points: Arc<[Arc<Point>]>, bytes: usize },
     /// The result of a request, and the memory reserved for it.
-    Answer { asker: Asker, answer: Answer, room: Room },
+    Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// Read from the tasks, optionally after one task has processed its queued points.
     Look { after: Option<TaskKey>, look: Look },
     /// Stop a task: flush its pending output, remove it and signal `done`.
-    Stop { key: TaskKey, then: Then, done: oneshot::Sender<()> },
+    Stop { key: TaskKey, after_stop: AfterStop, done: oneshot::Sender<()> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
-    LetGo { key: TaskKey },
+    Abort { key: TaskKey },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
     /// Recheck paused tasks.
@@ -59,16 +59,16 @@ pub(crate) enum Job {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Then {
+pub(crate) enum AfterStop {
     /// The task processes all its queued points and is then removed.
-    Nothing,
+    Remove,
     /// The task restarts under the same key and inherits the unprocessed points.
-    Start,
+    Restart,
 }
 
 /// Identifies a request. `run` distinguishes successive tasks with the same key.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asker {
+pub(crate) struct RequestId {
     key: TaskKey,
     run: u64,
     token: Token,
@@ -77,21 +77,21 @@ pub(crate) struct Asker {
 /// A worker's interface to the rest of the daemon.
 pub(crate) trait Host: World + Send + Sync {
     /// Starts a request without blocking. The result is sent to `reply` as [`Job::Answer`].
-    fn request(&self, asker: Asker, request: NodeRequest, reply: Sender<Job>);
+    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>);
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
-    fn has_room(&self, task: &Running) -> bool;
+    fn has_room(&self, task: &RunningTask) -> bool;
     /// Accepts the events that a task raised in one slice.
-    fn raise(&self, task: &Running, events: Vec<Raise>);
+    fn raise(&self, task: &RunningTask, events: Vec<Raise>);
     /// Records an alert that another one inhibits.
     fn inhibited(&self, topic: &Str, body: Arc<alert::Body>);
     /// Writes points of a task back into the member, in order.
-    fn loopback(&self, task: &Running, written: Written);
+    fn loopback(&self, task: &RunningTask, written: LoopbackPoints);
     /// Writes points of a task to an InfluxDB.
-    fn write(&self, task: &Running, write: Write);
+    fn write(&self, task: &RunningTask, write: Write);
     /// Creates a database before any later write to it.
     fn create_database(&self, to: &Arc<Destination>);
     /// Saves the groups that the task knows to be alive.
-    fn remember(&self, task: &Running);
+    fn remember(&self, task: &RunningTask);
     /// Copies an event's state from another topic.
     fn restore(&self, topic: Str, id: Str, state: alert::EventState);
     /// Reports that a task's windows have filled.
@@ -102,7 +102,7 @@ pub(crate) trait Host: World + Send + Sync {
 type Admitted = (Arc<[Arc<Point>]>, usize, usize);
 
 /// A task on a worker.
-pub(crate) struct Running {
+pub(crate) struct RunningTask {
     pub(crate) key: TaskKey,
     pub(crate) id: Str,
     pub(crate) task: Task,
@@ -118,13 +118,13 @@ pub(crate) struct Running {
     pub(crate) writes_history: bool,
     run: u64,
     inbox: VecDeque<Admitted>,
-    stopping: Option<(Then, oneshot::Sender<()>)>,
+    stopping: Option<(AfterStop, oneshot::Sender<()>)>,
     warming_up: bool,
     /// The wake-up time that is registered with the worker.
     timeout: Option<Time>,
 }
 
-impl Running {
+impl RunningTask {
     pub(crate) fn new(key: TaskKey, id: Str, task: Task, feed: Arc<Feed>) -> Self {
         let warming_up = task.is_partial();
         Self {
@@ -146,11 +146,11 @@ impl Running {
     }
 
     /// True if the task is stopping and has no more points to process.
-    fn is_to_end(&self) -> bool {
+    fn is_drained(&self) -> bool {
         match self.stopping {
             None => false,
-            Some((Then::Nothing, _)) => self.inbox.is_empty(),
-            Some((Then::Start, _)) => true,
+            Some((AfterStop::Remove, _)) => self.inbox.is_empty(),
+            Some((AfterStop::Restart, _)) => true,
         }
     }
 }
@@ -188,10 +188,10 @@ impl Worker {
     pub(crate) async fn look<T: Send + 'static>(
         &self,
         key: TaskKey,
-        look: impl FnOnce(&Running) -> T + Send + 'static,
+        look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = oneshot::channel();
-        let look = Box::new(move |tasks: &BTreeMap<TaskKey, Running>| {
+        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
             let _ = answer.send(tasks.get(&key).map(look));
         });
         self.give(Job::Look { after: Some(key), look });
@@ -202,10 +202,10 @@ impl Worker {
     pub(crate) fn look_at<T: Send + 'static>(
         &self,
         keys: Vec<TaskKey>,
-        look: impl Fn(&Running) -> T + Send + 'static,
+        look: impl Fn(&RunningTask) -> T + Send + 'static,
     ) -> oneshot::Receiver<Vec<(Str, T)>> {
         let (answer, answered) = oneshot::channel();
-        let look = Box::new(move |tasks: &BTreeMap<TaskKey, Running>| {
+        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
             let here = keys.iter().filter_map(|key| tasks.get(key));
             let _ = answer.send(here.map(|running| (running.id.clone(), look(running))).collect());
         });
@@ -215,7 +215,7 @@ impl Worker {
 }
 
 struct Loop {
-    tasks: BTreeMap<TaskKey, Running>,
+    tasks: BTreeMap<TaskKey, RunningTask>,
     /// Tasks that have queued points or agents.
     busy: BTreeSet<TaskKey>,
     /// The wake-up times of tasks.
@@ -249,7 +249,9 @@ impl Loop {
             } else if let Ok(job) = inbox.recv_timeout(wait) {
                 self.take(job);
             }
-            inbox.try_iter().for_each(|job| self.take(job));
+            for job in inbox.try_iter() {
+                self.take(job);
+            }
         }
     }
 
@@ -273,7 +275,11 @@ impl Loop {
                     inbox.push_back((points, 0, bytes));
                 }
             }
-            Job::Answer { asker: Asker { key, run, token }, answer, room: _room } => {
+            Job::Answer {
+                request_id: RequestId { key, run, token },
+                answer,
+                reservation: _reservation,
+            } => {
                 if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
                     running.task.handle_answer(clock::now(), token, answer, &*self.host);
                     self.settle(key);
@@ -283,13 +289,13 @@ impl Loop {
                 while after.is_some_and(|key| self.run_slice(key)) {}
                 look(&self.tasks);
             }
-            Job::Stop { key, then, done } => {
+            Job::Stop { key, after_stop, done } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.stopping = Some((then, done));
+                    running.stopping = Some((after_stop, done));
                     self.settle(key);
                 }
             }
-            Job::LetGo { key } => self.end(key),
+            Job::Abort { key } => self.end(key),
             Job::Forget { key } => {
                 if let Some((inbox, feed)) = self.held.remove(&key) {
                     release(&inbox, &feed);
@@ -318,13 +324,13 @@ impl Loop {
         let mut busy = false;
         for key in keys {
             busy |= self.run_slice(key);
-            busy |= self.hear_agents(key);
+            busy |= self.poll_agents(key);
         }
         busy
     }
 
     /// Passes the output of a task's agents to the task. Returns true if there was any.
-    fn hear_agents(&mut self, key: TaskKey) -> bool {
+    fn poll_agents(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
         if running.agents.is_empty() || !running.task.has_room() || !self.host.has_room(running) {
             return false;
@@ -367,7 +373,7 @@ impl Loop {
     /// Carries out a task's effects, and removes the task if it has finished.
     fn settle(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
-        if running.is_to_end() {
+        if running.is_drained() {
             running.task.stop(clock::now(), &*self.host);
         }
         let mut raised = Vec::new();
@@ -376,8 +382,8 @@ impl Loop {
         while let Some(effect) = running.task.poll_effect() {
             match effect {
                 Effect::Request { token, request } => {
-                    let asker = Asker { key, run: running.run, token };
-                    self.host.request(asker, request, self.own.clone());
+                    let request_id = RequestId { key, run: running.run, token };
+                    self.host.request(request_id, request, self.own.clone());
                 }
                 Effect::Raise { topic, body, partial } => {
                     let event = alert::Event::new(topic, body);
@@ -386,7 +392,7 @@ impl Loop {
                 }
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {
-                    Written { database, retention_policy, points }.add_to(&mut written);
+                    LoopbackPoints { database, retention_policy, points }.add_to(&mut written);
                 }
                 Effect::Write(write) => self.host.write(running, write),
                 Effect::CreateDatabase(to) => self.host.create_database(&to),
@@ -448,8 +454,8 @@ impl Loop {
         if let Some(timeout) = running.timeout {
             self.timeouts.remove(&(timeout, key));
         }
-        let (then, done) = running.stopping.unzip();
-        if then == Some(Then::Start) {
+        let (after_stop, done) = running.stopping.unzip();
+        if after_stop == Some(AfterStop::Restart) {
             self.held.insert(key, (running.inbox, running.feed));
         } else {
             release(&running.inbox, &running.feed);

@@ -44,13 +44,13 @@ pub enum ReadError {
 
 /// The memory reservation of a response. Keep it for as long as the parsed data is in use.
 #[derive(Debug, Default)]
-pub struct Room {
+pub struct MemoryReservation {
     taken: usize,
     /// For a large response: its turn, and the deadline for reading it.
     turn: Option<(SemaphorePermit<'static>, Instant)>,
 }
 
-impl Room {
+impl MemoryReservation {
     /// Reserves more memory. Waits for its turn once the response has become large.
     async fn take(&mut self, bytes: usize, limit: usize) -> Result<(), ReadError> {
         self.taken += bytes;
@@ -71,26 +71,26 @@ impl Room {
 #[derive(Debug, Default)]
 pub struct Body {
     pub text: Vec<u8>,
-    room: Room,
+    reservation: MemoryReservation,
 }
 
 impl Body {
     /// Estimated size of the parsed body, in bytes.
     pub fn memory(&self) -> usize {
-        self.room.taken
+        self.reservation.taken
     }
 
     /// Parses the body. A large body may take seconds, so it is parsed on a blocking thread.
     pub async fn parse<T: Send + 'static>(
         self,
         parse: impl FnOnce(&[u8]) -> T + Send + 'static,
-    ) -> (T, Room) {
-        let Self { text, room } = self;
-        if room.turn.is_none() {
-            return (parse(&text), room);
+    ) -> (T, MemoryReservation) {
+        let Self { text, reservation } = self;
+        if reservation.turn.is_none() {
+            return (parse(&text), reservation);
         }
         let parsed = tokio::task::spawn_blocking(move || parse(&text)).await;
-        (parsed.expect("parsing does not panic"), room)
+        (parsed.expect("parsing does not panic"), reservation)
     }
 }
 
@@ -139,7 +139,7 @@ impl Lines {
             let mut chunk = std::mem::take(&mut self.rest);
             if chunk.is_empty() {
                 let more = self.response.chunk();
-                let more = match body.room.turn {
+                let more = match body.reservation.turn {
                     Some((_, until)) => {
                         timeout_at(until, more).await.map_err(|_| ReadError::TooSlow(TURN_LIMIT))?
                     }
@@ -158,7 +158,7 @@ impl Lines {
             if body.text.len() + chunk.len() > limit / 4 {
                 return Err(ReadError::TooLarge(limit));
             }
-            body.room.take(json_memory(&chunk), limit).await?;
+            body.reservation.take(json_memory(&chunk), limit).await?;
             body.text.extend_from_slice(&chunk);
             if end.is_some() {
                 return Ok(body);
@@ -212,13 +212,14 @@ mod tests {
     #[tokio::test]
     async fn one_large_response_is_used_at_a_time_and_small_ones_pass_it() {
         let large = || response(",".repeat(SMALL / VALUE + 1));
-        let (length, room) = read(large(), LARGEST).await.expect("read").parse(<[u8]>::len).await;
+        let (length, reservation) =
+            read(large(), LARGEST).await.expect("read").parse(<[u8]>::len).await;
         assert_eq!(length, SMALL / VALUE + 1);
         let mut next = pin!(read(large(), LARGEST));
         let mut poll = || next.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         assert!(poll().is_pending());
         read(response("{}".to_owned()), LARGEST).await.expect("a small one");
-        drop(room);
+        drop(reservation);
         assert!(matches!(poll(), Poll::Ready(Ok(_))));
     }
 

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use connect::response::{LARGEST, Lines, ReadError, Room, head, read};
+use connect::response::{LARGEST, Lines, MemoryReservation, ReadError, head, read};
 use connect::{Guard, Tls, TlsError, causes, http_client_builder};
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
@@ -98,7 +98,7 @@ impl From<ReadError> for Error {
 impl Error {
     /// True if a retry may succeed: the server is down or overloaded, or it rejects credentials that an admin can still
     /// fix.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
             Self::Refused { status: 401 | 403 | 408 | 429, .. } => true,
@@ -212,15 +212,15 @@ impl Client {
 
     /// Runs one read-only statement. Returns its series decoded as `S`, and their memory reservation. Times are
     /// nanoseconds since 1970.
-    pub async fn select<S>(&self, statement: &str) -> Result<(S, Room), Error>
+    pub async fn select<S>(&self, statement: &str) -> Result<(S, MemoryReservation), Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
     {
         let query = [("q", statement), ("epoch", "ns")];
         let limit = self.settings.timeout.unwrap_or(SELECT_LIMIT);
         let response = self.start_query(&query, limit).await?;
-        let (series, room) = read(response, LARGEST).await?.parse(first_result).await;
-        Ok((series?, room))
+        let (series, reservation) = read(response, LARGEST).await?.parse(first_result).await;
+        Ok((series?, reservation))
     }
 
     /// Like [`Self::select`], but reads a response of any size in chunks.
@@ -288,13 +288,13 @@ pub struct Parts(Lines);
 impl Parts {
     /// Returns the next chunk of at most 10 000 rows, with its memory reservation, or `None` at the end. A series may
     /// span several chunks.
-    pub async fn next<S>(&mut self) -> Result<Option<(S, Room)>, Error>
+    pub async fn next<S>(&mut self) -> Result<Option<(S, MemoryReservation)>, Error>
     where
         S: DeserializeOwned + Default + Send + 'static,
     {
         let Some(part) = self.0.next(LARGEST).await? else { return Ok(None) };
-        let (series, room) = part.parse(first_result).await;
-        Ok(Some((series?, room)))
+        let (series, reservation) = part.parse(first_result).await;
+        Ok(Some((series?, reservation)))
     }
 }
 
@@ -359,7 +359,7 @@ mod tests {
             ("database not found: \"dropped=3\"", None),
         ] {
             let error = Error::Refused { status: 400, text: text.to_owned() };
-            assert_eq!((error.dropped(), error.is_passing()), (dropped, false), "{text}");
+            assert_eq!((error.dropped(), error.is_transient()), (dropped, false), "{text}");
         }
     }
 

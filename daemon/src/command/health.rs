@@ -119,6 +119,6 @@ mod tests {
         let target = listener.local_addr().expect("an address").to_string();
         drop(listener);
         let asked = ask(&format!("http://{target}"), Question::Ping).await;
-        assert!(asked.expect_err("nobody").contains("refused"));
+        assert!(asked.expect_err("no server").contains("refused"));
     }
 }

@@ -15,10 +15,10 @@ use super::response::{ApiResult, text};
 use super::vars::memory;
 use crate::app::App;
 use crate::clock;
-use crate::influxdb::write::Status;
+use crate::influxdb::write::WriteStatus;
 use crate::problems::Problems;
-use crate::udp::Counts;
-use crate::workers::Running;
+use crate::udp::UdpCounts;
+use crate::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let mut out = Families::default();
@@ -60,7 +60,7 @@ fn points(out: &mut Families, app: &App) {
     out.counter("kapacitor_points_missed_total", "Forwarded points that a member did not accept.")
         .by("member", app.forwarder.missed());
     let sockets = app.packets.counts();
-    let udp = |count: fn(&Counts) -> &AtomicU64| {
+    let udp = |count: fn(&UdpCounts) -> &AtomicU64| {
         sockets.iter().map(move |(address, counts)| (address, count(counts).load(Relaxed)))
     };
     out.counter("kapacitor_udp_packets_total", "Packets of points received over UDP.")
@@ -75,7 +75,7 @@ async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Defined tasks.")
         .by("executing", [(true, executing), (false, all - executing)]);
-    let look = |Running { task, feed, .. }: &Running| {
+    let look = |RunningTask { task, feed, .. }: &RunningTask| {
         (task.stats(clock::now()).nodes, feed.clone(), task.is_partial())
     };
     let tasks = app.tasks.runner.look_at(&app.tasks.runner.running(), look).await;
@@ -110,7 +110,7 @@ fn influxdb(out: &mut Families, app: &App) {
     out.counter("kapacitor_subscription_passes_failed_total", "Failed subscription syncs.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.failures)));
     let databases = app.writer.status();
-    let writes = |value: fn(&Status) -> u64| {
+    let writes = |value: fn(&WriteStatus) -> u64| {
         databases.iter().map(move |(to, status)| ([&to.name, &to.influxdb], value(status)))
     };
     out.gauge("kapacitor_influxdb_waiting_bytes", "Bytes of points waiting to be written.")

@@ -187,7 +187,7 @@ fn shows(entry: FiringEntry<'_>, word: &str) -> bool {
 async fn tasks(app: &App, ids: &[String], more: &[&str]) -> Result<Vec<Task>, ApiError> {
     let fields = ["id", "type", "dbrps", "status", "executing", "error"];
     let shown = app.tasks.list(ids, ViewOptions::default(), &[&fields, more].concat()).await;
-    let stats = |running: &crate::workers::Running| running.task.stats(clock::now());
+    let stats = |running: &crate::workers::RunningTask| running.task.stats(clock::now());
     let mut stats = app.tasks.runner.look_at(ids, stats).await;
     let read = |task| {
         let task: Task = serde_json::from_value(task)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect::response::Room;
+use connect::response::MemoryReservation;
 use engine::{Query, Series, SeriesList};
 use influx::Client;
 use model::Str;
@@ -21,12 +21,12 @@ const PART_LIMIT: Duration = Duration::from_mins(5);
 pub(crate) async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
-) -> Result<(Vec<Series>, Room), String> {
+) -> Result<(Vec<Series>, MemoryReservation), String> {
     let (name, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
     let answer = client.select(&query.statement).await;
     influxdbs.note_answer(&name, &answer);
-    let (SeriesList(series), room) = answer.map_err(|e| e.to_string())?;
-    Ok((series, room))
+    let (SeriesList(series), reservation) = answer.map_err(|e| e.to_string())?;
+    Ok((series, reservation))
 }
 
 /// Runs a query whose result may not fit in memory, passing the series to `take` chunk by chunk.
@@ -41,7 +41,7 @@ pub(crate) async fn query_in_parts(
         let late = |_| format!("the response from InfluxDB stalled for {PART_LIMIT:?}");
         let part = tokio::time::timeout(PART_LIMIT, answer.next()).await.map_err(late)?;
         let part = part.map_err(|e| e.to_string())?;
-        let Some((SeriesList(series), _room)) = part else { return Ok(()) };
+        let Some((SeriesList(series), _reservation)) = part else { return Ok(()) };
         series.into_iter().try_for_each(&mut take)?;
     }
 }

@@ -28,8 +28,8 @@ pub(crate) const MAX_WAITING: usize = 64 << 20;
 const MAX_REQUEST: usize = 1 << 20;
 
 /// Bounds of the delay between retries.
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const LAST_PAUSE: Duration = Duration::from_secs(15);
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(15);
 
 /// Writes for all InfluxDBs.
 pub(crate) struct Writer {
@@ -66,12 +66,12 @@ struct Queue {
     waiting: VecDeque<Item>,
     /// Drains the queue. `None` while it is empty.
     task: Option<JoinHandle<()>>,
-    status: Status,
+    status: WriteStatus,
 }
 
 /// The state of writes to one database.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Status {
+pub(crate) struct WriteStatus {
     /// The error of the last attempt.
     pub(crate) trouble: Option<String>,
     /// Queued bytes.
@@ -156,18 +156,18 @@ impl Writer {
     /// Drains a queue until it is empty, or until a write fails during shutdown.
     async fn work(self: Arc<Self>, database: Database) {
         let mut stopping = self.stopping.subscribe();
-        let mut pause = FIRST_PAUSE;
+        let mut pause = MIN_BACKOFF;
         while let Some(items) = self.next(&database) {
             let result = self.attempt(&database.influxdb, &items).await;
             if !self.settle(&database, items, result) {
-                pause = FIRST_PAUSE;
+                pause = MIN_BACKOFF;
                 continue;
             }
             if *stopping.borrow() {
                 return;
             }
             tokio::select! {
-                () = sleep(pause) => pause = LAST_PAUSE.min(pause * 2),
+                () = sleep(pause) => pause = MAX_BACKOFF.min(pause * 2),
                 _ = stopping.changed() => {}
             }
         }
@@ -204,7 +204,7 @@ impl Writer {
         let clients = self.influxdbs.now();
         let Some((_, client)) = clients.get(influxdb) else {
             let why = format!("[[influxdb]] {influxdb:?} is no longer configured");
-            return Err(Failure { why, is_passing: true, dropped: None });
+            return Err(Failure { why, is_transient: true, dropped: None });
         };
         let mut lines = String::new();
         let mut to = None;
@@ -227,7 +227,7 @@ impl Writer {
         let written = client.write(&to, lines.as_bytes()).await;
         written.map_err(|e| Failure {
             why: e.to_string(),
-            is_passing: e.is_passing(),
+            is_transient: e.is_transient(),
             dropped: e.dropped(),
         })
     }
@@ -238,7 +238,7 @@ impl Writer {
         let Queues { queues, bytes } = &mut *state;
         let Some(queue) = queues.get_mut(database) else { return false };
         let Database { influxdb, name } = database;
-        if let Err(Failure { why, is_passing: true, .. }) = result {
+        if let Err(Failure { why, is_transient: true, .. }) = result {
             if queue.status.trouble.as_ref() != Some(&why) {
                 tracing::warn!(
                     service = "influxdb", cluster = %influxdb, database = %name, error = %why,
@@ -279,7 +279,7 @@ impl Writer {
         false
     }
 
-    pub(crate) fn status(&self) -> Vec<(Database, Status)> {
+    pub(crate) fn status(&self) -> Vec<(Database, WriteStatus)> {
         let state = self.state();
         state.queues.iter().map(|(of, queue)| (of.clone(), queue.status.clone())).collect()
     }
@@ -309,7 +309,7 @@ impl Writer {
 /// A failed request.
 struct Failure {
     why: String,
-    is_passing: bool,
+    is_transient: bool,
     /// The number of rejected points, if only some were rejected.
     dropped: Option<u64>,
 }
@@ -372,8 +372,8 @@ async fn create(client: &Client, to: &Destination) -> Result<(), Failure> {
         created = client.query("", &statement).await;
     }
     created.map(drop).map_err(|error| {
-        let is_passing = matches!(error, Error::Unreachable { .. });
-        Failure { why: error.to_string(), is_passing, dropped: None }
+        let is_transient = matches!(error, Error::Unreachable { .. });
+        Failure { why: error.to_string(), is_transient, dropped: None }
     })
 }
 

@@ -16,7 +16,7 @@ const MAX_BYTES: usize = 256 << 20;
 pub(crate) struct LoopbackQuota {
     bytes: AtomicUsize,
     lost: AtomicU64,
-    told: Mutex<LogRateLimit<()>>,
+    log_limit: Mutex<LogRateLimit<()>>,
 }
 
 impl LoopbackQuota {
@@ -27,7 +27,7 @@ impl LoopbackQuota {
         }
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.lost.fetch_add(points as u64, Ordering::Relaxed);
-        if let Some(times) = self.told.lock().note(clock::elapsed(), ()) {
+        if let Some(times) = self.log_limit.lock().note(clock::elapsed(), ()) {
             tracing::error!(
                 service = "kapacitor",
                 task,

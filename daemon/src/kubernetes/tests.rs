@@ -75,7 +75,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
     );
     let (away, question) =
         ([cluster("", &["http://127.0.0.1:1"])], question("deployments", "web", None));
-    let error = scale(&away, &question, &Guard::default()).await.expect_err("nobody is there");
+    let error = scale(&away, &question, &Guard::default()).await.expect_err("no server");
     assert!(error.starts_with("no response from the API server: "), "{error}");
 }
 

@@ -48,19 +48,19 @@ struct Follower {
 #[derive(Default)]
 pub(super) struct Followers {
     all: Mutex<Vec<Follower>>,
-    are_there: AtomicBool,
+    is_active: AtomicBool,
 }
 
 impl Followers {
-    pub(super) fn are_there(&self) -> bool {
-        self.are_there.load(Ordering::Relaxed)
+    pub(super) fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Relaxed)
     }
 
     pub(super) fn add(&self, format: Format, filter: Filter) -> mpsc::Receiver<String> {
         let (lines, receiver) = mpsc::channel(WAITING);
         let mut all = self.all.lock();
         all.push(Follower { format, filter, lines });
-        self.are_there.store(true, Ordering::Relaxed);
+        self.is_active.store(true, Ordering::Relaxed);
         receiver
     }
 
@@ -74,7 +74,7 @@ impl Followers {
             let sent = follower.lines.try_send(line.render(follower.format, now));
             !matches!(sent, Err(TrySendError::Closed(_)))
         });
-        self.are_there.store(!all.is_empty(), Ordering::Relaxed);
+        self.is_active.store(!all.is_empty(), Ordering::Relaxed);
         !all.is_empty()
     }
 

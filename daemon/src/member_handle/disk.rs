@@ -4,7 +4,7 @@
 //! A failed write is retried forever. Meanwhile the member and `/ready` report the error, and the member
 //! accepts no more events.
 
-mod pass;
+mod compaction;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use member::{Input, Write, WriteNumber};
 use tokio::sync::oneshot;
 
-use self::pass::Pass;
+use self::compaction::Compaction;
 use super::MemberHandle;
 use crate::fault;
 use crate::health::DiskHealth;
@@ -26,10 +26,10 @@ use crate::store::{Change, Store};
 pub(crate) const RECORD_KIND: u8 = 1;
 
 /// The member stops accepting events while this many bytes of writes are pending.
-const UNDER_WAY: usize = 8 << 20;
+const MAX_PENDING: usize = 8 << 20;
 
 /// Maximum bytes per journal append. After a full disk, the backlog can be much larger.
-const AT_ONCE: usize = 16 << 20;
+const MAX_APPEND: usize = 16 << 20;
 
 /// Delay before retrying a failed write.
 const RETRY: Duration = Duration::from_millis(200);
@@ -44,8 +44,8 @@ pub(crate) struct Disk {
 impl Disk {
     pub(crate) fn start(store: Arc<Store>, member: MemberHandle, health: Arc<DiskHealth>) -> Self {
         let (batches, inbox) = channel();
-        let pass = Pass::default();
-        let writer = Writer { store, member: member.clone(), health, pass, rewriting: None };
+        let compaction = Compaction::default();
+        let writer = Writer { store, member: member.clone(), health, compaction, rewriting: None };
         thread::Builder::new()
             .name("disk".to_owned())
             .spawn(move || writer.run(&inbox))
@@ -68,7 +68,7 @@ impl Disk {
 
     /// True while the disk keeps up.
     pub(crate) fn has_room(&self) -> bool {
-        self.member.load.writes.load(Ordering::Relaxed) < UNDER_WAY
+        self.member.load.writes.load(Ordering::Relaxed) < MAX_PENDING
     }
 }
 
@@ -84,7 +84,7 @@ struct Writer {
     store: Arc<Store>,
     member: MemberHandle,
     health: Arc<DiskHealth>,
-    pass: Pass,
+    compaction: Compaction,
     /// The segment whose live records the member is rewriting.
     rewriting: Option<(crate::store::journal::SegmentId, oneshot::Receiver<bool>)>,
 }
@@ -122,7 +122,7 @@ impl Writer {
                 Write::Journal(record) if record.len() > RECORD_LIMIT => self.refuse(&record),
                 Write::Journal(record) => {
                     self.put(&mut changes);
-                    if bytes + record.len() > AT_ONCE {
+                    if bytes + record.len() > MAX_APPEND {
                         self.append(&mut records);
                         bytes = 0;
                     }
@@ -197,7 +197,7 @@ impl Writer {
             }
             self.rewriting = None;
         }
-        if !self.pass.goes_on(&self.store.journal().sealed()) {
+        if !self.compaction.is_due(&self.store.journal().sealed()) {
             return;
         }
         match self.store.journal().oldest() {

@@ -33,12 +33,12 @@ const WAITING: usize = 64;
 pub(crate) struct Sender {
     runtime: Handle,
     socket: Arc<UdpSocket>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Sender {
     pub(crate) fn new(runtime: Handle, socket: Arc<UdpSocket>) -> Self {
-        Self { runtime, socket, places: Arc::new(Semaphore::new(WAITING)) }
+        Self { runtime, socket, permits: Arc::new(Semaphore::new(WAITING)) }
     }
 
     /// Sends a packet without blocking.
@@ -48,13 +48,13 @@ impl Sender {
         {
             return;
         }
-        let Ok(place) = self.places.clone().try_acquire_owned() else {
+        let Ok(permit) = self.permits.clone().try_acquire_owned() else {
             member.load().packets_unsent.fetch_add(1, Ordering::Relaxed);
             return;
         };
         let socket = self.socket.clone();
         self.runtime.spawn(async move {
-            let _place = place;
+            let _permit = permit;
             let sent = match resolve(&to).await {
                 Ok(address) => socket.send_to(&bytes, address).await,
                 Err(error) => Err(error),

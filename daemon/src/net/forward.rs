@@ -24,7 +24,7 @@ pub(crate) struct Forwarder {
 #[derive(Default)]
 struct Missed {
     points: BTreeMap<MemberId, u64>,
-    told: LogRateLimit<MemberId>,
+    log_limit: LogRateLimit<MemberId>,
 }
 
 impl Forwarder {
@@ -63,7 +63,7 @@ impl Forwarder {
         let writes = {
             let mut missed = self.missed.lock();
             *missed.points.entry(member).or_default() += points as u64;
-            missed.told.note(clock::elapsed(), member)
+            missed.log_limit.note(clock::elapsed(), member)
         };
         if let Some(writes) = writes {
             tracing::warn!(service = "cluster", %member, writes, problem, "failed to forward points to a member");

@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: Vec<String>) {
     let Dialer { caller, header, .. } = dialer;
     let (request, deadline) = (Request::AddMe(own.clone()), Call::AddMe.deadline());
-    let mut told = BTreeMap::new();
+    let mut logged = BTreeMap::new();
     loop {
         let look = |m: &member::Member| (m.state(), m.was_removed(), m.readiness());
         let Ok((state, was_removed, readiness)) = member.look(look).await else { return };
@@ -45,14 +45,14 @@ pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: 
                 }
                 Err(error) => error.to_string(),
             };
-            if told.get(seed) != Some(&problem) {
+            if logged.get(seed) != Some(&problem) {
                 tracing::info!(
                     service = "cluster",
                     seed,
                     problem,
                     "failed to join through a seed, retrying"
                 );
-                told.insert(seed, problem);
+                logged.insert(seed, problem);
             }
         }
         if !has_any && seeds.first().is_some_and(|first| **first == *own) {

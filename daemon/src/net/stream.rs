@@ -33,7 +33,7 @@ pub(crate) async fn serve(
     member: MemberHandle,
     ended: Arc<ClosedConnections>,
 ) {
-    let places = ConnectionLimiter::new(EXCHANGES, ended);
+    let permits = ConnectionLimiter::new(EXCHANGES, ended);
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -43,7 +43,7 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        let Some(place) = places.take(from.ip()).await else { continue };
+        let Some(permit) = permits.take(from.ip()).await else { continue };
         let member = member.clone();
         tokio::spawn(async move {
             let exchange = async {
@@ -57,7 +57,7 @@ pub(crate) async fn serve(
                 done = timeout(EXCHANGE_LIMIT, exchange) => if let Ok(Err(error)) = done {
                     tracing::debug!(service = "gossip", %from, %error, "push/pull failed");
                 },
-                () = place.lost() => {}
+                () = permit.lost() => {}
             }
         });
     }

@@ -23,7 +23,7 @@ use crate::config::check_protocols;
 use crate::member_handle::Gone;
 use crate::tasks::Disagreement;
 use crate::tasks::findings::{Finding, missing_section};
-use crate::workers::Running;
+use crate::workers::RunningTask;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -185,7 +185,7 @@ impl Observer {
     /// Returns the tasks that fail, and the number of points that each task has dropped.
     async fn tasks(&self, now: Time) -> (Vec<(Str, engine::Failure)>, Vec<(Str, u64)>) {
         let tasks = &self.app.tasks.runner;
-        let look = |running: &Running| (running.task.failure(), running.feed.dropped());
+        let look = |running: &RunningTask| (running.task.failure(), running.feed.dropped());
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
             let is_certain = failure.messages >= CERTAIN_FAILURES

@@ -14,7 +14,7 @@ use super::play::Job;
 use crate::member_handle::Backlog;
 use crate::task_host::TaskHost;
 use crate::udf::Agent;
-use crate::workers::{Written, log_line};
+use crate::workers::{LoopbackPoints, log_line};
 
 pub(super) struct ReplayHost<'a> {
     pub(super) job: &'a Job<'a>,
@@ -51,14 +51,14 @@ impl Host for ReplayHost<'_> {
                 self.task_host.tell(Input::RestoreState { topic, id, state });
             }
             Effect::Loopback { database, retention_policy, points } => {
-                let written = Written { database, retention_policy, points };
+                let written = LoopbackPoints { database, retention_policy, points };
                 self.task_host.write_back(&self.name, written);
             }
             Effect::Write(write) => {
                 let is_over = || self.job.control.check().is_err();
                 self.task_host.wait_to_write(&self.name, write, is_over);
             }
-            Effect::CreateDatabase(to) => self.task_host.outlet.create_database(&to),
+            Effect::CreateDatabase(to) => self.task_host.cluster_writer.create_database(&to),
             Effect::Agent { node, message } => {
                 if let Some(agent) = self.agents.iter().find(|agent| agent.node == node) {
                     agent.give(message);

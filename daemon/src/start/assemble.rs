@@ -28,7 +28,7 @@ use crate::deliver::mqtt::Publisher;
 use crate::deliver::services::Services;
 use crate::health::DiskHealth;
 use crate::history::Recorder;
-use crate::influxdb::turn::Outlet;
+use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
 use crate::influxdb::{InfluxDbs, outage};
 use crate::ingest::Ingest;
@@ -48,12 +48,14 @@ use crate::recordings::Recordings;
 use crate::replays::Replays;
 use crate::sideload::Sideloads;
 use crate::store::Store;
-use crate::subscribe::{Here, Names, SubscriptionSyncs, Subscriptions, Tokens};
+use crate::subscribe::{
+    LocalEndpoint, SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens,
+};
 use crate::task_host::TaskHost;
 use crate::tasks::shared::SharedChanges;
 use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 use crate::udf::Functions;
-use crate::udp::Packets;
+use crate::udp::UdpInputs;
 use crate::workers::Worker;
 
 /// Maximum number of task threads. There is at most one per core.
@@ -64,7 +66,7 @@ pub(super) struct Base {
     config: Arc<Config>,
     store: Arc<Store>,
     member: MemberHandle,
-    names: Names,
+    names: SubscriberIdentity,
     services: Arc<Services>,
     dialer: Dialer,
     disk: Arc<DiskHealth>,
@@ -98,12 +100,12 @@ impl Base {
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
         let writer = Writer::new(influxdbs.clone(), Runtime::current());
-        let outlet = Arc::new(Outlet::new(handle.clone(), writer.clone()));
+        let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), writer.clone()));
         let host = TaskHost::new(
             handle.clone(),
             services.clone(),
             influxdbs.clone(),
-            outlet,
+            cluster_writer,
             &ingest,
             &store,
         );
@@ -111,7 +113,7 @@ impl Base {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let workers = (0..cores.min(MAX_WORKERS)).map(|n| Worker::start(n, task_host.clone()));
         let base = Self {
-            names: Names {
+            names: SubscriberIdentity {
                 cluster: header.cluster,
                 member: header.from,
                 in_cluster: member.state() == ClusterState::Initialized,
@@ -201,9 +203,10 @@ impl Base {
             open: config.cluster.allow_unauthenticated_changes,
         });
         let Caller { credentials, refused } = dialer.caller.clone();
-        let packets = Packets::new(ingest.clone());
+        let packets = UdpInputs::new(ingest.clone());
         let subscriptions = Arc::new(Subscriptions::new(self.names));
-        let here = Here { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
+        let here =
+            LocalEndpoint { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
         let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
         let subscription_syncs = SubscriptionSyncs::new(
             subscriptions.clone(),
@@ -213,7 +216,7 @@ impl Base {
             packets.clone(),
         );
         Ok(App {
-            outlet: task_host.outlet.clone(),
+            cluster_writer: task_host.cluster_writer.clone(),
             replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
             keys: Arc::new(Keys::new(
                 &config,

@@ -8,19 +8,19 @@ use influx::subscription::{Source, Subscription};
 
 use crate::config::address::Listen;
 use crate::config::{InfluxDb, Udp};
-use crate::udp::{Listener, Packets};
+use crate::udp::{UdpInputs, UdpListener};
 
 /// The sockets of one InfluxDB's subscriptions.
 pub(super) struct Sockets {
-    packets: Arc<Packets>,
+    packets: Arc<UdpInputs>,
     host: Option<String>,
     buffer: usize,
     read_buffer: usize,
-    open: BTreeMap<Source, Listener>,
+    open: BTreeMap<Source, UdpListener>,
 }
 
 impl Sockets {
-    pub(super) fn new(packets: Arc<Packets>, config: &InfluxDb) -> Self {
+    pub(super) fn new(packets: Arc<UdpInputs>, config: &InfluxDb) -> Self {
         Self {
             packets,
             host: Some(config.udp_bind.clone()).filter(|host| !host.is_empty()),

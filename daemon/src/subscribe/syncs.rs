@@ -9,10 +9,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{ASKS, Ask, Here, SubscriptionSync, Subscriptions, Tokens};
+use super::{LocalEndpoint, MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
 use crate::config::InfluxDb;
 use crate::influxdb::{Clients, InfluxDbs};
-use crate::udp::Packets;
+use crate::udp::UdpInputs;
 
 /// How long a configuration change waits for the subscriptions of a removed InfluxDB to be dropped.
 const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -21,9 +21,9 @@ const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct SubscriptionSyncs {
     all: Arc<Subscriptions>,
     influxdbs: Arc<InfluxDbs>,
-    here: Here,
+    here: LocalEndpoint,
     tokens: Tokens,
-    packets: Arc<Packets>,
+    packets: Arc<UdpInputs>,
     tasks: Mutex<Tasks>,
 }
 
@@ -69,9 +69,9 @@ impl SubscriptionSyncs {
     pub(crate) fn new(
         all: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
-        here: Here,
+        here: LocalEndpoint,
         tokens: Tokens,
-        packets: Arc<Packets>,
+        packets: Arc<UdpInputs>,
     ) -> Self {
         Self { all, influxdbs, here, tokens, packets, tasks: Mutex::default() }
     }
@@ -116,7 +116,7 @@ impl SubscriptionSyncs {
         let (answer, answered) = oneshot::channel();
         let mut tasks = self.tasks();
         if !tasks.stopped {
-            let (ask, asked) = mpsc::channel(ASKS);
+            let (ask, asked) = mpsc::channel(MAX_REQUESTS);
             let config = sync.config.clone();
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
@@ -137,7 +137,7 @@ impl SubscriptionSyncs {
         if let Some(ask) = self.all.remove(name)
             && !is_taken_over
         {
-            let _ = timeout_at(deadline, ask.send(Ask::Leave)).await;
+            let _ = timeout_at(deadline, ask.send(SyncRequest::Leave)).await;
         }
         if timeout_at(deadline, &mut old.task).await.is_ok() {
             return;

@@ -26,7 +26,7 @@ use crate::sideload::Sideloads;
 use crate::store::Store;
 use crate::udf::{self, Wake};
 use crate::workers::feed::Feed;
-use crate::workers::{Job, Running, Then, Worker, alive};
+use crate::workers::{AfterStop, Job, RunningTask, Worker, alive};
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,7 +49,7 @@ struct Placement {
     worker: Worker,
     feed: Arc<Feed>,
     /// The agents of its user-defined functions.
-    agents: Vec<Arc<udf::Status>>,
+    agents: Vec<Arc<udf::AgentStatus>>,
 }
 
 /// The services and settings that all tasks share.
@@ -118,7 +118,7 @@ impl Runner {
             let at = Placement { key, worker, feed: Arc::default(), agents: Vec::new() };
             return self.start(at, task, store);
         };
-        self.end(&task.id, &at, Then::Start).await;
+        self.end(&task.id, &at, AfterStop::Restart).await;
         self.member.tell(Input::TaskStopped { id: task.id.as_str().into(), deleted: false });
         self.start(at.clone(), task, store).inspect_err(|_| {
             self.ingest.disconnect(at.key);
@@ -191,7 +191,7 @@ impl Runner {
             version,
             ready,
         }));
-        let mut running = Running::new(key, id.clone(), task, feed.clone());
+        let mut running = RunningTask::new(key, id.clone(), task, feed.clone());
         (running.version, running.alive) = (version, settings.alive);
         running.writes_history =
             self.common.history_influxdb && !plan.writes_to(chronograf::DATABASE);
@@ -210,7 +210,7 @@ impl Runner {
         let placement = self.placements.lock().remove(id);
         if let Some(at) = placement {
             self.ingest.disconnect(at.key);
-            self.end(id, &at, Then::Nothing).await;
+            self.end(id, &at, AfterStop::Remove).await;
         }
         if deleted {
             self.common.functions.forget(id);
@@ -219,9 +219,9 @@ impl Runner {
     }
 
     /// Waits until a task has ended and the member has accepted all of its events.
-    async fn end(&self, task: &str, at: &Placement, then: Then) {
+    async fn end(&self, task: &str, at: &Placement, after_stop: AfterStop) {
         let (done, ended) = oneshot::channel();
-        at.worker.give(Job::Stop { key: at.key, then, done });
+        at.worker.give(Job::Stop { key: at.key, after_stop, done });
         let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
         if tokio::time::timeout_at(deadline, ended).await.is_err() {
             tracing::warn!(
@@ -229,7 +229,7 @@ impl Runner {
                 task,
                 "aborting the task: its requests did not finish"
             );
-            at.worker.give(Job::LetGo { key: at.key });
+            at.worker.give(Job::Abort { key: at.key });
         }
         if tokio::time::timeout_at(deadline, self.member.raised()).await.is_err() {
             tracing::warn!(service = "tasks", task, "events are still waiting for the disk");
@@ -250,7 +250,7 @@ impl Runner {
     pub(super) async fn look<T: Send + 'static>(
         &self,
         id: &str,
-        look: impl FnOnce(&Running) -> T + Send + 'static,
+        look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
         let at = self.placement(id)?;
         at.worker.look(at.key, look).await
@@ -260,7 +260,7 @@ impl Runner {
     pub(crate) async fn look_at<T: Send + 'static>(
         &self,
         ids: &[impl AsRef<str>],
-        look: impl Fn(&Running) -> T + Copy + Send + 'static,
+        look: impl Fn(&RunningTask) -> T + Copy + Send + 'static,
     ) -> BTreeMap<Str, T> {
         let mut all = BTreeMap::new();
         for ids in ids.chunks(INSPECT_CHUNK) {

@@ -10,7 +10,7 @@ use super::definition::{TaskStatus, TaskTemplate};
 use super::{RunState, Tasks, script};
 use crate::clock;
 use crate::link::Link;
-use crate::workers::Running;
+use crate::workers::RunningTask;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ViewOptions {
@@ -37,9 +37,9 @@ type LiveFields = (Option<TaskStats>, Option<String>);
 fn live_fields(
     options: ViewOptions,
     fields: &[&str],
-) -> impl Fn(&Running) -> LiveFields + Copy + use<> {
+) -> impl Fn(&RunningTask) -> LiveFields + Copy + use<> {
     let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
-    move |Running { id, task, .. }| {
+    move |RunningTask { id, task, .. }| {
         let now = clock::now();
         (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, options.labels, now)))
     }

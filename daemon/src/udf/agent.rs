@@ -20,11 +20,11 @@ use crate::config::Function;
 /// The task is paused while this many points are queued for an agent.
 const QUEUE: usize = 5_000;
 /// Limits for an agent's output that is waiting for the task, in messages and in bytes.
-const SAID: usize = 1_000;
-pub(super) const MAX_SAID: usize = 256 << 20;
+const MAX_OUTPUT_MESSAGES: usize = 1_000;
+pub(super) const MAX_OUTPUT_BYTES: usize = 256 << 20;
 /// Delay before restarting a failed agent. Doubles each time.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LAST_PAUSE: Duration = Duration::from_secs(30);
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// The delay is reset after an agent has run for this long.
 const STEADY: Duration = Duration::from_mins(1);
 
@@ -35,16 +35,16 @@ pub(crate) type Wake = Arc<dyn Fn() + Send + Sync>;
 pub(crate) struct Agent {
     /// The node it works for.
     pub(crate) node: Str,
-    pub(crate) status: Arc<Status>,
+    pub(crate) status: Arc<AgentStatus>,
     input: mpsc::UnboundedSender<ToAgent>,
     output: mpsc::Receiver<(FromAgent, OwnedSemaphorePermit)>,
 }
 
 /// The shared state of an agent.
-pub(crate) struct Status {
+pub(crate) struct AgentStatus {
     queued: AtomicUsize,
     /// The worker has been woken for new output but has not read it yet.
-    is_told: AtomicBool,
+    is_woken: AtomicBool,
     /// Signalled when the task ends.
     ending: Notify,
     trouble: Mutex<Option<String>>,
@@ -57,7 +57,7 @@ pub(super) struct Work {
     pub(super) purpose: Purpose,
     pub(super) options: Vec<SetOption>,
     pub(super) state: SnapshotStore,
-    pub(super) status: Arc<Status>,
+    pub(super) status: Arc<AgentStatus>,
     pub(super) input: tokio::sync::Mutex<mpsc::UnboundedReceiver<ToAgent>>,
     output: mpsc::Sender<(FromAgent, OwnedSemaphorePermit)>,
     /// Bytes that may wait for the task.
@@ -73,11 +73,11 @@ impl Agent {
         wake: Wake,
     ) -> Self {
         // Bounded, because the task pauses when the queue is full.
-        let (input, told) = mpsc::unbounded_channel();
-        let (output, said) = mpsc::channel(SAID);
-        let status = Arc::new(Status {
+        let (input, inbox) = mpsc::unbounded_channel();
+        let (output, received) = mpsc::channel(MAX_OUTPUT_MESSAGES);
+        let status = Arc::new(AgentStatus {
             queued: AtomicUsize::new(0),
-            is_told: AtomicBool::new(false),
+            is_woken: AtomicBool::new(false),
             ending: Notify::new(),
             trouble: Mutex::default(),
             wake,
@@ -90,9 +90,9 @@ impl Agent {
             options,
             state,
             status: status.clone(),
-            input: tokio::sync::Mutex::new(told),
+            input: tokio::sync::Mutex::new(inbox),
             output: output.clone(),
-            room: Arc::new(Semaphore::new(MAX_SAID)),
+            room: Arc::new(Semaphore::new(MAX_OUTPUT_BYTES)),
         };
         tokio::spawn(async move {
             tokio::select! {
@@ -100,7 +100,7 @@ impl Agent {
                 () = output.closed() => {}
             }
         });
-        Self { node, status, input, output: said }
+        Self { node, status, input, output: received }
     }
 
     /// Queues a message for the agent.
@@ -122,28 +122,28 @@ impl Agent {
 
     /// Takes the agent's pending output.
     pub(crate) fn take(&mut self) -> Vec<FromAgent> {
-        self.status.is_told.store(false, Ordering::SeqCst);
-        let mut said = Vec::new();
-        while said.len() < SAID
+        self.status.is_woken.store(false, Ordering::SeqCst);
+        let mut received = Vec::new();
+        while received.len() < MAX_OUTPUT_MESSAGES
             && let Ok((message, _room)) = self.output.try_recv()
         {
-            said.push(message);
+            received.push(message);
         }
-        if said.len() == SAID {
+        if received.len() == MAX_OUTPUT_MESSAGES {
             self.status.tell();
         }
-        said
+        received
     }
 }
 
-impl Status {
+impl AgentStatus {
     /// The error, while the agent is failing.
     pub(crate) fn trouble(&self) -> Option<String> {
         self.trouble.lock().clone()
     }
 
     /// Clears the error, because the agent has responded.
-    pub(super) fn is_well(&self) {
+    pub(super) fn clear_trouble(&self) {
         self.trouble.lock().take();
     }
 
@@ -157,7 +157,7 @@ impl Status {
     }
 
     fn tell(&self) {
-        if !self.is_told.swap(true, Ordering::SeqCst) {
+        if !self.is_woken.swap(true, Ordering::SeqCst) {
             (self.wake)();
         }
     }
@@ -174,12 +174,12 @@ impl Work {
     }
 
     async fn run(self) {
-        let mut pause = FIRST_PAUSE;
+        let mut pause = MIN_BACKOFF;
         loop {
             let began = Instant::now();
             let Err(why) = session::run(&self).await else { break };
             if began.elapsed() > STEADY {
-                pause = FIRST_PAUSE;
+                pause = MIN_BACKOFF;
             }
             let trouble = format!("{}: {why}", self.purpose.node);
             *self.status.trouble.lock() = Some(trouble);
@@ -189,7 +189,7 @@ impl Work {
                 () = self.status.ending.notified() => break,
                 () = sleep(pause) => {}
             }
-            pause = (pause * 2).min(LAST_PAUSE);
+            pause = (pause * 2).min(MAX_BACKOFF);
         }
         self.tell(FromAgent::Ended, 0).await;
     }

@@ -20,7 +20,7 @@ const MAX_MESSAGE: u64 = 32 << 20;
 /// Longer lines on an agent's standard error are split.
 const MAX_LINE: u64 = 4096;
 /// How long to wait for a program to exit after it has closed its output.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Identifies an agent in the log.
 #[derive(Clone, Debug)]
@@ -109,7 +109,7 @@ impl Program {
         let Some(program) = &mut self.0 else {
             return "the agent closed the connection unexpectedly".to_owned();
         };
-        match tokio::time::timeout(LAST_WORDS, program.wait()).await {
+        match tokio::time::timeout(EXIT_TIMEOUT, program.wait()).await {
             Ok(Ok(status)) => format!("process exited unexpectedly: {status}"),
             _ => "the agent closed its standard output unexpectedly".to_owned(),
         }

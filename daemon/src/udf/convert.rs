@@ -114,11 +114,11 @@ fn texts(tags: &Tags) -> BTreeMap<String, String> {
 
 /// Assembles an agent's messages into points and batches.
 #[derive(Debug, Default)]
-pub(super) struct Gathering {
+pub(super) struct BatchAssembler {
     batch: Option<(Begin, Vec<BatchPoint>)>,
 }
 
-impl Gathering {
+impl BatchAssembler {
     /// Consumes a data message. Returns a point or batch once it is complete.
     pub(super) fn take(&mut self, answer: Answer) -> Result<Option<Data>, String> {
         match (answer, &mut self.batch) {

@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at, sleep, sleep_until};
 
-use super::agent::{MAX_SAID, Work};
+use super::agent::{MAX_OUTPUT_BYTES, Work};
 use super::connection::{Connection, Reader, Writer, open};
-use super::convert::{self, Gathering};
+use super::convert::{self, BatchAssembler};
 use super::message::{Answer, Ask, Empty, Init, Keepalive, Snapshot};
 use crate::clock;
 
@@ -114,7 +114,7 @@ impl Shared<'_> {
 
     /// Forwards the agent's output until it ends.
     async fn read(&self, reader: &mut Reader) -> Result<(), String> {
-        let mut gathering = Gathering::default();
+        let mut assembler = BatchAssembler::default();
         // The size of the incomplete batch.
         let mut bytes = 0;
         while let Some((answer, length)) = reader.read().await? {
@@ -122,7 +122,7 @@ impl Shared<'_> {
             match answer {
                 Answer::Keepalive(keepalive) => {
                     self.hear(Some(Time(keepalive.time)));
-                    self.work.status.is_well();
+                    self.work.status.clear_trouble();
                 }
                 Answer::Snapshot(snapshot) => {
                     self.work.state.save(snapshot.snapshot);
@@ -132,10 +132,10 @@ impl Shared<'_> {
                 Answer::Error(failure) => return Err(failure.error),
                 answer => {
                     bytes += length;
-                    if bytes > MAX_SAID {
-                        return Err(format!("a batch has more than {MAX_SAID} bytes"));
+                    if bytes > MAX_OUTPUT_BYTES {
+                        return Err(format!("a batch has more than {MAX_OUTPUT_BYTES} bytes"));
                     }
-                    if let Some(data) = gathering.take(answer)? {
+                    if let Some(data) = assembler.take(answer)? {
                         self.is_waiting.store(true, Ordering::Relaxed);
                         self.work.tell(FromAgent::Data(data), std::mem::take(&mut bytes)).await;
                         self.hear(None);

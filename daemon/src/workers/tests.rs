@@ -11,40 +11,40 @@ use crate::member_handle::MemberHandle;
 use crate::tasks::script;
 
 /// A member that accepts no events, and servers that never respond.
-struct Nobody {
+struct StalledHost {
     member: MemberHandle,
     raised: AtomicUsize,
 }
 
-impl World for Nobody {}
+impl World for StalledHost {}
 
-impl Host for Nobody {
-    fn request(&self, _: Asker, _: NodeRequest, _: Sender<Job>) {}
+impl Host for StalledHost {
+    fn request(&self, _: RequestId, _: NodeRequest, _: Sender<Job>) {}
 
-    fn has_room(&self, task: &Running) -> bool {
+    fn has_room(&self, task: &RunningTask) -> bool {
         task.backlog.has_room()
     }
 
-    fn raise(&self, task: &Running, events: Vec<Raise>) {
+    fn raise(&self, task: &RunningTask, events: Vec<Raise>) {
         self.raised.fetch_add(events.len(), Ordering::Relaxed);
         self.member.raise(events, task.backlog.clone());
     }
 
     fn inhibited(&self, _: &Str, _: Arc<alert::Body>) {}
 
-    fn loopback(&self, _: &Running, _: Written) {}
+    fn loopback(&self, _: &RunningTask, _: LoopbackPoints) {}
 
-    fn write(&self, _: &Running, _: Write) {}
+    fn write(&self, _: &RunningTask, _: Write) {}
 
     fn create_database(&self, _: &Arc<Destination>) {}
-    fn remember(&self, _: &Running) {}
+    fn remember(&self, _: &RunningTask) {}
 
     fn restore(&self, _: Str, _: Str, _: alert::EventState) {}
 
     fn warm(&self, _: &Str) {}
 }
 
-fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, Running) {
+fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
     let (wants, provides, options) = (engine::Edge::Stream, engine::Edge::Stream, BTreeMap::new());
     let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
@@ -67,7 +67,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, Running) {
     };
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
     let task = Task::start(&plan, &settings).expect("it starts");
-    (key, feed.clone(), Running::new(key, id.into(), task, feed))
+    (key, feed.clone(), RunningTask::new(key, id.into(), task, feed))
 }
 
 fn points(n: i64) -> Arc<[Arc<Point>]> {
@@ -85,7 +85,7 @@ fn points(n: i64) -> Arc<[Arc<Point>]> {
 #[tokio::test]
 async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let around = Arc::new(Nobody { member, raised: AtomicUsize::new(0) });
+    let around = Arc::new(StalledHost { member, raised: AtomicUsize::new(0) });
     let worker = Worker::start(0, around.clone());
     let alerts = "stream|from()|alert().crit(lambda: TRUE).topic('t')";
     let (alerting, feed, start) = running(1, "alerting", alerts);
@@ -97,7 +97,7 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
         assert!(feed.admit(bytes, 1, tokio::time::Instant::now()).await);
         worker.give(Job::Points { key, points: points(5000), bytes });
     }
-    let taken = |running: &Running| running.task.stats(Time(0)).nodes[1].collected;
+    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[1].collected;
     assert_eq!(worker.look(other, taken).await, Some(5000));
     assert_eq!(worker.look(alerting, taken).await, Some(SLICE as u64));
     assert_eq!(around.raised.load(Ordering::Relaxed), SLICE);
@@ -108,7 +108,7 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
 #[tokio::test]
 async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let worker = Worker::start(0, Arc::new(Nobody { member, raised: AtomicUsize::new(0) }));
+    let worker = Worker::start(0, Arc::new(StalledHost { member, raised: AtomicUsize::new(0) }));
     let (key, feed, start) = running(1, "t", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // Keep the worker busy until both the points and the read are queued.
@@ -116,7 +116,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
     assert!(feed.admit(1000, 5000, tokio::time::Instant::now()).await);
     worker.give(Job::Points { key, points: points(5000), bytes: 1000 });
-    let taken = |running: &Running| running.task.stats(Time(0)).nodes[1].collected;
+    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[1].collected;
     let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
     ends.send(()).expect("the worker listens");
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
@@ -128,7 +128,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
 #[tokio::test]
 async fn a_task_whose_agent_is_full_keeps_its_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let around = Arc::new(Nobody { member, raised: AtomicUsize::new(0) });
+    let around = Arc::new(StalledHost { member, raised: AtomicUsize::new(0) });
     let worker = Worker::start(0, around);
     let (key, feed, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
     // Nothing listens on this socket.
@@ -146,7 +146,7 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     worker.give(Job::Start(Box::new(start)));
     assert!(feed.admit(1, 20_000, tokio::time::Instant::now()).await);
     worker.give(Job::Points { key, points: points(20_000), bytes: 1 });
-    let taken = |running: &Running| running.task.stats(Time(0)).nodes[2].collected;
+    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[2].collected;
     assert_eq!(worker.look(key, taken).await, Some(10 * SLICE as u64), "5 000 and what is begun");
     worker.give(Job::End);
 }

@@ -8,13 +8,13 @@ use model::{Point, Str, Value};
 pub(crate) const POINT_BYTES: usize = 384;
 
 /// Points from a `kapacitorLoopback` node, and their destination.
-pub(crate) struct Written {
+pub(crate) struct LoopbackPoints {
     pub(crate) database: Str,
     pub(crate) retention_policy: Str,
     pub(crate) points: Vec<Arc<Point>>,
 }
 
-impl Written {
+impl LoopbackPoints {
     /// Rough size in memory.
     pub(crate) fn bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };

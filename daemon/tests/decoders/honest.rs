@@ -177,7 +177,7 @@ fn answer((call, reply): (Call, Reply)) -> Vec<u8> {
 /// Version, flags, sender, boot generation, counter and cluster of a plain packet.
 const PLAIN_HEADER: usize = 36;
 
-/// What a member asks another for soon after its start.
+/// The requests that a member sends soon after it starts.
 fn push_pull(keys: KeyRing) -> Vec<u8> {
     let mut speaker = gossip(SPEAKER, keys);
     speaker.handle_timeout(std::time::Duration::from_secs(1));

@@ -204,7 +204,7 @@ async fn an_alert_raised_by_all_members_is_delivered_once_and_shown_by_all() {
     for member in &members {
         holds_nothing(member).await;
     }
-    assert_eq!(alerts_in(&file).len(), 20, "nobody sends a copy");
+    assert_eq!(alerts_in(&file).len(), 20, "no duplicates");
 }
 
 #[tokio::test(flavor = "multi_thread")]

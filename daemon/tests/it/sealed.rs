@@ -241,7 +241,7 @@ async fn a_removed_member_with_the_key_is_refused() {
     let answer = remove(&stopped[0], &id).await;
     assert_eq!(answer.status, 204, "{}", answer.text());
     gone.run().await;
-    until("it is told, and alone", async || {
+    until("it learns of its removal", async || {
         same(&gone.get("/cluster").await["state"], &"uninitialized".into())
     })
     .await;

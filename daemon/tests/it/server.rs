@@ -27,7 +27,7 @@ async fn every_answer_has_the_headers_of_the_original() {
         assert_eq!(answer.status, status, "{method} {path}");
         assert_eq!(answer.headers["content-type"], "application/json; charset=utf-8", "{path}");
         assert_eq!(answer.headers["x-kapacitor-version"], kapacitord::API_VERSION);
-        assert!(ids.insert(answer.headers["request-id"].clone()), "an id of its own");
+        assert!(ids.insert(answer.headers["request-id"].clone()), "a unique id");
         assert!(!answer.headers.contains_key("access-control-allow-origin"), "{path}");
         if status == 404 {
             assert_eq!(answer.error(), "Not Found");

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use crate::daemon::{ALERT, Daemon};
 use crate::http::request;
 
-/// What each set carries, as recorded from the original: name, tags, values.
+/// The name, tags and values of each set, as recorded from the original.
 const SETS: [(&str, &[&str], &[&str]); 5] = [
     (
         "ingress",

@@ -12,8 +12,8 @@ fn a_large_backlog_and_an_oversized_record_block_nothing() {
     };
     let store = Arc::new(open(&mut Vec::new()));
     let (member, _mailbox) = MemberHandle::mailbox();
-    let (health, pass) = (Arc::default(), Pass::default());
-    let writer = Writer { store: store.clone(), member, health, pass, rewriting: None };
+    let (health, compaction) = (Arc::default(), Compaction::default());
+    let writer = Writer { store: store.clone(), member, health, compaction, rewriting: None };
     let sizes = [vec![1 << 20; 70], vec![RECORD_LIMIT + 1], vec![7]].concat();
     let batch = sizes.iter().map(|size| (WriteNumber(0), Write::Journal(vec![0; *size]))).collect();
     let (done, ended) = channel();
@@ -24,7 +24,7 @@ fn a_large_backlog_and_an_oversized_record_block_nothing() {
     });
     ended.recv_timeout(Duration::from_mins(1)).expect("it comes to an end");
     assert_eq!(store.journal().refused(), 1);
-    Arc::into_inner(store).expect("nobody else has it").close().expect("closed");
+    Arc::into_inner(store).expect("the only reference").close().expect("closed");
     let mut found = Vec::new();
     open(&mut found);
     assert_eq!(found, [vec![1 << 20; 70], vec![7]].concat());
@@ -47,7 +47,7 @@ fn pending_writes_block_events_until_they_are_durable() {
     assert_eq!(writes, 8, "of 1 MiB each");
     // The writer ends when all senders are gone.
     disk.batches = channel().0;
-    let (store, health, pass) = (Arc::new(store), Arc::default(), Pass::default());
-    Writer { store, member, health, pass, rewriting: None }.run(&inbox);
+    let (store, health, compaction) = (Arc::new(store), Arc::default(), Compaction::default());
+    Writer { store, member, health, compaction, rewriting: None }.run(&inbox);
     assert!(disk.has_room());
 }

@@ -5,34 +5,34 @@
 use crate::store::journal::SegmentId;
 
 /// Up to this many sealed segments are never compacted.
-const FEW: usize = 4;
+const MIN_SEGMENTS: usize = 4;
 
 /// The current compaction pass, and the threshold for the next one.
 #[derive(Debug)]
-pub(super) struct Pass {
+pub(super) struct Compaction {
     /// The last segment of the pass.
     until: Option<SegmentId>,
     /// The next pass starts when there are more segments than this.
     most: usize,
 }
 
-impl Default for Pass {
+impl Default for Compaction {
     fn default() -> Self {
-        Self { until: None, most: FEW }
+        Self { until: None, most: MIN_SEGMENTS }
     }
 }
 
-impl Pass {
+impl Compaction {
     /// True if the oldest sealed segment should be rewritten now.
-    pub(super) fn goes_on(&mut self, sealed: &[SegmentId]) -> bool {
+    pub(super) fn is_due(&mut self, sealed: &[SegmentId]) -> bool {
         if self.until.is_none() && sealed.len() > self.most {
             self.until = sealed.last().copied();
         }
-        let goes_on = sealed.first().is_some_and(|first| Some(*first) <= self.until);
-        if !goes_on && self.until.take().is_some() {
-            self.most = FEW.max(sealed.len() * 2);
+        let is_due = sealed.first().is_some_and(|first| Some(*first) <= self.until);
+        if !is_due && self.until.take().is_some() {
+            self.most = MIN_SEGMENTS.max(sealed.len() * 2);
         }
-        goes_on
+        is_due
     }
 }
 
@@ -45,7 +45,7 @@ mod tests {
     /// Seals `segments` segments whose records are either all live or all dead. Returns the number of
     /// rewrites and the peak number of segments.
     fn run(segments: u64, commits: u64, matter: bool) -> (u64, usize) {
-        let (mut pass, mut sealed, mut next) = (Pass::default(), VecDeque::new(), 0);
+        let (mut compaction, mut sealed, mut next) = (Compaction::default(), VecDeque::new(), 0);
         let (mut again, mut most) = (0, 0);
         for commit in 0..segments * commits {
             if commit % commits == 0 {
@@ -53,7 +53,7 @@ mod tests {
                 sealed.push_back(SegmentId(next));
             }
             most = most.max(sealed.len());
-            if pass.goes_on(sealed.make_contiguous()) {
+            if compaction.is_due(sealed.make_contiguous()) {
                 sealed.pop_front();
                 if matter {
                     again += 1;
@@ -67,9 +67,9 @@ mod tests {
 
     #[test]
     fn live_records_are_rarely_rewritten_and_dead_ones_are_soon_dropped() {
-        assert_eq!(run(1000, 100, false), (0, FEW + 1));
+        assert_eq!(run(1000, 100, false), (0, MIN_SEGMENTS + 1));
         let (again, most) = run(1000, 100, true);
-        assert!(again <= 2 * 1000, "{again} segments written anew for 1000");
+        assert!(again <= 2 * 1000, "{again} segments rewritten for 1000");
         assert_eq!(most, 1000, "all of it matters");
     }
 }

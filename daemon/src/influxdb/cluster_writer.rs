@@ -18,13 +18,13 @@ use crate::member_handle::MemberHandle;
 
 /// How long a standby member buffers points. To avoid loss, it must cover the time to detect a failed member
 /// plus the node's `flushInterval`.
-const KEPT_FOR: Duration = Duration::from_mins(1);
+const BUFFER_TIME: Duration = Duration::from_mins(1);
 
 /// Buffer limit for all tasks together, in bytes. Beyond it the oldest points are dropped.
-const MAX_KEPT: usize = 64 << 20;
+const MAX_BUFFERED: usize = 64 << 20;
 
 /// How often to check if this member has become the writer.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 enum Message {
     Write(Str, Write),
@@ -34,16 +34,17 @@ enum Message {
 }
 
 /// Accepts the points of all tasks and passes them to the [`Writer`] if this member is responsible.
-pub(crate) struct Outlet {
+pub(crate) struct ClusterWriter {
     messages: mpsc::UnboundedSender<Message>,
     writer: Arc<Writer>,
 }
 
-impl Outlet {
+impl ClusterWriter {
     pub(crate) fn new(member: MemberHandle, writer: Arc<Writer>) -> Self {
         let (messages, inbox) = mpsc::unbounded_channel();
-        let turns = Turns { member, writer: Arc::clone(&writer), kept: BTreeMap::new(), bytes: 0 };
-        tokio::spawn(turns.run(inbox));
+        let gate =
+            WriteGate { member, writer: Arc::clone(&writer), buffered: BTreeMap::new(), bytes: 0 };
+        tokio::spawn(gate.run(inbox));
         Self { messages, writer }
     }
 
@@ -71,22 +72,22 @@ impl Outlet {
 }
 
 /// True if this member performs the task's side effects on behalf of the cluster.
-pub(crate) async fn is_turn(member: &MemberHandle, task: &Str) -> bool {
+pub(crate) async fn is_writer_of(member: &MemberHandle, task: &Str) -> bool {
     let task = task.clone();
     member.look(move |member| member.writes_points_of(&task)).await.unwrap_or(true)
 }
 
-struct Turns {
+struct WriteGate {
     member: MemberHandle,
     writer: Arc<Writer>,
     /// Points that another member is writing, by task, oldest first.
-    kept: BTreeMap<Str, VecDeque<(Instant, Write)>>,
+    buffered: BTreeMap<Str, VecDeque<(Instant, Write)>>,
     bytes: usize,
 }
 
-impl Turns {
+impl WriteGate {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Message>) {
-        let mut looks = interval(LOOK);
+        let mut polls = interval(POLL_INTERVAL);
         loop {
             tokio::select! {
                 message = inbox.recv() => match message {
@@ -95,49 +96,49 @@ impl Turns {
                     Some(Message::CreateDatabase(to)) => self.writer.create_database(&to),
                     Some(Message::Flush(done)) => drop(done.send(())),
                 },
-                _ = looks.tick(), if !self.kept.is_empty() => self.look().await,
+                _ = polls.tick(), if !self.buffered.is_empty() => self.look().await,
             }
         }
     }
 
     async fn take(&mut self, task: Str, write: Write) {
-        if is_turn(&self.member, &task).await {
-            self.write_kept(&task);
+        if is_writer_of(&self.member, &task).await {
+            self.write_buffered(&task);
             return self.writer.write(&task, write);
         }
         self.bytes += write.lines.len();
-        self.kept.entry(task).or_default().push_back((Instant::now(), write));
-        self.forget();
+        self.buffered.entry(task).or_default().push_back((Instant::now(), write));
+        self.expire();
     }
 
     async fn look(&mut self) {
-        self.forget();
-        let tasks: Vec<Str> = self.kept.keys().cloned().collect();
+        self.expire();
+        let tasks: Vec<Str> = self.buffered.keys().cloned().collect();
         for task in tasks {
-            if is_turn(&self.member, &task).await {
-                self.write_kept(&task);
+            if is_writer_of(&self.member, &task).await {
+                self.write_buffered(&task);
             }
         }
     }
 
-    fn write_kept(&mut self, task: &Str) {
-        for (_, write) in self.kept.remove(task).into_iter().flatten() {
+    fn write_buffered(&mut self, task: &Str) {
+        for (_, write) in self.buffered.remove(task).into_iter().flatten() {
             self.bytes -= write.lines.len();
             self.writer.write(task, write);
         }
     }
 
     /// Drops expired points, and the oldest ones while the buffer is over its limit.
-    fn forget(&mut self) {
+    fn expire(&mut self) {
         let now = Instant::now();
-        let Self { kept, bytes, .. } = self;
-        for writes in kept.values_mut() {
+        let Self { buffered, bytes, .. } = self;
+        for writes in buffered.values_mut() {
             while let Some((_, write)) =
-                writes.pop_front_if(|(at, _)| *bytes > MAX_KEPT || now - *at > KEPT_FOR)
+                writes.pop_front_if(|(at, _)| *bytes > MAX_BUFFERED || now - *at > BUFFER_TIME)
             {
                 *bytes -= write.lines.len();
             }
         }
-        kept.retain(|_, writes| !writes.is_empty());
+        buffered.retain(|_, writes| !writes.is_empty());
     }
 }
