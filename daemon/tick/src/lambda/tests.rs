@@ -1,5 +1,7 @@
 //! Tables of expressions, one per family.
 
+mod functions;
+
 use std::collections::BTreeSet;
 
 use jiff::tz::TimeZone;
@@ -255,116 +257,6 @@ fn conversions_follow_go() {
         ("duration(1.5, 1m)", "d90s"),
         ("duration('1h30m', 1s)", "d90m"),
         ("duration('5y', 1s)", "! error calling \"duration\": invalid duration string \"5y\""),
-    ]);
-}
-
-#[test]
-fn mathematics_agrees_with_go() {
-    check(&[
-        ("abs(-2.5)", "f2.5"),
-        ("acos(1.0)", "f0"),
-        ("acosh(1.0)", "f0"),
-        ("asin(0.0)", "f0"),
-        ("asinh(0.0)", "f0"),
-        ("atan(0.0)", "f0"),
-        ("atan2(0.0, 1.0)", "f0"),
-        ("atanh(0.0)", "f0"),
-        ("cbrt(27.0)", "f3"),
-        ("ceil(1.2)", "f2"),
-        ("cos(0.0)", "f1"),
-        ("cosh(0.0)", "f1"),
-        ("erf(1.0)", "f0.8427007929497149"),
-        ("erfc(0.0)", "f1"),
-        ("exp(0.0)", "f1"),
-        ("exp2(3.0)", "f8"),
-        ("expm1(0.0)", "f0"),
-        ("floor(-1.2)", "f-2"),
-        ("gamma(5.0)", "f24"),
-        ("gamma(-1.0)", "fNaN"),
-        ("hypot(3.0, 4.0)", "f5"),
-        ("j0(0.0)", "f1"),
-        ("j1(0.0)", "f0"),
-        ("jn(0, 0.0)", "f1"),
-        ("log(1.0)", "f0"),
-        ("log(-1.0)", "fNaN"),
-        ("log10(100.0)", "f2"),
-        ("log1p(0.0)", "f0"),
-        ("log2(8.0)", "f3"),
-        ("log2(0.0)", "f-Inf"),
-        ("logb(8.5)", "f3"),
-        ("logb(0.0)", "f-Inf"),
-        ("max(1.0, 2.0)", "f2"),
-        ("min(1.0, 2.0)", "f1"),
-        ("1.0 / min(0.0, -0.0)", "f-Inf"),
-        ("1.0 / max(-0.0, 0.0)", "f+Inf"),
-        ("min(log(-1.0), 1.0)", "fNaN"),
-        ("min(log(-1.0), log(0.0))", "f-Inf"),
-        ("pow10(-9223372036854775807)", "f0"),
-        ("mod(-7.0, 3.0)", "f-1"),
-        ("mod(1.0, 0.0)", "fNaN"),
-        ("pow(2.0, 3.0)", "f8"),
-        ("pow10(3)", "f1000"),
-        ("pow10(-400)", "f0"),
-        ("pow10(400)", "f+Inf"),
-        ("sin(0.0)", "f0"),
-        ("sinh(0.0)", "f0"),
-        ("sqrt(2.25)", "f1.5"),
-        ("tan(0.0)", "f0"),
-        ("tanh(0.0)", "f0"),
-        ("trunc(-1.7)", "f-1"),
-        ("y0(0.0)", "f-Inf"),
-        ("y1(0.0)", "f-Inf"),
-        ("yn(0, 0.0)", "f-Inf"),
-    ]);
-}
-
-#[test]
-fn strings_are_counted_in_bytes() {
-    check(&[
-        ("strContains(\"s\", 'lo W')", "true"),
-        ("strContainsAny(\"s\", 'xyzW')", "true"),
-        ("strCount('cheese', 'e')", "i3"),
-        ("strCount('ツツ', '')", "i3"),
-        ("strHasPrefix(\"s\", 'Hell')", "true"),
-        ("strHasSuffix(\"s\", 'Hell')", "false"),
-        ("strIndex(\"s\", 'o')", "i4"),
-        ("strIndex(\"s\", 'q')", "i-1"),
-        ("strIndexAny(\"s\", 'ol')", "i2"),
-        ("strLastIndex(\"s\", 'o')", "i7"),
-        ("strLastIndexAny(\"s\", 'el')", "i9"),
-        ("strLength('ツ')", "i3"),
-        ("strReplace('aaa', 'a', 'b', 2)", "bba"),
-        ("strReplace('aaa', 'a', 'b', -1)", "bbb"),
-        ("strReplace('ab', '', '-', -1)", "-a-b-"),
-        ("strSubstring('abcdefg', 1, 3)", "bc"),
-        (
-            "strSubstring('abc', 0, 3)",
-            "! error calling \"strSubstring\": stop index too large for string in strSubstring: 3",
-        ),
-        (
-            "strSubstring('abc', -1, 2)",
-            "! error calling \"strSubstring\": found negative index for strSubstring: -1",
-        ),
-        (
-            "strSubstring('abcd', 2, 1)",
-            "! error calling \"strSubstring\": start index too large for strSubstring: 2 > 1",
-        ),
-        ("strToLower('ÄB')", "äb"),
-        ("strToUpper('straße')", "STRAßE"),
-        ("strTrim('xxaxx', 'x')", "a"),
-        ("strTrimLeft('xxaxx', 'x')", "axx"),
-        ("strTrimRight('xxaxx', 'x')", "xxa"),
-        ("strTrimPrefix('xxa', 'x')", "xa"),
-        ("strTrimSuffix('axx', 'x')", "ax"),
-        ("strTrimSpace('  a ')", "a"),
-        ("regexReplace(/(\\w)(\\w)/, 'abcd', '$2$1')", "badc"),
-        ("regexReplace(/a*/, 'b', '-')", "-b-"),
-        ("regexReplace(/(.)/, 'ab', '$10')", ""),
-        ("regexReplace(/(?P<x>b+)/, 'abb', '<${x}>')", "a<bb>"),
-        ("humanBytes(0)", "0 B"),
-        ("humanBytes(9)", "9 B"),
-        ("humanBytes(8200000)", "8.2 MB"),
-        ("humanBytes(82000000.0)", "82 MB"),
     ]);
 }
 
