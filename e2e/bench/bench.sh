@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (as good as this machine), alerts
-# through a cluster, handlers that misbehave, takeovers, throughput, work with a real influxd, simulated clusters, and the same
-# alerts to Alertmanager beside us. Twenty minutes; QUICK=1: without valgrind and Alertmanager, shorter. Fails when a target
+# Prints the tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (machine-dependent), alerts
+# through a cluster, misbehaving handlers, takeovers, throughput, a real influxd, simulated clusters, and a comparison with
+# Alertmanager. Takes twenty minutes; QUICK=1 skips valgrind and Alertmanager. Fails if a target
 # is missed.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
@@ -11,7 +11,7 @@ programs=$(realpath "${1:?give the directory of the release programs}")
 work=${2:-none,where,window,changes,every,host}
 seconds=60 rounds=3
 instructions=
-mkdir -p "$here/../../target/bench"         # a real disk: /tmp may be memory
+mkdir -p "$here/../../target/bench"         # a real disk: /tmp may be in memory
 data=$(cd "$here/../../target/bench" && pwd)
 measure() { "$here/measure.py" --kapacitord "$programs/kapacitord" --data "$data" "$@"; }
 
@@ -44,12 +44,12 @@ echo
 echo
 "$here/takeover.py" --programs "$programs" --data /dev/shm || missed=1
 echo
-# On the disk: what counts is durable.
+# On disk: events count only once they are durable.
 "$here/throughput.py" --programs "$programs" --data "$data" || missed=1
 echo
 "$here/influxdb.py" --kapacitord "$programs/kapacitord" --rounds "$rounds" --data "$data" || missed=1
 echo
-# A hundred members take some ten minutes.
+# A hundred members take about ten minutes.
 "$programs/simulate" measure --members 3,10,32$([ -n "${QUICK:-}" ] || echo ,100) || missed=1
 if [ -z "${QUICK:-}" ]; then
     echo

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What many groups and late joins cost. Any kapacitord, measured the same way.
+"""Measures the cost of many groups and of late joins. Works with any kapacitord.
 
 groups.py --kapacitord PATH [--data DIR]
 
-200 000 hosts send a point each to a task with one node: measured is by how much the daemon's memory grows for each. Then ten
-tasks join two measurements of 25 000 times each, of which one comes after the other. Exit code 1 when a target is missed.
+200 000 hosts each send one point to a task with one node, and the daemon's memory growth per host is measured. Then ten
+tasks join two measurements of 25 000 timestamps each, written one after the other. Exits with 1 if a target is missed.
 """
 import argparse, os, sys, time
 from influxdb import define, stats
@@ -12,7 +12,7 @@ from measure import BODY, Daemon
 from member import until
 
 GROUPS = 200_000
-# By node: the most bytes that a group may take.
+# Maximum bytes per group, by node.
 TARGETS = {
     'window().period(10s).every(10s)': 400,
     'alert().crit(lambda: "value" > 90.0).topic(\'t\')': 300,
@@ -39,7 +39,7 @@ def grown(daemon, node):
     for start in range(0, GROUPS + BODY, BODY):
         write(daemon, ['m,host=host%d value=1.5 %d' % (n, 1_600_000_000 * 10**9) for n in range(start, start + BODY)])
         reached(daemon, 'groups', 'from', start + BODY)
-        before = before or daemon.memory('VmRSS')           # the first ones also bring what is needed anyway
+        before = before or daemon.memory('VmRSS')           # the first points also cause one-time allocations
     return (daemon.memory('VmRSS') - before) * 2**20 / GROUPS
 
 
@@ -59,7 +59,7 @@ def joined(daemon, _):
 def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--kapacitord', required=True)
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     missed = False
     works = [(grown, node, 'bytes/group', target) for node, target in TARGETS.items()]

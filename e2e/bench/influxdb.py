@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Work with a real influxd, and what a daemon takes that has nothing to do. Any kapacitord, measured the same way.
+"""Measures writes and queries against a real influxd, and an idle daemon. Works with any kapacitord.
 
 influxdb.py --kapacitord PATH [--rounds 3] [--data DIR]
 
-Written: a task writes each point back with influxDBOut, 50 000 a second for 8 s. Queried: 200 batch tasks ask for the
-means of 50 hosts every 10 s, and judge them; 30 s of it, after each has asked once. They begin together, as after each
-start of a daemon; for "queried, spread" one begins every 50 ms. Idle: the daemon has no task, and its program was not in
-the page cache, as after a start of the host. Each round has daemons of its own and the same influxd; of the rounds the
-middle figure counts. CPU is user and system time of kapacitord alone. Exit code 1 when a target is missed.
+Written: a task writes each point back with influxDBOut, 50 000 per second for 8 s. Queried: 200 batch tasks query and check
+the means of 50 hosts every 10 s; measured for 30 s, after each has run once. They start together, as they do when a
+daemon starts; for "queried, spread" one starts every 50 ms. Idle: the daemon has no task, and its program was not in
+the page cache, as after a reboot. Each round uses new daemons and the same influxd, and the median of the rounds is
+reported. CPU is the user and system time of kapacitord alone. Exits with 1 if a target is missed.
 """
 import argparse, http.client, json, os, shutil, statistics, sys, tempfile, time, urllib.parse
 from measure import BODY, Daemon, body
@@ -15,7 +15,7 @@ from member import Server, free_ports, until
 
 RATE, REQUESTS = 50_000, 80                 # points per second, requests of BODY points
 TASKS, QUERIED_HOSTS, EVERY, ROUNDS = 200, 50, 10, 3
-IDLE = 10                                   # seconds after which a daemon is at rest
+IDLE = 10                                   # seconds until a daemon counts as idle
 INFLUXD = '''reporting-disabled = true
 bind-address = "127.0.0.1:{backup}"
 [meta]
@@ -38,7 +38,7 @@ INFLUXDB = '''enabled = true
 WRITE = "stream|from().measurement('cpu')|influxDBOut().database('%s')"
 QUERY = '''batch|query('SELECT mean("usage") AS "usage" FROM "telegraf"."autogen"."cpu"').period(1m).every(%ds).groupBy('host')
     |alert().crit(lambda: "usage" > 100.0).topic('t')''' % EVERY
-# What is measured, its unit, and the most that it may be.
+# Each measure, its unit and its target.
 TARGETS = {
     'written: CPU': ('us/point', 1.5), 'written: memory, peak': ('MB', 60),
     'queried: CPU': ('% of a core', 1), 'queried: memory, peak': ('MB', 40),
@@ -108,24 +108,24 @@ def written(daemon, influxd, database, bodies):
 
 
 def queried(daemon, influxd, apart=0.0):
-    """`apart`: seconds between the beginnings of two tasks."""
+    """`apart`: seconds between the starts of two tasks."""
     influxd.query('CREATE DATABASE telegraf')
     now = int(time.time())
-    # What the queries of the whole round will find: a point of each host every 10 s.
+    # Data for the queries of the whole round: one point per host every 10 s.
     lines = ['cpu,host=h%d usage=%d.5 %d' % (host, (host + at) % 100, at * 10**9)
              for at in range(now - 120, now + 120, 10) for host in range(QUERIED_HOSTS)]
     influxd.call('POST', '/write?db=telegraf', '\n'.join(lines))
     for i in range(TASKS):
         define(daemon, 'query%d' % i, 'batch', 'telegraf', QUERY)
         time.sleep(apart)
-    time.sleep(EVERY + 1)                   # a host that a task has not judged before takes more
+    time.sleep(EVERY + 1)                   # a task's first check of a host costs more
     cpu = daemon.cpu()
     time.sleep(EVERY * ROUNDS)
     cpu = daemon.cpu() - cpu
     for i in range(TASKS):
         seen = stats(daemon, 'query%d' % i, 'query')
         if seen['batches_queried'] < QUERIED_HOSTS * ROUNDS or seen['errors']:
-            sys.exit('a task got no answers: %s' % seen)
+            sys.exit('a task got no results: %s' % seen)
     return {'queried: CPU': cpu * 100 / (EVERY * ROUNDS), 'queried: memory, peak': daemon.memory('VmHWM')}
 
 
@@ -149,7 +149,7 @@ def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--kapacitord', required=True)
     p.add_argument('--rounds', type=int, default=3)
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     dir, path = tempfile.mkdtemp(prefix='influxdb-', dir=a.data), os.path.abspath(a.kapacitord)
     influxd, rounds, bodies = Influxd(dir), [], [body(k) for k in range(REQUESTS)]

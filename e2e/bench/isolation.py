@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Whether handlers that misbehave slow down other handlers and tasks.
+"""Checks that misbehaving handlers do not slow down other handlers and tasks.
 
 isolation.py --programs DIR [--rounds 5] [--seconds 4] [--data DIR]
 
-Two members run the same tasks and get the same events: six handlers, of which five answer at once on the first member,
-while on the second one hangs, one answers 500, one refuses connections, one never ends its answer and one runs a program
-that does not end. They take turns of `seconds`, so that both see the same machine. Compared are the sixth handler (500
-events a second) and a task that is given points as fast as it takes them. Exit code 1 when one of them keeps less than 90 %
-of its pace.
+Two members run the same tasks and get the same events, with six handlers each. On the first member, five respond at once.
+On the second, one hangs, one returns 500, one refuses connections, one never finishes its response and one runs a program
+that never exits. The members take turns of `seconds`, so that both see the same machine. The script compares the sixth handler (500
+events per second) and a task that gets points as fast as it accepts them. Exits with 1 if either keeps less than 90 %
+of its rate.
 """
 import argparse, os, shutil, socket, sys, tempfile, threading, time
 import http.client, json
@@ -24,7 +24,7 @@ BODY = '\n'.join('cpu,host=h%d value=%d.5 %d' % (i % 200, i % 100, 1_600_000_000
 
 
 class Side:
-    """A member, its receiver, and what was seen of them."""
+    """A member, its receiver, and their measurements."""
 
     def __init__(self, a, dir, misbehave):
         self.receiver = Receiver()
@@ -44,7 +44,7 @@ class Side:
                 url = closed if kind == 'closed' else self.receiver.url + '/' + kind
             handler = {'id': 'h', 'kind': 'post', 'options': {'url': url}}
             if kind == 'program':
-                # Longer than an attempt may last, but not for ever: it ends by itself after us.
+                # Longer than an attempt may last, but finite, so that it exits after the benchmark.
                 handler = {'id': 'h', 'kind': 'exec', 'options': {'prog': '/bin/sleep', 'args': ['60' if self.misbehave else '0']}}
             self.member.call('POST', '/kapacitor/v1/alerts/topics/%s/handlers' % kind, handler)
 
@@ -70,7 +70,7 @@ class Side:
                 self.took.append((when - begun[int(message)]) * 1000)
 
     def arrivals(self):
-        """Those of the sixth handler: events of the others have no number."""
+        """Events of the sixth handler; those of the others have no number."""
         return [arrival for arrival in self.receiver.ask('/seen')['arrivals'] if int(arrival[0]) > 0]
 
     def events(self, end, begun):
@@ -115,7 +115,7 @@ def main():
     p.add_argument('--programs', required=True, help='directory of kapacitord')
     p.add_argument('--rounds', type=int, default=5)
     p.add_argument('--seconds', type=float, default=4.0)
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     a.programs = os.path.abspath(a.programs)
     dir, sides = tempfile.mkdtemp(prefix='isolation-', dir=a.data), []

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""How long from a point over the threshold to its alert at the receiver, in a cluster and with one member.
+"""Measures the time from a point over the threshold to its alert at the receiver, in a cluster and with one member.
 
 latency.py --programs DIR [--members 1,3] [--rate 1000] [--seconds 60] [--delay 10] [--data DIR]
 
-Members run on loopback, the receiver answers each POST after 5 ms. Every member is sent the same points at nearly the
+Members run on loopback and the receiver responds to each POST after 5 ms. Every member is sent the same points at nearly the
 same time, as InfluxDB's subscriptions do: `rate` points a second in requests of ten, 1 000 groups, each point an alert of
-a persisted topic with one post handler. Measured is the time from just before the first member is sent a point to the
-arrival of its alert; then until every member's turn for the last alert has passed, so that late copies are seen.
-Prints a line per number of members, and what three add to one. Exit code 1 when an alert was lost or had a copy, or a target
+a persisted topic with one post handler. The time is measured from just before the first member is sent a point to the
+arrival of its alert. The script then waits until every member's turn for the last alert has passed, so that late copies are seen.
+Prints a line per number of members, and what three add to one. Exits with 1 if an alert was lost or duplicated, or a target
 is missed.
 """
 import argparse, collections, http.client, os, shutil, socket, sys, tempfile, threading, time
@@ -15,14 +15,14 @@ from member import Member, at, form, said
 from receiver import Receiver
 
 TARGET_MS = 30.0                             # p99 with three members
-ADDED_MS = 5.0, 15.0                        # what three members may add to the median and to p99 of one
+ADDED_MS = 5.0, 15.0                        # ms that three members may add to the median and p99 of one
 BURST, GROUPS = 10, 1000                    # points per request, groups
 TASK = ("dbrp \"d\".\"r\"\nstream|from().measurement('cpu').groupBy('host')"
         "|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t')")
 
 
 def write(members, rate, seconds):
-    """Sends every member the same points at the same pace; when each request was first begun, per number of the request."""
+    """Sends every member the same points at the same rate. Returns the earliest start time of each request, by number."""
     requests, begun, problems = rate * seconds // BURST, {}, []
     start, wall = time.monotonic() + 0.2, time.time_ns()
 
@@ -113,8 +113,8 @@ def main():
     p.add_argument('--rate', type=int, default=1000, help='points a second')
     p.add_argument('--seconds', type=int, default=60)
     p.add_argument('--delay', type=float, default=10, help='delay-per-member, seconds')
-    p.add_argument('--level', default='WARN', help='of the members\' logs')
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--level', default='WARN', help='log level of the members')
+    p.add_argument('--data', default=None, help='where data directories are created')
     p.add_argument('--series', help='file for one line per alert: number, begun, ms, connection')
     p.add_argument('--keep', action='store_true', help='keep the data directories and logs')
     p.add_argument('--verbose', action='store_true')

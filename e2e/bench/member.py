@@ -11,7 +11,7 @@ data_dir = "{dir}/data"
 [cluster]
   share-definitions = false
   bind-address = "{host}:{gossip}"
-  keys = ["BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="]     # all have it, so that they join one another
+  keys = ["BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="]     # shared by all members, so that they can join each other
 [alert]
   delay-per-member = "{delay:g}s"
   allow-exec = true
@@ -24,7 +24,7 @@ data_dir = "{dir}/data"
 
 
 def free_ports(n):
-    """Free now, and below those that the kernel gives to connections."""
+    """Currently free, and below the kernel's ephemeral range."""
     with contextlib.ExitStack() as stack:
         ports = []
         for port in random.sample(range(10_000, 32_000), 1000):
@@ -64,7 +64,7 @@ class Member(Server):
 
     def call(self, method, path, data=None):
         c = http.client.HTTPConnection(self.host, self.http, timeout=30)
-        token = os.path.join(self.dir, 'data', 'admin.token')           # of this member: changes of the cluster need it
+        token = os.path.join(self.dir, 'data', 'admin.token')           # this member's token, needed to change the cluster
         headers = {'Authorization': 'Bearer ' + open(token).read().strip()} if os.path.exists(token) else {}
         c.request(method, path, None if data is None else json.dumps(data), headers)
         r = c.getresponse()
@@ -116,7 +116,7 @@ def until(what, ask, within=30.0):
 
 
 def form(members, task, handlers, topics=('t',)):
-    """One cluster of these members: the task on each, the handlers on the topics once, all alive and ready."""
+    """Forms a cluster, defines the task on each member and the handlers once, and waits until all are ready."""
     for m in members:
         until('a member serves', lambda: m.call('GET', '/kapacitor/v1/ping') == '')
     for m in members[1:]:
@@ -134,7 +134,7 @@ def form(members, task, handlers, topics=('t',)):
 
 
 def settle(members):
-    """All members show all as alive and ready."""
+    """Waits until all members show all as alive and ready."""
     def settled(m):
         seen = json.loads(m.call('GET', '/kapacitor/v1/cluster'))['members']
         return len(seen) == len(members) and all(s['status'] == 'alive' and s['ready'] for s in seen)
@@ -149,7 +149,7 @@ def at(values, share):
 
 
 def said(members, events):
-    """What members said to each other per event: messages by name, and the calls that these travelled in."""
+    """Traffic between members per event: messages by name, and the calls that these travelled in."""
     counts, name = collections.Counter(), 'kapacitor_rpc_messages_total{message="'
     for metrics in (m.metrics() for m in members):
         counts['calls'] += metrics['kapacitor_rpc_calls_total']

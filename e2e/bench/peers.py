@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Three members beside three Alertmanagers, the same alerts to all of them in one run: copies and delay.
+"""Sends the same alerts to three members and three Alertmanagers in one run, and compares duplicates and delay.
 
 peers.py --programs DIR [--rate 20] [--data DIR] [--delay 10] [--peer-timeout 15]
 
 Each of three network namespaces holds one member and one Alertmanager (Debian's prometheus-alertmanager); client and
-receivers are outside and reach all. Both are left at their own waits (delay-per-member, cluster.peer-timeout) and send an
-alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first in line of either
-(60 s, killed after 10); one peer, the first in line, cut off from the other two for 60 s. Measured is the time from just
-before the first peer is told of an alert to its first arrival, and how many more arrive. Needs root (namespaces).
-Exit code 1 when we lost an alert, or sent one twice without a fault.
+receivers are outside and reach all. Both use their default delays (delay-per-member, cluster.peer-timeout) and send an
+alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first sender of each system
+(60 s, killed after 10); the first sender cut off from the other two for 60 s. The script measures the time from just
+before the first peer receives an alert to its first arrival, and how many more arrive. Needs root (namespaces).
+Exits with 1 if the members lost an alert, or sent one twice without a fault.
 """
 import argparse, collections, http.client, json, os, shutil, subprocess, sys, tempfile, threading, time
 from member import Member, Server, at, form, settle, until
@@ -41,7 +41,7 @@ class Space:
             run(*self.within, 'ip', *args)
 
     def cut(self, other):
-        """What goes to the other is sent to a card that nobody has: it vanishes without an answer."""
+        """Sends traffic for the other host to an unused MAC address, so it is dropped silently."""
         run(*self.within, 'ip', 'neigh', 'replace', other.address, 'lladdr', '02:00:00:00:00:99', 'nud', 'permanent', 'dev', 'eth0')
 
     def mend(self, other):
@@ -111,7 +111,7 @@ class Clusters:
             space.close()
 
     def first(self):
-        """Who is first in line: of ours the one that has handled most, of Alertmanager's the first by name."""
+        """The first senders: the member that has handled the most alerts, and the first Alertmanager by name."""
         counted = [m.metrics()[COUNTED] for m in self.members]
         ours = self.members[counted.index(max(counted))]
         return ours, min(self.alertmanagers, key=lambda peer: peer.cluster()['name'])
@@ -128,7 +128,7 @@ class Clusters:
         [t.join() for t in threads]
 
     def feed(self, seconds, events):
-        """Alerts at an even pace to all; `events` are (second, what to do). Numbers of the alerts."""
+        """Sends alerts to all at an even rate; `events` are (second, action). Returns the alerts' numbers."""
         start, first = time.monotonic(), self.next
         events = sorted(events, key=lambda event: event[0])
         for k in range(int(seconds * self.a.rate)):
@@ -148,7 +148,7 @@ class Clusters:
 
 
 def rows(clusters, phase, numbers):
-    """A line of the table for each of the two; whether ours is as it must be."""
+    """Prints a table row for each system. True if the members met their targets."""
     good = True
     for which, name in enumerate(('kapacitord', 'Alertmanager')):
         seen = collections.defaultdict(list)
@@ -170,8 +170,8 @@ def main():
     p.add_argument('--programs', required=True, help='directory of kapacitord')
     p.add_argument('--rate', type=int, default=20, help='alerts a second')
     p.add_argument('--delay', type=float, default=10, help='delay-per-member, seconds')
-    p.add_argument('--peer-timeout', type=float, default=15, help='of Alertmanager, seconds')
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--peer-timeout', type=float, default=15, help='peer timeout of Alertmanager, seconds')
+    p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     a.programs = os.path.abspath(a.programs)
     if os.geteuid() != 0:

@@ -1,7 +1,7 @@
-"""An HTTP receiver of alerts for measurements: answers each POST after a pause, or misbehaves as its path says.
+"""An HTTP receiver of alerts for measurements: responds to each POST after a pause, or misbehaves as its path says.
 
-Started as a process of its own by `Receiver`; it keeps arrivals in memory and tells them when asked. Paths:
-/ok answers 200 after the pause; /refuse answers 500 at once; /hang never answers; /endless answers and its body never ends.
+`Receiver` starts it as a separate process. It keeps arrivals in memory and reports them on request. Paths:
+/ok responds 200 after the pause; /refuse responds 500 at once; /hang never responds; /endless responds and its body never ends.
 Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes of a machine share, connection).
 """
 import asyncio, json, re, subprocess, sys, time, urllib.request
@@ -66,7 +66,7 @@ async def serve():
 
 
 class Receiver:
-    """The process, seen from the one that measures."""
+    """The benchmark's handle to the receiver process."""
 
     def __init__(self, pause=PAUSE, host=HOST):
         self.process = subprocess.Popen([sys.executable, __file__, str(pause), host], stdout=subprocess.PIPE)

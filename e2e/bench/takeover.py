@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""How much later an alert arrives when the first member in its line was killed just before.
+"""Measures how much later an alert arrives if the first member in its delivery order was just killed.
 
 takeover.py --programs DIR [--rounds 10] [--data DIR]
 
-Three members on loopback. An alert shows who is the first in the topic's line, and how long an alert takes to the receiver.
-Then that member is killed (-9), and the next alert is raised at once on the two others. Exit code 1 when an alert was lost
-or came twice, or when the median of what a kill adds is above 50 ms.
+Three members on loopback. A first alert shows which member sends first, and the normal latency.
+Then that member is killed (-9), and the next alert is raised at once on the two others. Exits with 1 if an alert was lost
+or arrived twice, or if the median added delay is above 50 ms.
 """
 import argparse, os, shutil, sys, tempfile, threading, time
 from member import Member, at, form, settle, until
@@ -21,7 +21,7 @@ def arrivals(receiver, n):
 
 
 def alert(members, receiver, n):
-    """Raises an alert on these members; seconds until it has arrived."""
+    """Raises an alert on these members, and returns the seconds until it arrives."""
     line, begun = 'cpu,host=h%d n=%di %d' % (n, n, time.time_ns()), time.monotonic()
     threads = [threading.Thread(target=m.write, args=(line,)) for m in members]
     [t.start() for t in threads]
@@ -34,14 +34,14 @@ def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--programs', required=True, help='directory of kapacitord')
     p.add_argument('--rounds', type=int, default=10)
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     programs = os.path.abspath(a.programs)
     dir, receiver, members, added = tempfile.mkdtemp(prefix='takeover-', dir=a.data), Receiver(), [], []
     try:
         members = [Member(programs, os.path.join(dir, str(i)), 10, 'WARN') for i in range(3)]
         form(members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': receiver.url + '/ok'}}])
-        time.sleep(2)                           # a member that has started waits until the others know it
+        time.sleep(2)                           # a newly started member waits until the others know it
         sent = lambda m: m.metrics()['kapacitor_alert_primary_handled_total']
         for n in range(a.rounds):
             before = {m: sent(m) for m in members}

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""How many alert events a second a cluster of three takes to their end, durably.
+"""Measures how many alert events per second a cluster of three can store and deliver.
 
 throughput.py --programs DIR [--members 3] [--events 120000] [--topics 100] [--data DIR] [--spread] [--post]
 
 Members on loopback, redundancy 0: every event is durable on every member and done on every member before it counts. The
-handler writes a line to a file, which is as near to a receiver that answers at once as a receiver can be: clients, receiver
+handler writes a line to a file, which is the closest thing to an instant receiver. Clients, receiver
 and all members share the machine. Every member is sent every point, as subscriptions do (--spread: each point to one member
 only; --post: alerts go to a receiver by HTTP), in requests of a thousand, never more than 5 000 events ahead of what has been handled. Prints events per second
-from the first request to the last event done everywhere. Exit code 1 when events were lost, doubled, or the target is missed.
+from the first request to the last event done everywhere. Exits with 1 if events were lost or duplicated, or if the target is missed.
 """
 import argparse, collections, http.client, json, os, shutil, sys, tempfile, threading, time
 from member import Member, form, said
@@ -17,7 +17,7 @@ TARGET, BURST, AHEAD, HOSTS = 8000.0, 1000, 5_000, 1000
 
 
 def script(topics):
-    """A task with an alert per topic, each about a measurement of its own."""
+    """A task with an alert per topic, each for a different measurement."""
     alert = "stream|from().measurement('cpu%d').groupBy('host')|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t%d')"
     return '\n'.join(['dbrp "d"."r"'] + [alert % (t, t) for t in range(topics)])
 
@@ -76,7 +76,7 @@ def main():
     p.add_argument('--members', type=int, default=3)
     p.add_argument('--events', type=int, default=120_000)
     p.add_argument('--topics', type=int, default=100)
-    p.add_argument('--data', default=None, help='where data directories are made')
+    p.add_argument('--data', default=None, help='where data directories are created')
     p.add_argument('--spread', action='store_true', help='each point to one member only')
     p.add_argument('--post', action='store_true', help='alerts go to a receiver by HTTP, not to a file')
     p.add_argument('--pause', action='store_true', help='show the process ids and wait for a line on standard input')

@@ -1,4 +1,4 @@
-//! What a receiver hears of one host after the other: the last it hears is how the host is.
+//! The order of each host's alerts: the last one that a receiver gets is the host's current state.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,13 +8,13 @@ use e2e::{Behaviour, Member, Receiver, until};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Seconds and values that come for each host, and the levels that follow.
+/// The seconds and values written for each host, and the resulting levels.
 const WINDOWS: (&[(i64, i64)], &[&str]) =
     (&[(0, 20), (10, 1), (20, 20), (30, 20)], &["CRITICAL", "OK", "CRITICAL"]);
 const ONE_IS_LATE: (&[(i64, i64)], &[&str]) =
     (&[(10, 20), (5, 1), (20, 20)], &["CRITICAL", "OK", "CRITICAL"]);
 
-/// Writes the points while the receiver is away for a moment, or is there.
+/// Writes the points, optionally while the receiver is briefly down.
 fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
     const HOSTS: usize = 6;
     let Some(member) = Member::start() else { return };
@@ -31,16 +31,16 @@ fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
             let _ = writeln!(lines, "temp,host=h{host} v={value}i {}000000000", 1_700_002_800 + at);
         }
     }
-    member.write(&lines).expect("taken");
+    member.write(&lines).expect("accepted");
     if away {
         receiver.wait_for(HOSTS, SOON);
         receiver.behave(Behaviour::Answer(200, Duration::ZERO));
     }
-    until(SOON, "each host's alerts come as they were raised", || {
+    until(SOON, "each host's alerts arrive in order", || {
         let mut heard: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for alert in receiver.alerts() {
             let levels = heard.entry(alert.id).or_default();
-            // What was refused came again.
+            // The refused alerts were retried.
             if levels.last() != Some(&alert.level) {
                 levels.push(alert.level);
             }
@@ -51,7 +51,7 @@ fn check(chain: &str, (points, wanted): (&[(i64, i64)], &[&str]), away: bool) {
 }
 
 #[test]
-fn alerts_of_a_host_come_in_the_order_in_which_they_were_raised() {
+fn alerts_of_a_host_arrive_in_order() {
     let windows = "|window().period(10s).every(10s).align()";
     for away in [false, true] {
         check(windows, WINDOWS, away);

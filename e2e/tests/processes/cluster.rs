@@ -1,4 +1,4 @@
-//! Several members: added, removed, killed; one handler for all; one alert for all.
+//! Clusters: adding, removing and killing members; shared handlers; each alert sent once.
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use serde_json::json;
 
 use crate::member::EVERY;
 
-/// For what spreads by gossip or RPC in a healthy cluster.
+/// Timeout for a change to spread by gossip or RPC in a healthy cluster.
 const SPREADS: Duration = Duration::from_secs(5);
 
-/// For what has to find out about a death first.
+/// Timeout for anything that depends on failure detection.
 const NOTICED: Duration = Duration::from_secs(20);
 
 /// `delay-per-member` of these tests.
 const DELAY: Duration = Duration::from_secs(3);
 
-/// Within this time a member has raised what was written to it.
+/// Time for a member to raise the alerts of a write.
 const RAISED: Duration = Duration::from_secs(1);
 
 /// A cluster of `n` running members, added one by one to the first.
@@ -25,7 +25,7 @@ pub(crate) fn cluster(n: usize) -> Option<Vec<Member>> {
     cluster_of(n, |_| ())
 }
 
-/// A cluster of `n` running members whose configuration `prepare` completes.
+/// A cluster of `n` running members, configured by `prepare`.
 pub(crate) fn cluster_of(n: usize, prepare: impl Fn(&mut Member)) -> Option<Vec<Member>> {
     need("kapacitorctl")?;
     let start = |_| {
@@ -49,7 +49,7 @@ pub(crate) fn add(to: &Member, joiner: &Member) {
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
 }
 
-/// The same for a member that has another key.
+/// The same, for a member with a different key.
 pub(crate) fn invite(to: &Member, joiner: &Member) {
     let command = joiner.ctl(&["member", "invite"]);
     assert_eq!(command.code, Some(0), "{command:?}");
@@ -72,7 +72,7 @@ pub(crate) fn everyone_lists(members: &[&Member], n: usize) {
     }
 }
 
-/// Every alert that has come, as soon as none of `members` holds an event that it could still send.
+/// Returns all received alerts, once none of `members` holds an event that it could still send.
 pub(crate) fn all_received<'a>(
     receiver: &Receiver,
     members: impl IntoIterator<Item = &'a Member>,
@@ -93,7 +93,7 @@ pub(crate) fn all_have_raised_and_sent(members: &[Member]) {
     }
 }
 
-/// Waits until a member has no event that is not done.
+/// Waits until a member has no pending events.
 pub(crate) fn holds_nothing(member: &Member) {
     until(NOTICED, &format!("{} holds no event", member.host()), || {
         let pending = member.metric("kapacitor_alert_pending")?;
@@ -101,10 +101,10 @@ pub(crate) fn holds_nothing(member: &Member) {
     });
 }
 
-/// One member raises an alert of host `name`, at `second`.
+/// Raises an alert for host `name` at `second`, on one member.
 fn raise(member: &Member, name: &str, second: u64) {
     let point = format!("cpu,host={name} value=99 {}", (1_700_000_000 + second) * 1_000_000_000);
-    member.write(&point).expect("taken");
+    member.write(&point).expect("accepted");
 }
 
 pub(crate) fn has_status(asked: &Member, about: &Member, status: &str) {
@@ -117,7 +117,7 @@ pub(crate) fn has_status(asked: &Member, about: &Member, status: &str) {
 }
 
 #[test]
-fn three_members_find_each_other_and_list_the_same() {
+fn three_members_find_each_other_and_list_the_same_members() {
     let Some(members) = cluster(3) else { return };
     let ids = |member: &Member| {
         let said = member.ctl(&["member", "list"]);
@@ -140,7 +140,7 @@ fn three_members_find_each_other_and_list_the_same() {
     }
     add(&members[0], &members[1]);
     add(&members[2], &members[1]);
-    assert_eq!(ids(&members[0]), first, "adding again is a success and changes nothing");
+    assert_eq!(ids(&members[0]), first, "adding again succeeds and changes nothing");
 }
 
 #[test]
@@ -264,15 +264,15 @@ fn an_alert_outlives_the_member_that_was_delivering_it() {
     }
     receiver.wait_for(2, SPREADS);
     receiver.behave(Behaviour::Answer(200, Duration::ZERO));
-    // Killed between send and done: one more copy is what this costs.
+    // Killed after sending but before reporting it: this causes one duplicate.
     members[actor].kill();
     receiver.wait_for(3, NOTICED);
     let alerts = all_received(&receiver, others(&members, actor));
     assert_eq!(alerts.len(), 3, "at least once, and one crash costs one copy");
 }
 
-/// Which member handled the only event so far. All know by now that it is done, so that a death
-/// of that member costs no copy of it.
+/// Returns the member that handled the only event so far. All members know by now that it is done, so
+/// killing that member causes no duplicate.
 fn acting(members: &[Member]) -> usize {
     until(SPREADS, "one member has handled the event and all know it", || {
         let counts = |name: &str| -> Result<Vec<f64>, String> {
@@ -303,7 +303,7 @@ fn a_member_that_is_stopped_leaves_and_comes_back_by_itself() {
 #[test]
 fn a_cluster_that_was_killed_as_a_whole_comes_back_by_itself() {
     let Some(mut members) = cluster(3) else { return };
-    let id = members[0].cluster().expect("answers")["cluster-id"].clone();
+    let id = members[0].cluster().expect("a response")["cluster-id"].clone();
     members[0].define_post_handler("cpu", "one", "http://127.0.0.1:9/").expect("defined");
     until(SPREADS, "the handler has spread", || {
         let all = members.iter().map(|m| m.handlers("cpu")).collect::<Result<Vec<_>, _>>()?;
@@ -316,8 +316,8 @@ fn a_cluster_that_was_killed_as_a_whole_comes_back_by_itself() {
         member.run();
     }
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
-    assert_eq!(members[2].cluster().expect("answers")["cluster-id"], id);
-    assert_eq!(members[2].handlers("cpu").expect("answers"), ["one"]);
+    assert_eq!(members[2].cluster().expect("a response")["cluster-id"], id);
+    assert_eq!(members[2].handlers("cpu").expect("a response"), ["one"]);
 }
 
 #[test]
@@ -344,7 +344,7 @@ fn is_alone(member: &Member, id: &str, old_cluster: &serde_json::Value) {
 #[test]
 fn members_are_removed_from_anywhere_and_added_again() {
     let Some(members) = cluster(3) else { return };
-    let old = members[0].cluster().expect("answers")["cluster-id"].clone();
+    let old = members[0].cluster().expect("a response")["cluster-id"].clone();
     let id = members[2].id();
     members[0].define_post_handler("cpu", "one", "http://127.0.0.1:9/").expect("defined");
     // By another member.
@@ -352,7 +352,7 @@ fn members_are_removed_from_anywhere_and_added_again() {
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     is_alone(&members[2], &id, &old);
     everyone_lists(&[&members[0], &members[1]], 2);
-    let left: Vec<String> = members[2].handlers("cpu").expect("answers");
+    let left: Vec<String> = members[2].handlers("cpu").expect("a response");
     assert_eq!(left, Vec::<String>::new(), "topic handlers belong to the cluster");
     add(&members[1], &members[2]);
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
@@ -363,19 +363,19 @@ fn members_are_removed_from_anywhere_and_added_again() {
     everyone_lists(&[&members[0], &members[1]], 2);
     add(&members[0], &members[2]);
     everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
-    assert_eq!(members[2].handlers("cpu").expect("answers"), ["one"]);
+    assert_eq!(members[2].handlers("cpu").expect("a response"), ["one"]);
 }
 
 #[test]
 fn a_dead_member_is_removed_and_learns_of_it_when_it_comes_back() {
     let Some(mut members) = cluster(3) else { return };
-    let old = members[0].cluster().expect("answers")["cluster-id"].clone();
+    let old = members[0].cluster().expect("a response")["cluster-id"].clone();
     let id = members[2].id();
     members[2].kill();
     has_status(&members[0], &members[2], "failed");
     has_status(&members[1], &members[2], "failed");
     let noticed = |member: &Member| member.log().contains("member refuses connections");
-    assert!(members[..2].iter().any(noticed), "a broken connection told, not seconds of silence");
+    assert!(members[..2].iter().any(noticed), "detected by a broken connection, not by timeout");
     let said = members[0].ctl(&["member", "remove", &id]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     everyone_lists(&[&members[0], &members[1]], 2);
@@ -399,10 +399,10 @@ fn a_member_whose_disk_was_lost_replaces_its_old_self() {
 }
 
 #[test]
-fn what_cannot_be_done_is_said_clearly() {
+fn impossible_changes_fail_with_a_clear_error() {
     let Some(members) = cluster(2) else { return };
-    let lone = Member::start().expect("found before");
-    let elsewhere = Member::start().expect("found before");
+    let lone = Member::start().expect("the program exists");
+    let elsewhere = Member::start().expect("the program exists");
     add(&lone, &elsewhere);
     let nobody = format!("{}:9091", host::fresh());
     let (api, foreign) = (members[1].http().to_string(), elsewhere.rpc().to_string());
@@ -421,7 +421,7 @@ fn what_cannot_be_done_is_said_clearly() {
             assert!(said.err.contains(part), "{words:?} does not name {part:?}: {}", said.err);
         }
     }
-    let single = Member::start().expect("found before");
+    let single = Member::start().expect("the program exists");
     let said = single.ctl(&["member", "remove", &single.id()]);
     assert!(said.code == Some(1) && said.err.contains("last member"), "{said:?}");
     let usage = members[0].ctl(&["member", "add"]);
@@ -430,29 +430,29 @@ fn what_cannot_be_done_is_said_clearly() {
 }
 
 #[test]
-fn an_address_that_cannot_be_dialled_back_is_named() {
+fn an_unreachable_advertised_address_is_reported() {
     let Some(first) = Member::start() else { return };
     if need("kapacitorctl").is_none() {
         return;
     }
     let dead = format!("{}:9090", host::fresh());
-    let mut joiner = Member::prepare().expect("found before");
+    let mut joiner = Member::prepare().expect("the program exists");
     joiner.set("[cluster]", "advertise-address", &format!("{dead:?}")).run();
     let said = first.ctl(&["member", "add", &joiner.rpc().to_string()]);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(said.err.contains(&dead) && said.err.contains("gossip"), "{}", said.err);
-    assert_eq!(joiner.cluster().expect("answers")["state"], "uninitialized");
+    assert_eq!(joiner.cluster().expect("a response")["state"], "uninitialized");
 }
 
 #[test]
-fn who_has_no_token_is_told_where_it_is() {
+fn the_error_for_a_missing_token_says_where_to_find_it() {
     let Some(members) = cluster(1) else { return };
     let (member, url) = (&members[0], members[0].url());
     let token = member.data_dir().join("admin.token").display().to_string();
     let said = e2e::program::run("kapacitorctl", &["member", "remove", &member.id(), "-url", &url]);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(said.err.contains(&token), "{}", said.err);
-    let secret = std::fs::read_to_string(&token).expect("there");
+    let secret = std::fs::read_to_string(&token).expect("exists");
     let with = |token: &str| {
         let words = ["-url", &url, "member", "add", "127.0.0.1:1"];
         e2e::program::run_with("kapacitorctl", &words, &[("KAPACITOR_ADMIN_TOKEN", token)])
@@ -467,7 +467,7 @@ fn data_of(member: &Member) -> String {
 
 #[test]
 fn two_members_that_were_apart_for_long_heal_within_ten_seconds() {
-    // Paused in turn: each has given the other up before they meet again.
+    // Paused in turn, so each has declared the other down before they meet again.
     let Some(mut members) = cluster(2) else { return };
     let (first, second) = members.split_at_mut(1);
     first[0].signal(rustix::process::Signal::STOP);

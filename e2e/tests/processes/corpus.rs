@@ -7,7 +7,7 @@ use e2e::Member;
 use e2e::program::{need, root};
 
 #[test]
-fn the_stream_corpus_passes_but_for_the_listed_cases() {
+fn the_stream_corpus_passes_except_for_the_listed_cases() {
     let Some(python) = need("python3") else { return };
     let Some(mut member) = Member::prepare() else { return };
     member.set("[logging]", "level", "\"WARN\"");
@@ -30,13 +30,13 @@ fn the_stream_corpus_passes_but_for_the_listed_cases() {
 }
 
 #[test]
-fn logins_are_asked_for_as_recorded_where_the_users_exist() {
+fn logins_are_required_as_recorded_when_the_users_exist() {
     let Some(program) = need("kapacitord") else { return };
     let dir = tempfile::tempdir().expect("a directory");
     let users = dir.path().join("users.yaml");
     let text = "- {name: adm, password: pw, type: admin}\n- {name: a, password: b, type: admin}\n";
     std::fs::write(&users, text).expect("written");
-    // The case asks for logins and keeps no users: what is missing comes by environment.
+    // The case requires logins but configures no users, so environment variables supply them.
     let member = format!(
         "env KAPACITOR_AUTH_ENABLED=true KAPACITOR_AUTH_USERS_FILE={} {}",
         users.display(),
@@ -46,7 +46,7 @@ fn logins_are_asked_for_as_recorded_where_the_users_exist() {
 }
 
 #[test]
-fn the_api_corpus_passes_but_for_the_listed_cases() {
+fn the_api_corpus_passes_except_for_the_listed_cases() {
     let Some(program) = need("kapacitord") else { return };
     replay(&program.display().to_string(), "", need("kapacitor"), &["wanted.txt", "missing.txt"]);
 }
@@ -58,12 +58,12 @@ fn the_original_command_line_works_against_us() {
     let build = Command::new(root().join("e2e/original_cli.sh")).output().expect("bash runs");
     assert!(build.status.success(), "{}", String::from_utf8_lossy(&build.stderr));
     let cli = String::from_utf8_lossy(&build.stdout).trim().into();
-    // A recording of the wrong kind is refused at once: then that program prints no id of a replay.
+    // A recording of the wrong kind is refused at once, so the original CLI prints no replay id.
     let cases = "^cli__(?!record_query_to_stream)|by_cli$";
     replay(&program.display().to_string(), cases, Some(cli), &[]);
 }
 
-/// Replays cases of the API's corpus against members that this command starts. What differs stands in one of the
+/// Replays API cases against members started by this command. Known differences must be in one of the
 /// lists.
 fn replay(member: &str, cases_named: &str, cli: Option<PathBuf>, lists: &[&str]) {
     let (Some(python), Some(cli), Some(influxd)) = (need("python3"), cli, need("influxd")) else {

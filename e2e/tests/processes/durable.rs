@@ -1,4 +1,4 @@
-//! What a member has acknowledged survives kill -9; a broken or full disk is said clearly.
+//! Acknowledged data survives kill -9; a damaged or full disk gives a clear error.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,10 +16,10 @@ use crate::member::{EVERY, SHUTDOWN};
 
 const SOON: Duration = Duration::from_secs(10);
 
-/// How often the loaded member is killed; `KILLS` changes it (`make soak`: 200).
+/// Number of times the member is killed under load; `KILLS` overrides it (`make soak`: 200).
 const KILLS: u64 = 40;
 
-/// Everything that a member answered before it was killed.
+/// Everything that a member acknowledged before it was killed.
 #[derive(Default)]
 struct Told {
     tasks: Mutex<BTreeSet<String>>,
@@ -32,7 +32,7 @@ fn lock<T>(of: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     of.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Uses the member in three ways until it is gone.
+/// Puts three kinds of load on the member until it dies.
 fn load(member: &Member, round: u64, told: &Told, stop: &AtomicBool) {
     let until_gone = |step: &(dyn Fn(u64) -> Result<(), String> + Sync)| {
         for n in 0.. {
@@ -87,10 +87,10 @@ fn lost<T: Ord + Clone>(told: &BTreeSet<T>, there: &BTreeSet<T>) -> Vec<T> {
 fn check(member: &Member, told: &Told) {
     let tasks = member.json("/tasks?fields=status&limit=1000000").expect("listed");
     let gone = lost(&lock(&told.tasks), &ids(&tasks, "tasks"));
-    assert!(gone.is_empty(), "defined, answered 2xx, and lost: {gone:?}");
+    assert!(gone.is_empty(), "defined, acknowledged, and lost: {gone:?}");
     let handlers = member.json("/alerts/topics/other/handlers").expect("listed");
     let gone = lost(&lock(&told.handlers), &ids(&handlers, "handlers"));
-    assert!(gone.is_empty(), "handlers defined, answered 2xx, and lost: {gone:?}");
+    assert!(gone.is_empty(), "handlers defined, acknowledged, and lost: {gone:?}");
     if lock(&told.events).is_empty() {
         return;
     }
@@ -109,7 +109,7 @@ fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
     member.set("[logging]", "level", "\"WARN\"").set("[http]", "log-enabled", "false").run();
     member.define_post_handler("cpu", "post", &receiver.url("/alerts")).expect("defined");
     member.define("every", EVERY);
-    // Spread over 5 to 105 ms by a sequence that hits each moment of a commit sooner or later.
+    // Spreads the kills over 5 to 105 ms, so that they eventually hit every stage of a commit.
     let mut random = 7_u64;
     for round in 0..kills {
         random = random.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
@@ -157,7 +157,7 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
     member.define("good", &format!("stream|from().measurement('good'){alert}{post}"));
     let _ = member.write("deadly value=1");
     member.process().wait(SOON);
-    // It is tried once more. Meanwhile others are sent.
+    // It is retried once. Other alerts are sent in the meantime.
     member.run();
     member.write("good value=1").expect("written");
     receiver.wait_for(1, SOON);
@@ -174,13 +174,13 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
     receiver.wait_for(2, SOON);
 }
 
-/// Runs a member on broken data: it must end, say what to do, and not panic.
+/// Starts a member on damaged data: it must exit without a panic, and explain how to recover.
 fn refuses(member: &mut Member, what: &str) {
     let (status, log) = member.run_to_its_end();
     let last = log.lines().rev().take(10).collect::<Vec<_>>().join("\n");
     assert!(!status.success(), "{what}: {last}");
     assert!(!log.contains("panicked"), "{what}: {log}");
-    assert!(last.contains("backup") && last.contains("away"), "{what}: what to do is said: {last}");
+    assert!(last.contains("backup") && last.contains("away"), "{what}: no remedy in: {last}");
 }
 
 fn damage(file: &Path, how: impl FnOnce(&mut Vec<u8>)) {
@@ -190,7 +190,7 @@ fn damage(file: &Path, how: impl FnOnce(&mut Vec<u8>)) {
 }
 
 #[test]
-fn a_broken_database_stops_the_start_with_what_to_do() {
+fn a_damaged_database_prevents_the_start_and_suggests_a_fix() {
     let Some(mut member) = Member::start() else { return };
     for n in 0..50 {
         member.define(&format!("t{n}"), "stream|from()|log()");
@@ -212,18 +212,18 @@ fn a_broken_database_stops_the_start_with_what_to_do() {
     refuses(&mut member, "header zeroed");
     fs::write(&file, &whole).expect("writable");
     member.run();
-    assert!(member.json("/tasks/t49").is_ok(), "the restored backup is whole");
+    assert!(member.json("/tasks/t49").is_ok(), "the restored backup is complete");
 }
 
 #[test]
-fn a_broken_journal_stops_the_start_or_costs_only_its_torn_end() {
+fn a_damaged_journal_prevents_the_start_or_loses_only_its_torn_end() {
     let Some(mut member) = Member::start() else { return };
     member.define("every", EVERY);
-    // Two commits at least: the first event is on disk before the others come.
+    // At least two commits: the first event is on disk before the others arrive.
     for hosts in [0..1, 1..50] {
         let expect = hosts.end;
         for n in hosts {
-            member.write(&format!("cpu,host=h{n} value=99")).expect("taken");
+            member.write(&format!("cpu,host=h{n} value=99")).expect("accepted");
         }
         until(SOON, "all events are there", || {
             let n = member.events("cpu")?.len();
@@ -232,7 +232,7 @@ fn a_broken_journal_stops_the_start_or_costs_only_its_torn_end() {
     }
     member.kill();
     let journal = member.data_dir().join("journal");
-    let segments = fs::read_dir(&journal).expect("there").map(|e| e.expect("readable").path());
+    let segments = fs::read_dir(&journal).expect("exists").map(|e| e.expect("readable").path());
     let file = segments.max().expect("a segment");
     let whole = fs::read(&file).expect("readable");
     let end = whole.iter().rposition(|b| *b != 0).expect("not empty");
@@ -242,7 +242,7 @@ fn a_broken_journal_stops_the_start_or_costs_only_its_torn_end() {
     assert!(!member.events("cpu").expect("served").is_empty(), "only the end is lost");
     member.kill();
     fs::write(&file, &whole).expect("writable");
-    // In the first record, behind the headers of segment and frame.
+    // Damages the first record, after the segment and frame headers.
     damage(&file, |bytes| bytes[80] ^= 0x55);
     refuses(&mut member, "a flipped bit amid the journal");
     fs::write(&file, &whole[..end - 3]).expect("writable");
@@ -256,7 +256,7 @@ fn a_broken_journal_stops_the_start_or_costs_only_its_torn_end() {
 fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     let Some(mut member) = Member::prepare() else { return };
     let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    // Shared tasks are written as handlers are: the first of them would find the disk full.
+    // Shared tasks are written like handlers, so the first one would hit the full disk.
     member.set("[cluster]", "share-definitions", "false");
     member.set_data_dir(&disk.0.join("data")).run();
     member.define("before", "stream|from()|log()");
@@ -281,22 +281,22 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
         }
     });
     assert!(refused.starts_with("status 5"), "{refused}");
-    assert!(refused.contains("space"), "the reason is said: {refused}");
+    assert!(refused.contains("space"), "the reason is given: {refused}");
     assert_eq!(member.metric("kapacitor_disk_failing"), Ok(1.0));
-    until(SOON, "/ready says it, too", || {
-        let ready = member.ask("GET", "/kapacitor/v1/ready", b"").expect("answered").text();
+    until(SOON, "/ready reports it", || {
+        let ready = member.ask("GET", "/kapacitor/v1/ready", b"").expect("a response").text();
         if ready.contains("disk") { Ok(()) } else { Err(ready) }
     });
-    assert!(member.json("/tasks/before").is_ok(), "what is there is served");
+    assert!(member.json("/tasks/before").is_ok(), "existing tasks are served");
     let handler = define_while_full(&member);
     let shown = member.json("/alerts/topics/cpu/events").expect_err("not on disk");
     assert!(shown.starts_with("status 503") && shown.contains("space"), "{shown}");
     fs::remove_file(&filler).expect("removed");
-    until(SOON, "definitions are taken again", || {
+    until(SOON, "definitions are accepted again", || {
         n += 1;
         define(n)
     });
-    until(SOON, "the disk is well", || match member.metric("kapacitor_disk_failing")? {
+    until(SOON, "the disk recovers", || match member.metric("kapacitor_disk_failing")? {
         0.0 => Ok(()),
         other => Err(format!("kapacitor_disk_failing is {other}")),
     });
@@ -305,7 +305,7 @@ fn a_full_disk_is_an_error_to_the_client_and_a_metric() {
     member.kill();
     member.run();
     assert!(member.json(&format!("/tasks/t{n}")).is_ok());
-    assert!(member.events("cpu").expect("served").len() >= seen.len(), "what was shown is there");
+    assert!(member.events("cpu").expect("served").len() >= seen.len(), "no event is lost");
     assert!(member.handlers("cpu").expect("served").contains(&handler));
 }
 
@@ -328,7 +328,7 @@ fn sigterm_ends_within_the_shutdown_timeout_even_on_a_full_disk() {
     assert!(member.json("/tasks/every").is_ok());
 }
 
-/// Defines handlers until the disk refuses one, and raises an event; the handler that was refused while it was being
+/// Defines handlers until the disk refuses one, and raises an event. Returns the handler that could not be
 /// saved.
 fn define_while_full(member: &Member) -> String {
     let mut n = 0;
@@ -342,7 +342,7 @@ fn define_while_full(member: &Member) -> String {
             other => Err(format!("{other:?}")),
         }
     });
-    member.write("cpu,host=a value=99").expect("taken");
+    member.write("cpu,host=a value=99").expect("accepted");
     refused
 }
 
@@ -352,7 +352,7 @@ pub(crate) struct SmallDisk(pub(crate) PathBuf);
 impl SmallDisk {
     pub(crate) fn mount(below: &Path) -> Option<Self> {
         let at = below.join("disk");
-        fs::create_dir(&at).expect("made");
+        fs::create_dir(&at).expect("created");
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(&at);
         if mount.output().is_ok_and(|o| o.status.success()) {
@@ -362,7 +362,7 @@ impl SmallDisk {
         None
     }
 
-    /// Fills what is free with a file, to be removed when there is to be room again.
+    /// Fills the free space with a file. Remove the file to free the space again.
     pub(crate) fn fill(&self) -> PathBuf {
         let filler = self.0.join("filler");
         let mut dd = Command::new("dd");
@@ -375,7 +375,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // The member may still run: detached, it goes when the last file is closed.
+        // The member may still be running: a lazy unmount completes when the last file is closed.
         let _ = Command::new("umount").arg("-l").arg(&self.0).status();
     }
 }

@@ -1,7 +1,7 @@
 //! Real faults: kill -9 at every step of the protocol, pauses, wrong clocks, full disks, lost packets and
-//! cut networks, under load. Nothing may be lost, and nothing sent twice that need not be.
+//! partitions, under load. Nothing may be lost, and there may be no avoidable duplicates.
 //!
-//! These tests wait most of their time, so they run side by side.
+//! These tests spend most of their time waiting, so they run in parallel.
 
 mod clock;
 mod cut;
@@ -24,22 +24,22 @@ use crate::cluster::{add, everyone_lists};
 /// `delay-per-member` of these tests, unless they say otherwise.
 const DELAY: Duration = Duration::from_secs(3);
 
-/// For what must be there at once, on a busy machine.
+/// Timeout for things that should happen at once, with slack for a busy machine.
 const SOON: Duration = Duration::from_secs(10);
 
-/// For what has to be found out by a failure first.
+/// Timeout for anything that depends on failure detection.
 const LONG: Duration = Duration::from_secs(40);
 
-/// Topics of the load: enough that each member is the first in line of some.
+/// Number of topics under load: enough that each member comes first for some.
 const TOPICS: u64 = 16;
 
-/// A full sync with every other member: the interval of these tests, a tenth more, and the time it takes.
+/// Time for a full sync with every other member: the interval, plus 10 %, plus the sync itself.
 const SYNCED: Duration = Duration::from_millis(7_500);
 
-/// Events a second of a load that leaves the machine to the other tests.
+/// Events per second of a load that leaves enough CPU for the other tests.
 const RATE: u64 = 20;
 
-/// A member on host `n` of a lab, or on one of this machine; quiet in its log.
+/// A member on host `n` of a lab, or on this machine, with little logging.
 fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
     let mut member = match lab {
         Some(lab) => Member::prepare_on(lab.host(n))?,
@@ -53,7 +53,7 @@ fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
     Some(member)
 }
 
-/// Makes a cluster of prepared members: started, added to the first, all ready.
+/// Starts prepared members, adds them to the first one, and waits until all are ready.
 fn join(members: &mut [Member]) {
     members.iter_mut().for_each(Member::spawn);
     members.iter_mut().for_each(Member::wait_until_it_serves);
@@ -63,7 +63,7 @@ fn join(members: &mut [Member]) {
     everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
 }
 
-/// A cluster in a lab of its own.
+/// A cluster in a separate lab.
 fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
     e2e::program::need("kapacitorctl")?;
     let lab = Lab::enter(n)?;
@@ -74,7 +74,7 @@ fn lab_of(n: u8) -> Option<(Lab, Vec<Member>)> {
     Some((lab, members))
 }
 
-/// The tasks of the load on every member, and for each topic one handler that posts to the receiver.
+/// Defines the load's tasks on every member, and one handler per topic that posts to the receiver.
 fn watch(members: &[Member], topics: u64, receiver: &Receiver) {
     for topic in 0..topics {
         let name = format!("t{topic}");
@@ -99,7 +99,7 @@ fn addresses(members: &[Member]) -> Vec<SocketAddr> {
     members.iter().map(Member::http).collect()
 }
 
-/// Load for a while; every event of it is received.
+/// Runs the load for a while, and waits until all its events are received.
 fn produce(members: &[Member], events: &Events, receiver: &Receiver, during: Duration) {
     let load = Load::start(events, RATE, TOPICS);
     load.set(events, &addresses(members));
@@ -109,7 +109,7 @@ fn produce(members: &[Member], events: &Events, receiver: &Receiver, during: Dur
     events.all_received(receiver, LONG);
 }
 
-/// Waits until so much time has passed: for what a test does *while* something lasts.
+/// Waits for the given time, for tests in which a fault must last a while.
 fn pass(time: Duration) {
     let start = Instant::now();
     until(time + SOON, "time passes", || {
@@ -118,14 +118,14 @@ fn pass(time: Duration) {
     });
 }
 
-/// No event came twice, also not once every member's turn has passed.
+/// Asserts that no event arrived twice, even after every member's turn has passed.
 fn each_once(receiver: &Receiver, members: usize) {
     receiver.settle(DELAY * (members as u32 + 1));
     let repeated = repeated(receiver);
     assert!(repeated.is_empty(), "more than one copy: {repeated:?}");
 }
 
-/// At most `most` copies of any event; how many came more often than once.
+/// Asserts at most `most` copies of any event, and returns the number of duplicated events.
 fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
     receiver.settle(DELAY * (members as u32 + 1));
     let repeated = repeated(receiver);
@@ -134,14 +134,14 @@ fn at_most(receiver: &Receiver, members: usize, most: usize) -> usize {
     repeated.len()
 }
 
-/// Copies of events raised up to now, to tell them from later ones.
+/// Checks the copies of the events raised so far, separately from later ones.
 fn received_once(receiver: &Receiver, numbers: std::ops::Range<u64>) {
     let often: BTreeMap<u64, usize> =
         copies(receiver).into_iter().filter(|(n, c)| numbers.contains(n) && *c != 1).collect();
     assert!(often.is_empty(), "not exactly one copy: {often:?}");
 }
 
-/// Every member answers the same for every topic.
+/// Waits until all members report the same states for every topic.
 fn states_are_equal(members: &[&Member], topics: u64, within: Duration) {
     until(within, "every member shows the same states", || {
         for topic in 0..topics {

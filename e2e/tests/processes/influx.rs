@@ -1,4 +1,4 @@
-//! A real InfluxDB 1.x: subscriptions come, change and go; points come through them.
+//! A real InfluxDB 1.x: subscriptions are created, changed and dropped, and deliver points.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::member::EVERY;
 
 const SOON: Duration = Duration::from_secs(15);
 
-/// A member that does not run yet and follows this InfluxDB in mode `server`.
+/// A member that is not started yet and subscribes to this InfluxDB in mode `server`.
 fn follower(influxd: &Influxd) -> Option<Member> {
     let mut member = Member::prepare()?;
     member.set("[[influxdb]]", "enabled", "true");
@@ -23,7 +23,7 @@ fn follower(influxd: &Influxd) -> Option<Member> {
     Some(member)
 }
 
-/// Waits until these subscriptions, and no others, are there.
+/// Waits until exactly these subscriptions exist.
 fn has(influxd: &Influxd, login: &str, expect: &[(&str, &str, &str)]) {
     let expect: BTreeMap<_, _> = expect
         .iter()
@@ -40,7 +40,7 @@ fn own_name(member: &Member) -> String {
 }
 
 #[test]
-fn each_member_subscribes_for_itself_to_any_name() {
+fn each_member_subscribes_separately_to_databases_with_any_name() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
     influxd.query(r#"CREATE DATABASE "a\"b""#);
@@ -61,7 +61,7 @@ fn each_member_subscribes_for_itself_to_any_name() {
             ("a\"b", &two, &to_two),
         ],
     );
-    // A database made later is found by the next pass; points of the odd one arrive.
+    // The next pass finds a database created later. Points of the oddly named one arrive.
     influxd.query("CREATE DATABASE later");
     until(SOON, "the new database is subscribed to", || {
         let found = influxd.subscriptions("");
@@ -168,7 +168,7 @@ fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
 }
 
 #[test]
-fn an_influxdb_that_is_away_stops_nothing_and_is_found_when_it_comes() {
+fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
     let Some(mut influxd) = Influxd::prepare() else { return };
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
@@ -188,18 +188,16 @@ fn an_influxdb_that_is_away_stops_nothing_and_is_found_when_it_comes() {
         other => Err(format!("up is {other}")),
     });
     influxd.kill();
-    until(SOON, "it is noticed that it went away later", || {
-        match member.metric("kapacitor_influxdb_up")? {
-            0.0 => Ok(()),
-            other => Err(format!("up is {other}")),
-        }
+    until(SOON, "a later outage is detected", || match member.metric("kapacitor_influxdb_up")? {
+        0.0 => Ok(()),
+        other => Err(format!("up is {other}")),
     });
-    member.write("cpu value=1").expect("points are taken from elsewhere");
+    member.write("cpu value=1").expect("points are accepted from elsewhere");
     assert!(member.process().ended().is_none());
 }
 
 #[test]
-fn user_and_password_are_used_and_wrong_ones_are_said() {
+fn credentials_are_used_and_wrong_ones_are_reported() {
     let Some(mut influxd) = Influxd::prepare() else { return };
     influxd.run();
     influxd.query("CREATE DATABASE telegraf");
@@ -210,7 +208,7 @@ fn user_and_password_are_used_and_wrong_ones_are_said() {
     let Some(mut member) = follower(&influxd) else { return };
     member.set("[[influxdb]]", "username", "\"ann\"");
     member.set("[[influxdb]]", "password", "\"wrong\"").run();
-    until(SOON, "the refusal is said", || {
+    until(SOON, "the refusal is reported", || {
         let ready = member.json("/ready")?;
         let said = ready["warnings"].to_string().contains("auth");
         if said { Ok(()) } else { Err(ready.to_string()) }
@@ -272,7 +270,7 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
 }
 
 #[test]
-fn subscriptions_log_in_with_tokens_of_their_own() {
+fn each_subscription_logs_in_with_a_separate_token() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
     influxd.query("CREATE DATABASE other");
@@ -302,7 +300,7 @@ fn subscriptions_log_in_with_tokens_of_their_own() {
         let login = format!("Basic {}", STANDARD.encode(format!("~subscriber:{first}")));
         let headers = [("Authorization", &*login)];
         e2e::http::request(member.http(), "POST", path, &headers, b"cpu value=1")
-            .expect("an answer")
+            .expect("a response")
     };
     assert_eq!(post("/write?db=telegraf").status, 204);
     let refused = post("/write?db=other");
@@ -334,26 +332,26 @@ fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
     let (name, url) = (own_name(&member), member.url());
     has(&influxd, "", &[("telegraf", &name, &url)]);
     let change = |member: &Member, path: &str, body: serde_json::Value| {
-        member.send("POST", path, &body).expect("taken");
+        member.send("POST", path, &body).expect("accepted");
         influxd.subscriptions("").len()
     };
     let element = "/config/influxdb/default";
     let off = json!({"set": {"disable-subscriptions": true}});
-    assert_eq!(change(&member, element, off.clone()), 0, "gone when it is answered");
+    assert_eq!(change(&member, element, off.clone()), 0, "gone after the response");
     member.kill();
     member.run();
     let passed = || member.metric("kapacitor_influxdb_up").and_then(|up| same(up, 1.0));
     until(SOON, "a pass over InfluxDB has ended", passed);
     assert_eq!(influxd.subscriptions("").len(), 0, "a restart changes nothing");
     let on = json!({"delete": ["disable-subscriptions"]});
-    assert_eq!(change(&member, element, on.clone()), 1, "there when it is answered");
+    assert_eq!(change(&member, element, on.clone()), 1, "there after the response");
     assert_eq!(change(&member, element, json!({"set": {"enabled": false}})), 0);
-    assert!(member.metric("kapacitor_influxdb_up").is_err(), "it is not followed any more");
+    assert!(member.metric("kapacitor_influxdb_up").is_err(), "it is no longer polled");
     assert_eq!(change(&member, "/config/influxdb", json!({"remove": ["default"]})), 1);
-    // An InfluxDB that is away keeps nobody from changing how it is followed.
+    // The settings of an InfluxDB can be changed while it is unreachable.
     drop(influxd);
-    member.send("POST", element, &off).expect("taken");
-    member.send("POST", element, &on).expect("taken");
+    member.send("POST", element, &off).expect("accepted");
+    member.send("POST", element, &on).expect("accepted");
 }
 
 fn same(seen: f64, wanted: f64) -> Result<(), String> {
@@ -380,7 +378,7 @@ fn chronograf_finds_each_alert_in_the_history_once() {
     for member in &members {
         member
             .write("cpu,host=a load=99i 1000000000\ncpu,host=a load=5i 2000000000")
-            .expect("taken");
+            .expect("accepted");
     }
     let expect = json!([
         ["1970-01-01T00:00:01Z", "a", 1.5, null, "own"],

@@ -1,4 +1,4 @@
-//! Bad input from users and from the network: refused with a reason, and nobody else notices.
+//! Bad input from users and from the network is refused with a reason, and does not affect other clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
@@ -10,7 +10,7 @@ use serde_json::json;
 
 const SOON: Duration = Duration::from_secs(10);
 
-/// Malformed lines, and what the reason must contain beside the line itself.
+/// Malformed lines, and the text that the error must contain besides the line itself.
 const BAD_LINES: &[(&str, &str)] = &[
     ("cpu", "missing fields"),
     ("cpu ", "invalid field format"),
@@ -52,11 +52,11 @@ fn each_bad_line_is_named_with_its_reason() {
     }
     let both = member.write("x\ncpu value=1\ny").expect_err("two are bad");
     assert!(both.contains("'x'") && both.contains("'y'"), "every bad line is named: {both}");
-    member.write("cpu value=1").expect("a good line is taken after all of these");
+    member.write("cpu value=1").expect("a good line is accepted after all of these");
 }
 
 #[test]
-fn odd_but_legal_bodies_are_taken() {
+fn odd_but_legal_bodies_are_accepted() {
     let Some(member) = Member::start() else { return };
     member.define("out", "stream|from().measurement('cpu').groupBy('host')|httpOut('out')");
     for body in [
@@ -78,14 +78,14 @@ fn odd_but_legal_bodies_are_taken() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_refused() {
+fn invalid_utf8_is_refused() {
     let Some(member) = Member::start() else { return };
     let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
     for body in [&b"cpu,host=\xff value=1 1"[..], b"\xc3\x28 value=1", b"cpu value=\"\xff\" 1"] {
-        let answer = member.ask("POST", path, body).expect("answered");
+        let answer = member.ask("POST", path, body).expect("a response");
         assert_eq!(answer.status, 400, "{body:?}: {}", answer.text());
     }
-    member.write("cpu value=1").expect("it serves on");
+    member.write("cpu value=1").expect("still serving");
 }
 
 #[test]
@@ -94,17 +94,17 @@ fn a_body_that_is_too_large_is_refused_and_costs_nothing() {
     let line = "cpu,host=a,region=somewhere value=123456789 1500000000000000000\n";
     let body = line.repeat((64 << 20) / line.len() + 1);
     let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
-    let answer = member.ask("POST", path, body.as_bytes()).expect("answered");
+    let answer = member.ask("POST", path, body.as_bytes()).expect("a response");
     assert_eq!(answer.status, 413, "{}", answer.text());
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(body.as_bytes()).expect("in memory");
     let packed = gzip.finish().expect("in memory");
     let headers = [("Content-Encoding", "gzip")];
-    let answer = request(member.http(), "POST", path, &headers, &packed).expect("answered");
+    let answer = request(member.http(), "POST", path, &headers, &packed).expect("a response");
     assert_eq!(answer.status, 413, "a small body that unpacks to a large one: {}", answer.text());
-    let answer = request(member.http(), "POST", path, &headers, b"no gzip").expect("answered");
+    let answer = request(member.http(), "POST", path, &headers, b"no gzip").expect("a response");
     assert_eq!(answer.status, 400, "{}", answer.text());
-    member.write("cpu value=1").expect("it serves on");
+    member.write("cpu value=1").expect("still serving");
     let pid = member.process().pid();
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
     let resident = status.lines().find_map(|l| l.strip_prefix("VmRSS:")).expect("a line");
@@ -120,7 +120,7 @@ fn refused_script(member: &Member, script: &str) -> String {
 }
 
 #[test]
-fn scripts_that_are_too_much_are_refused_clearly() {
+fn oversized_scripts_are_refused_clearly() {
     let Some(member) = Member::start() else { return };
     let deep = "(".repeat(10_000) + "1" + &")".repeat(10_000);
     let nested = format!("stream|from().where(lambda: {deep} > 0)");
@@ -134,7 +134,7 @@ fn scripts_that_are_too_much_are_refused_clearly() {
     let task = json!({
         "id": "large", "type": "stream", "script": remark, "dbrps": [{"db": "d", "rp": "r"}],
     });
-    // Either is fine; it must answer.
+    // Either result is fine, as long as it responds.
     let _ = member.send("POST", "/tasks", &task);
     member.define("good", "stream|from()|log()");
 }
@@ -155,7 +155,7 @@ fn every_prefix_of_a_script_is_answered() {
     }
 }
 
-/// Bytes that mean nothing, the same every time.
+/// Deterministic random bytes.
 fn noise(length: usize) -> Vec<u8> {
     let mut state = 42_u64;
     std::iter::repeat_with(|| {
@@ -205,27 +205,27 @@ fn strangers_at_the_private_ports_change_nothing() {
             assert!(answer.status >= 400, "{method} {path}: {}", answer.status);
         }
     }
-    let cluster = member.cluster().expect("it serves on");
+    let cluster = member.cluster().expect("still serving");
     assert_eq!(cluster["members"].as_array().map(Vec::len), Some(1));
     assert_eq!(cluster["state"], "uninitialized");
     assert!(member.process().ended().is_none() && !member.log().contains("panicked"));
 }
 
 #[test]
-fn what_members_say_is_of_no_use_to_who_repeats_it() {
+fn replaying_the_messages_of_members_grants_nothing() {
     let Some(member) = Member::start() else { return };
     let Some(other) = Member::start() else { return };
     if e2e::program::need("kapacitorctl").is_none() {
         return;
     }
-    // A lone member that is told of the cluster's addresses is still nobody to it.
-    let mut stranger = Member::prepare().expect("found before").with_own_key();
+    // A standalone member that knows the cluster's addresses still gets no access.
+    let mut stranger = Member::prepare().expect("the program exists").with_own_key();
     stranger.run();
     let added = member.ctl(&["member", "add", &other.rpc().to_string()]);
     assert_eq!(added.code, Some(0), "{added:?}");
     let body = json!({"rpc-address": member.rpc().to_string()}).to_string();
     let refused = stranger.ask("POST", "/kapacitor/v1/cluster/members", body.as_bytes());
-    assert_eq!(refused.expect("answered").status, 401, "without a token");
+    assert_eq!(refused.expect("a response").status, 401, "without a token");
     let taken = stranger.ctl(&["member", "add", &member.rpc().to_string()]);
     assert!(taken.code == Some(1) && taken.err.contains("member invite"), "{taken:?}");
     assert_eq!(member.roster().expect("served").len(), 2);
@@ -233,7 +233,7 @@ fn what_members_say_is_of_no_use_to_who_repeats_it() {
 }
 
 #[test]
-fn slow_and_many_connections_stop_nobody() {
+fn slow_and_numerous_connections_do_not_block_others() {
     let Some(member) = Member::start() else { return };
     let mut idle: Vec<TcpStream> = Vec::new();
     for _ in 0..500 {

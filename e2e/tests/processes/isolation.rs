@@ -1,4 +1,4 @@
-//! A handler that hangs, refuses, answers 500 or never ends holds up no other. How little it costs the
+//! A handler that hangs, refuses, returns 500 or never finishes does not delay the others. Its effect on the
 //! others is measured by `e2e/bench/isolation.py`.
 
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::member::EVERY;
 
-/// Alerts, and how many of them one request raises.
+/// The total number of alerts, and the number per request.
 const ALERTS: usize = 1000;
 const PART: usize = 20;
 
@@ -35,9 +35,9 @@ fn bad_handlers_do_not_hold_up_the_good_one() {
     for part in 0..ALERTS / PART {
         let lines: Vec<String> =
             (0..PART).map(|n| format!("cpu,host=r{part}_{n} value=99")).collect();
-        member.write(&lines.join("\n")).expect("taken");
+        member.write(&lines.join("\n")).expect("accepted");
     }
-    // An attempt of those that hang ends after 30 s: nobody who waited for one would have all by then.
+    // A hanging attempt ends after 30 s, so a handler that waited for one would miss this deadline.
     until(Duration::from_secs(25), "the good receiver has them all", || match good.count() {
         ALERTS => Ok(()),
         n => Err(n),

@@ -1,4 +1,4 @@
-//! Alerts as records of a Kafka cluster: of the one that librdkafka plays in the consumer's own process, and of a real one.
+//! Alerts as Kafka records, with librdkafka's mock cluster in the consumer's process and with a real cluster.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use e2e::{Member, Process, host, until};
 use crate::cluster::{all_have_raised_and_sent, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
-/// What a consumer prints of a record.
+/// The consumer's output for one record.
 const RECORD: &str = "record %k: %s\n";
 
 #[test]
@@ -23,7 +23,7 @@ fn an_alert_is_a_record_with_its_id_as_key() {
     let log = directory.path().join("kcat.log");
     let consumer = Process::start(command, "kcat", &log).expect("it starts");
     let mut brokers = String::new();
-    until(SOON, "the cluster says where it is", || {
+    until(SOON, "the cluster prints its address", || {
         let said = consumer.log();
         let address = said.split("bootstrap.servers=").nth(1).and_then(|s| s.split('\n').next());
         brokers = address.ok_or(said.clone())?.to_owned();
@@ -34,7 +34,7 @@ fn an_alert_is_a_record_with_its_id_as_key() {
 
 #[test]
 #[ignore = "fetches 46 MB of jars"]
-fn a_real_kafka_takes_the_alert() {
+fn a_real_kafka_accepts_the_alert() {
     let (Some(java), Some(mvn), Some(kcat)) = (need("java"), need("mvn"), need("kcat")) else {
         return;
     };
@@ -77,7 +77,7 @@ fn a_real_kafka_takes_the_alert() {
     takes_an_alert(&brokers, &consumer);
 }
 
-/// The first record makes the topic.
+/// The first record creates the topic.
 fn produce_first(kcat: &Path, brokers: &str, file: &Path) {
     let mut command = Command::new(kcat);
     command.args(["-P", "-b", brokers, "-t", "alerts"]).arg(file);

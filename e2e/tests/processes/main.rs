@@ -1,4 +1,4 @@
-//! Programs as users run them, with a real InfluxDB where they would have one.
+//! The programs as users run them, with a real InfluxDB where one is needed.
 
 mod alerts;
 mod cluster;

@@ -1,4 +1,4 @@
-//! One member as its user meets it: starting, refusing to start, ending, answering.
+//! A single member as its user sees it: starting, refusing to start, stopping and responding.
 
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
@@ -11,7 +11,7 @@ use serde_json::json;
 
 const SOON: Duration = Duration::from_secs(10);
 
-/// `shutdown-timeout` where it counts.
+/// `shutdown-timeout` of the tests that depend on it.
 pub(crate) const SHUTDOWN: Duration = Duration::from_secs(3);
 
 /// An alert per point.
@@ -25,7 +25,7 @@ fn the_sample_configuration_starts_a_member() {
     assert_eq!((sample.code, sample.err.as_str()), (Some(0), ""));
     let host = member.host().to_string();
     let data = member.data_dir().display().to_string();
-    // What keeps it apart from other processes on this machine; all else stays as the sample has it.
+    // Changes only the settings that could clash with other processes on this machine.
     let moved = sample
         .out
         .replace("hostname = \"localhost\"", &format!("hostname = {host:?}"))
@@ -33,7 +33,7 @@ fn the_sample_configuration_starts_a_member() {
     assert_ne!(moved, sample.out, "the sample names hostname and ports");
     let file = member.directory().join("sample.conf");
     std::fs::write(&file, moved).expect("written");
-    let mut command = Command::new(need("kapacitord").expect("found before"));
+    let mut command = Command::new(need("kapacitord").expect("the program exists"));
     command.arg("-config").arg(&file).env("KAPACITOR_DATA_DIR", &data);
     command.env("KAPACITOR_INFLUXDB_0_URLS_0", format!("http://{host}:8086"));
     let log = member.directory().join("sample.log");
@@ -51,7 +51,7 @@ fn the_sample_configuration_starts_a_member() {
 }
 
 #[test]
-fn version_help_and_wrong_words_answer_as_tools_do() {
+fn version_help_and_invalid_arguments_follow_conventions() {
     if need("kapacitord").is_none() {
         return;
     }
@@ -98,7 +98,7 @@ fn configuration_is_found_and_overridden_by_environment() {
     let file = member.write_config().display().to_string();
     let found = run_with("kapacitord", &["health"], &[("KAPACITOR_CONFIG_PATH", &file)]);
     let host = member.host().to_string();
-    assert!(found.err.contains(&host), "the file's address is asked: {found:?}");
+    assert!(found.err.contains(&host), "the file's address is used: {found:?}");
     let variable = ("KAPACITOR_ALERT_DELAY_PER_MEMBER", "7s");
     let shown = run_with("kapacitord", &["config", "-config", &file], &[variable]);
     assert_eq!((shown.code, shown.err.as_str()), (Some(0), ""));
@@ -138,7 +138,7 @@ fn a_start_that_fails_says_why() {
 }
 
 #[test]
-fn a_time_zone_that_nobody_knows_is_named() {
+fn an_unknown_time_zone_is_reported() {
     let Some(mut member) = Member::prepare() else { return };
     member.set_variable("TZ", "Asia/Tokio").run();
     let expect = "TZ=Asia/Tokio: unknown time zone";
@@ -148,7 +148,7 @@ fn a_time_zone_that_nobody_knows_is_named() {
 #[test]
 fn a_second_daemon_on_the_same_data_is_refused() {
     let Some(mut first) = Member::start() else { return };
-    let mut second = Member::prepare().expect("found before");
+    let mut second = Member::prepare().expect("the program exists");
     second.set_data_dir(&first.data_dir());
     let pidfile = first.pidfile().to_owned();
     second.set_pidfile(&pidfile);
@@ -170,11 +170,11 @@ fn sigterm_ends_within_the_shutdown_timeout_even_with_a_hanging_handler() {
     receiver.behave(Behaviour::Hang);
     member.define_post_handler("cpu", "hang", &receiver.url("/hang")).expect("defined");
     member.define("every", EVERY);
-    member.write("cpu,host=a value=99").expect("taken");
-    until(SOON, "the handler is at work", || {
+    member.write("cpu,host=a value=99").expect("accepted");
+    until(SOON, "the handler is sending", || {
         if receiver.received().is_empty() { Err("nothing received") } else { Ok(()) }
     });
-    // An open connection that says nothing must not hold up the end either.
+    // An idle connection must not delay the shutdown either.
     let _idle = TcpStream::connect(member.http()).expect("it listens");
     let start = Instant::now();
     assert!(member.stop(SOON).success());
@@ -187,24 +187,24 @@ fn sigterm_of_an_idle_member_waits_for_no_timeout() {
     let Some(mut member) = Member::start() else { return };
     let start = Instant::now();
     assert!(member.stop(SOON).success());
-    assert!(!member.pidfile().exists(), "the pid file goes with the process");
+    assert!(!member.pidfile().exists(), "the pid file is removed on exit");
     assert!(start.elapsed() < Duration::from_secs(5), "it took {:?}", start.elapsed());
 }
 
 #[test]
-fn ready_says_how_it_stands() {
+fn ready_reports_the_state() {
     let Some(member) = Member::start() else { return };
     let ready = until(SOON, "the member is ready", || member.json("/ready"));
     assert_eq!((&ready["ready"], &ready["warnings"]), (&json!(true), &json!([])));
 }
 
 #[test]
-fn metrics_are_clean_to_promtool() {
+fn metrics_pass_promtool() {
     let Some(promtool) = need("promtool") else { return };
     let Some(member) = Member::start() else { return };
     member.define("every", EVERY);
     member.define_post_handler("cpu", "nobody", "http://127.0.0.1:9/").expect("defined");
-    member.write("cpu,host=a value=99").expect("taken");
+    member.write("cpu,host=a value=99").expect("accepted");
     let raised = "kapacitor_alert_events_raised_total";
     until(SOON, "the alert is counted", || match member.metric(raised)? {
         1.0 => Ok(()),
@@ -232,9 +232,9 @@ fn the_log_level_changes_while_it_runs() {
     let requests = || member.log().matches("/kapacitor/v1/tasks").count();
     member.json("/tasks").expect("listed");
     until(SOON, "requests are logged", || if requests() == 1 { Ok(()) } else { Err(requests()) });
-    member.send("POST", "/loglevel", &json!({"level": "ERROR"})).expect("taken");
+    member.send("POST", "/loglevel", &json!({"level": "ERROR"})).expect("accepted");
     member.json("/tasks").expect("listed");
-    member.send("POST", "/loglevel", &json!({"level": "INFO"})).expect("taken");
+    member.send("POST", "/loglevel", &json!({"level": "INFO"})).expect("accepted");
     member.json("/tasks?limit=1").expect("listed");
     until(SOON, "requests are logged again", || {
         if member.log().contains("limit=1") { Ok(()) } else { Err("no line of it") }
@@ -254,7 +254,7 @@ fn secrets_stay_out_of_the_log() {
     let headers = [("Authorization", format!("Bearer {}", token.trim()))];
     let headers: Vec<(&str, &str)> = headers.iter().map(|(n, v)| (*n, v.as_str())).collect();
     let path = "/kapacitor/v1/cluster/members/x?p=hunter2";
-    e2e::http::request(member.http(), "DELETE", path, &headers, b"").expect("answered");
+    e2e::http::request(member.http(), "DELETE", path, &headers, b"").expect("a response");
     until(SOON, "the request is logged", || {
         if member.log().contains("/cluster/members/x") { Ok(()) } else { Err("no line of it") }
     });
@@ -262,12 +262,12 @@ fn secrets_stay_out_of_the_log() {
         assert!(!member.log().contains(secret), "{secret} is in the log");
     }
     let mode =
-        std::fs::metadata(member.data_dir().join("admin.token")).expect("there").permissions();
+        std::fs::metadata(member.data_dir().join("admin.token")).expect("exists").permissions();
     assert_eq!(std::os::unix::fs::PermissionsExt::mode(&mode) & 0o777, 0o600);
 }
 
 #[test]
-fn whoever_is_on_the_host_of_a_guarded_member_needs_no_password() {
+fn local_commands_need_no_password_when_logins_are_required() {
     let Some(mut member) = Member::prepare() else { return };
     if need("kapacitorctl").is_none() || need("kapacitor").is_none() {
         return;
@@ -317,7 +317,7 @@ fn sighup_reads_the_load_directory_again() {
     let Some(mut member) = Member::prepare() else { return };
     let load = member.directory().join("load");
     for folder in ["tasks", "handlers"] {
-        std::fs::create_dir_all(load.join(folder)).expect("made");
+        std::fs::create_dir_all(load.join(folder)).expect("created");
     }
     member.set("[load]", "enabled", "true");
     member.set("[load]", "dir", &format!("{:?}", load.display().to_string()));

@@ -1,4 +1,4 @@
-//! Coming from another Kapacitor: what it runs is taken over, and its package gives way to ours.
+//! Migrating from another Kapacitor: importing its definitions, and replacing its package.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use e2e::Receiver;
 use e2e::program::{need, root};
 use serde_json::json;
 
-/// Alerts when the level changes, by a handler of its own and by those of the topic `page`.
+/// Alerts when the level changes, through an inline handler and the handlers of the topic `page`.
 const CPU: &str = r#"
 var what string
 stream
@@ -24,11 +24,11 @@ stream
         .post('URL')
 "#;
 
-/// Without a pause in the alerts, and without one that comes twice.
+/// No gap in alerting, and no duplicates.
 #[test]
 fn a_member_takes_over_what_another_kapacitor_runs() {
     let Some(old) = Member::start() else { return };
-    let new = Member::start().expect("found before");
+    let new = Member::start().expect("the program exists");
     let receiver = Receiver::start();
     let script = CPU.replace("URL", &receiver.url("/script"));
     old.send("POST", "/templates", &json!({"id": "cpu", "script": script})).expect("defined");
@@ -45,7 +45,7 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
     let url = old.url();
     let tried = new.cli(&["import", "--dry-run", &url]);
     assert_eq!(tried.code, Some(0), "{tried:?}");
-    assert_eq!(new.json("/tasks").expect("an answer"), json!({"tasks": []}), "{tried:?}");
+    assert_eq!(new.json("/tasks").expect("a response"), json!({"tasks": []}), "{tried:?}");
     for words in [&["import", &url][..], &["import", "-switch-over", &url]] {
         let said = new.cli(words);
         assert_eq!(said.code, Some(0), "{said:?}");
@@ -62,7 +62,7 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
 }
 
 #[test]
-fn the_package_has_the_places_of_the_original() {
+fn the_package_uses_the_paths_of_the_original() {
     let (Some(daemon), Some(_)) = (need("kapacitord"), need("dpkg-deb")) else { return };
     let directory = tempfile::tempdir().expect("a directory");
     let programs = daemon.parent().expect("a folder");
@@ -82,7 +82,7 @@ fn the_package_has_the_places_of_the_original() {
     let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/")).expect("a command");
     let words: Vec<&str> = start.split(' ').collect();
     assert_eq!(words[1..], ["-config", "/etc/kapacitor/kapacitor.conf", "$KAPACITOR_OPTS"]);
-    // The files that people have there: of the original's package, and of ours.
+    // The files that users may have there: those of the original's package, and of ours.
     let old = root().join("daemon/src/config/testdata/packaged.conf");
     for config in [old, files.join("usr/share/kapacitor/kapacitor.conf")] {
         let shown =

@@ -1,4 +1,4 @@
-//! Each node in a cluster of three: all members run it over the same points, and the receiver hears once of its alert.
+//! Each node in a cluster of three: all members run it on the same points, and the receiver gets its alert once.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use crate::cluster::{all_received, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// What every script begins with; most nodes follow it.
+/// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 const WINDOW: &str = "|window().period(4s).every(4s)";
 
@@ -82,14 +82,14 @@ fn scripts() -> BTreeMap<String, String> {
     scripts
 }
 
-/// Writes what the task `kapacitorLoopback` gets: a task must not write to its own database.
+/// Writes the input of the task `kapacitorLoopback`, because a task must not write to its own database.
 const LOOPS: &str = r#"dbrp "raw"."autogen"
 stream|from()|kapacitorLoopback().database('telegraf').retentionPolicy('autogen').measurement('looped')"#;
 
-/// Roots, what all others are tried with, nodes that no script can write, and those whose own tests have several members.
+/// Roots, nodes that every case uses, nodes that scripts cannot call, and nodes with separate cluster tests.
 const OTHERS: [&str; 6] = ["stream", "batch", "alert", "noop", "influxDBOut", "k8sAutoscale"];
 
-/// Points of 20 seconds.
+/// 20 seconds of points.
 fn points() -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970");
     let mut lines = String::new();
@@ -171,9 +171,9 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
     for member in &members {
         member.write(&points).expect("written");
         let path = "/kapacitor/v1/write?db=raw&rp=autogen";
-        member.ask("POST", path, points.as_bytes()).expect("an answer");
+        member.ask("POST", path, points.as_bytes()).expect("a response");
     }
-    until(SOON, "the receiver hears of each node", || {
+    until(SOON, "the receiver gets each node's alert", || {
         let ids: Vec<String> = receiver.alerts().into_iter().map(|alert| alert.id).collect();
         let is_silent = |name: &&String| !ids.iter().any(|id| id.starts_with(&format!("{name} ")));
         let silent: Vec<&String> = tasks.keys().filter(is_silent).collect();

@@ -1,4 +1,4 @@
-//! Alerts to services: those that take them over HTTP are all played by one receiver, others are real.
+//! Alerts to services: one fake receiver stands in for all HTTP services; the others are real.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use crate::cluster::{all_have_raised_and_sent, all_received, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Section of `kapacitor.conf`, the key of the address, what else it needs, of that the secrets, and the handler in a
+/// The section of `kapacitor.conf`, its address key, other required options, the secrets among them, and the handler in a
 /// script.
 type Service =
     (&'static str, &'static str, &'static [&'static str], &'static [&'static str], &'static str);
@@ -40,11 +40,11 @@ const SERVICES: &[Service] = &[
     ("[zenoss]", "url", &["username"], &["password"], "zenoss()"),
 ];
 
-/// Every secret; it must stand nowhere but in the file and in requests.
+/// The value of every secret. It may appear only in the file and in requests.
 const SECRET: &str = "hush-5f2c";
 
 #[test]
-fn every_service_hears_once_of_an_alert_that_three_members_raise() {
+fn every_service_gets_an_alert_once_from_three_members() {
     let receiver = Receiver::start();
     let prepare = |member: &mut Member| {
         for (section, address, others, secrets, _) in SERVICES {
@@ -76,7 +76,7 @@ fn every_service_hears_once_of_an_alert_that_three_members_raise() {
         }
         heard
     };
-    until(SOON, "every service hears of it", || {
+    until(SOON, "every service gets it", || {
         let heard = heard();
         if heard.len() == SERVICES.len() { Ok(()) } else { Err(format!("{heard:?}")) }
     });
@@ -85,17 +85,17 @@ fn every_service_hears_once_of_an_alert_that_three_members_raise() {
     assert!(heard.values().all(|times| *times == 1), "{heard:?}");
     for member in &members {
         let task = member.cli(&["show", "load"]).out;
-        let config = member.get("/kapacitor/v1/config").expect("answered").text();
+        let config = member.get("/kapacitor/v1/config").expect("a response").text();
         for (place, text) in [("log", member.log()), ("task", task), ("configuration", config)] {
-            assert!(!text.contains(SECRET), "a secret stands in the {place}: {text}");
+            assert!(!text.contains(SECRET), "a secret appears in the {place}: {text}");
         }
     }
 }
 
-/// What every other receiver hears of the alert, once.
+/// The text that each of the other receivers gets, once.
 const MESSAGE: &str = "load is CRITICAL";
 
-/// Plays a server that speaks in lines; its address, and what it has heard.
+/// Fakes a server with a line-based protocol. Returns its address and the text it has received.
 fn listen(
     greeting: &'static str,
     answer: fn(&str) -> &'static str,
@@ -132,7 +132,7 @@ fn mail_server(line: &str) -> &'static str {
 }
 
 #[test]
-fn every_receiver_without_http_hears_once_of_an_alert_that_three_members_raise() {
+fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     let (Some(broker), Some(subscriber), Some(traps)) =
         (need("mosquitto"), need("mosquitto_sub"), need("snmptrapd"))
     else {
@@ -210,7 +210,7 @@ fn every_receiver_without_http_hears_once_of_an_alert_that_three_members_raise()
         ]
         .map(|(receiver, text)| (receiver, text.matches(MESSAGE).count()))
     };
-    until(SOON, "every receiver hears of it", || {
+    until(SOON, "every receiver gets it", || {
         let heard = heard();
         if heard.iter().all(|(_, times)| *times > 0) { Ok(()) } else { Err(format!("{heard:?}")) }
     });
@@ -220,7 +220,7 @@ fn every_receiver_without_http_hears_once_of_an_alert_that_three_members_raise()
 }
 
 #[test]
-fn a_service_that_one_member_knows_hears_of_every_alert() {
+fn a_service_configured_on_one_member_gets_every_alert() {
     let receiver = Receiver::start();
     let is_first = Cell::new(true);
     let prepare = |member: &mut Member| {
@@ -230,7 +230,7 @@ fn a_service_that_one_member_knows_hears_of_every_alert() {
         }
     };
     let Some(members) = cluster_of(3, prepare) else { return };
-    // Each task has another member that sends first.
+    // A different member comes first for each task.
     let tasks = ["a", "b", "c", "d", "e"];
     for member in &members {
         for task in tasks {

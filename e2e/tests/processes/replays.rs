@@ -1,4 +1,4 @@
-//! Recordings and replays as users have them: what was recorded gives its alerts again, also after a restart.
+//! Recordings and replays: a recording raises its alerts again, even after a restart.
 
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader};
@@ -27,7 +27,7 @@ fn define(member: &Member, id: &str, status: &str, receiver: &Receiver) {
     member.send("POST", "/tasks", &task).expect("the task is accepted");
 }
 
-/// Records three points with a second between them, which a later point ends.
+/// Records three points, one second apart. A later point ends the recording.
 fn record(member: &Member, id: &str) {
     let request = json!({"id": id, "task": "live", "stop": "2020-01-01T00:00:10Z"});
     member.send("POST", "/recordings/stream", &request).expect("it begins");
@@ -39,7 +39,7 @@ fn record(member: &Member, id: &str) {
     wait(member, "recordings", id, "finished");
 }
 
-/// Waits until a recording or a replay stands so, and gives it.
+/// Waits until a recording or a replay has this status, and returns it.
 fn wait(member: &Member, kind: &str, id: &str, status: &str) -> Json {
     until(SOON, &format!("{id} is {status}"), || {
         let run = member.json(&format!("/{kind}/{id}"))?;
@@ -48,7 +48,7 @@ fn wait(member: &Member, kind: &str, id: &str, status: &str) -> Json {
 }
 
 #[test]
-fn what_was_recorded_alerts_again_and_outlives_restarts_and_a_crash() {
+fn a_recording_alerts_again_and_survives_restarts_and_a_crash() {
     let Some(mut member) = Member::start() else { return };
     let receiver = Receiver::start();
     define(&member, "live", "enabled", &receiver);
@@ -70,7 +70,7 @@ fn what_was_recorded_alerts_again_and_outlives_restarts_and_a_crash() {
     let alerts = receiver.wait_for(7, SOON);
     assert_eq!(alerts[4..], live[..3], "the point that ended the recording is not in it");
 
-    // One that runs when the member is killed has failed; the others are as they were.
+    // A recording that is running when the member is killed fails; the others are unchanged.
     let request = json!({"id": "r2", "task": "live", "stop": "2050-01-01T00:00:00Z"});
     member.send("POST", "/recordings/stream", &request).expect("it begins");
     member.write("cpu,host=b value=1").expect("written");
@@ -87,14 +87,14 @@ fn what_was_recorded_alerts_again_and_outlives_restarts_and_a_crash() {
 
     let said = member.cli(&["delete", "recordings", "r*"]);
     assert_eq!(said.code, Some(0), "{}", said.err);
-    let left = std::fs::read_dir(member.data_dir().join("replay")).expect("there").count();
+    let left = std::fs::read_dir(member.data_dir().join("replay")).expect("exists").count();
     assert_eq!(left, 0, "deleted recordings leave no files");
 
     record(&member, "r3");
     assert!(member.stop(SHUTDOWN).success());
     std::fs::remove_dir_all(member.data_dir().join("replay")).expect("removed");
     member.run();
-    let listed = member.json("/recordings").expect("answers");
+    let listed = member.json("/recordings").expect("a response");
     assert_eq!(listed["recordings"], json!([]), "a backup has no recordings, and lists none");
 }
 
@@ -126,7 +126,7 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
     let Some(mut member) = Member::prepare() else { return };
     let Some(disk) = SmallDisk::mount(member.directory()) else { return };
     let (filler, all) = (disk.fill(), 48 << 20);
-    let filler = std::fs::File::options().write(true).open(filler).expect("there");
+    let filler = std::fs::File::options().write(true).open(filler).expect("exists");
     filler.set_len(all * 3 / 4).expect("cut");
     member.set("[replay]", "dir", &format!("{:?}", disk.0)).run();
     member.define("live", "stream|from().measurement('cpu')|where(lambda: FALSE)");
@@ -136,7 +136,7 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
     let run = until(SOON, "the recording has ended", || {
         let mut lines = String::new();
         for _ in 0..20_000 {
-            // Figures that cannot be packed.
+            // Values that do not compress.
             number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             let _ = writeln!(lines, "cpu value={}i", number >> 1);
         }
@@ -169,14 +169,14 @@ fn a_replay_by_the_real_clock_keeps_the_pauses_and_ends_when_it_is_deleted() {
 
     member.send("POST", "/replays", &replay).expect("it begins again");
     receiver.wait_for(8, SOON);
-    member.ask("DELETE", "/kapacitor/v1/replays/p", b"").expect("answered");
+    member.ask("DELETE", "/kapacitor/v1/replays/p", b"").expect("a response");
     assert!(member.json("/replays/p").is_err());
     receiver.settle(Duration::from_secs(3));
-    assert_eq!(receiver.count(), 8, "nothing comes of a deleted replay");
+    assert_eq!(receiver.count(), 8, "a deleted replay sends nothing");
 }
 
 #[test]
-fn a_replayed_task_has_agents_of_its_own() {
+fn a_replayed_task_has_separate_agents() {
     let (Some(mut member), Some(python)) = (Member::prepare(), need("python3")) else { return };
     let agent = root().join("e2e/conformance/udf/agent.py").display().to_string();
     member.set("[udf.functions.count]", "prog", &format!("{:?}", python.display().to_string()));
@@ -203,7 +203,7 @@ fn a_replayed_task_has_agents_of_its_own() {
     assert_eq!(counted(4), [1, 2, 3, 4]);
     let said = member.cli(&["replay", "-recording", "r", "-task", "live"]);
     assert_eq!(said.code, Some(0), "{}", said.err);
-    assert_eq!(counted(7), [1, 2, 3, 4, 1, 2, 3], "it begins anew");
+    assert_eq!(counted(7), [1, 2, 3, 4, 1, 2, 3], "it starts from zero");
     member.write("cpu value=1").expect("written");
     assert_eq!(counted(8)[7], 5, "the live task notices nothing");
 }
@@ -252,7 +252,7 @@ fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
     let id = member.id();
     member.kill();
 
-    std::fs::create_dir(other.data_dir()).expect("made");
+    std::fs::create_dir(other.data_dir()).expect("created");
     std::fs::copy(&file, other.data_dir().join("kapacitor.redb")).expect("copied");
     other.run();
     assert_eq!(other.id(), id);

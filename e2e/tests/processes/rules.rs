@@ -1,4 +1,4 @@
-//! `kapacitor test` over the data that a real InfluxDB has.
+//! `kapacitor test` on data from a real InfluxDB.
 
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -20,7 +20,7 @@ fn fill(influxd: &Influxd) {
 }
 
 #[test]
-fn a_rule_is_run_over_the_past() {
+fn a_rule_runs_on_past_data() {
     let Some(influxd) = Influxd::start() else { return };
     fill(&influxd);
     let folder = tempfile::tempdir().expect("a folder");
@@ -53,7 +53,7 @@ fn a_rule_is_run_over_the_past() {
         assert!(said.out.contains(expect), "{expect}\n{}", said.out);
     }
     assert!(!said.out.contains("Error"), "{}", said.out);
-    // The new rule has a var that the old one has not, and both read from two databases.
+    // The new rule has a var that the old one lacks, and both read from two databases.
     influxd.query("CREATE DATABASE other");
     let limited = |name: &str, vars: &str| {
         let from = "stream|from().measurement('cpu').groupBy(by)";

@@ -1,5 +1,5 @@
-//! Keys and certificates as an operator handles them: a running cluster gets a key file, its key is
-//! rolled by that file, and whoever has no key stays outside.
+//! Managing keys and certificates: a running cluster gets a key file, its key is
+//! rotated through that file, and hosts without the key are refused.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use crate::cluster::{all_received, everyone_lists, invite};
 use crate::member::EVERY;
 
-/// For what a member does by itself within some seconds.
+/// Timeout for things that a member does automatically within a few seconds.
 const SOON: Duration = Duration::from_secs(10);
 
 const KEYS: &str = "kapacitor_cluster_keys";
@@ -28,19 +28,19 @@ fn key_file(member: &Member) -> PathBuf {
     member.directory().join("keys")
 }
 
-/// Has each member take something about keys, and waits until it has.
+/// Applies a key change to each member, and waits until it has taken effect.
 fn each_takes(members: &[Member], n: f64, change: impl Fn(&Member)) {
     let before: Vec<f64> = members.iter().map(|m| m.metric(CHANGES).expect("a metric")).collect();
     members.iter().for_each(change);
     for (member, before) in members.iter().zip(before) {
-        until(SOON, &format!("{} has taken the keys", member.host()), || {
+        until(SOON, &format!("{} has loaded the keys", member.host()), || {
             let seen = (member.metric(CHANGES)?, member.metric(KEYS)?);
             if seen == (before + 1.0, n) { Ok(()) } else { Err(format!("{seen:?}")) }
         });
     }
 }
 
-/// What was refused since the start, by port and reason.
+/// The refusals since the start, by port and reason.
 fn refusals(member: &Member) -> Vec<String> {
     let text = member.get("/metrics").expect("served").text();
     text.lines()
@@ -50,20 +50,20 @@ fn refusals(member: &Member) -> Vec<String> {
         .collect()
 }
 
-/// Names the file with keys in the configuration of a running member.
+/// Sets the key file in the configuration of a running member.
 fn configure(member: &Member) {
     let text = std::fs::read_to_string(member.config()).expect("it was written");
     let option = format!("[cluster]\nkeys-file = {:?}\n", key_file(member).display().to_string());
     std::fs::write(member.config(), text.replacen("[cluster]\n", &option, 1)).expect("written");
 }
 
-/// Writes an alert after another to all members until it is told to stop; how many.
+/// Writes one alert after another to all members until it is stopped, and returns their number.
 fn load(members: &[Member], stop: &AtomicBool) -> usize {
     let mut written = 0;
     while !stop.load(Ordering::Relaxed) {
         let time = (1_700_000_000 + written) * 1_000_000_000_u64;
         for member in members {
-            member.write(&format!("cpu,host=h{} value=99 {time}", written % 8)).expect("taken");
+            member.write(&format!("cpu,host=h{} value=99 {time}", written % 8)).expect("accepted");
         }
         written += 1;
         std::thread::sleep(Duration::from_millis(5));
@@ -77,10 +77,10 @@ fn under_load(members: &[Member], receiver: &Receiver, change: impl FnOnce()) {
     let stop = AtomicBool::new(false);
     let written = std::thread::scope(|scope| {
         let writer = scope.spawn(|| load(members, &stop));
-        // Whatever happens in between, the writer is told to end.
+        // Stops the writer even if the test panics.
         let changed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(change));
         stop.store(true, Ordering::Relaxed);
-        let written = writer.join().expect("all writes were taken");
+        let written = writer.join().expect("all writes were accepted");
         changed.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         written
     });
@@ -129,14 +129,14 @@ fn a_running_cluster_gets_a_key_file_and_its_key_is_rolled_without_a_loss() {
     strangers_stay_outside(&members[0], &own);
 }
 
-/// A member with a key of its own, and one with a retired key.
+/// A member with a different key, and one with a retired key.
 fn strangers_stay_outside(inside: &Member, retired: &str) {
     let series = "kapacitor_refused_total{port=\"rpc\",reason=\"certificate\"}";
     for (n, key, says) in [
         (1.0, "", "kapacitorctl member invite"),
         (2.0, retired, "set the same [cluster] keys-file"),
     ] {
-        let mut stranger = Member::prepare().expect("found before").with_own_key();
+        let mut stranger = Member::prepare().expect("the program exists").with_own_key();
         if !key.is_empty() {
             stranger.set("[cluster]", "keys", &format!("[{:?}]", key.trim()));
         }
@@ -151,7 +151,7 @@ fn strangers_stay_outside(inside: &Member, retired: &str) {
     }
     let log = inside.log();
     let told: Vec<&str> = log.lines().filter(|l| l.contains("reason=certificate")).collect();
-    assert_eq!(told.len(), 1, "two within a minute are told once: {told:#?}");
+    assert_eq!(told.len(), 1, "two within a minute are logged once: {told:#?}");
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
     let names = format!("IP:{}", member.host());
     let made = |name: &str| {
         let to = dir.path().join(name);
-        std::fs::create_dir(&to).expect("made");
+        std::fs::create_dir(&to).expect("created");
         make_certificate(&to, &names);
         to
     };
@@ -194,7 +194,7 @@ fn a_renewed_certificate_of_the_api_is_shown_without_a_restart() {
         if member.log().contains("it uses plain HTTP") { Ok(()) } else { Err(member.log()) }
     });
     let file = member.config().display().to_string();
-    until(SOON, "it is healthy, whoever signed that", || {
+    until(SOON, "it is healthy, with any certificate", || {
         let said = run("kapacitord", &["health", "-config", &file]);
         if said.code == Some(0) { Ok(()) } else { Err(said.err) }
     });

@@ -11,14 +11,14 @@ use serde_json::Value as Json;
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// The first block of the page in a language.
+/// Returns the page's first code block in this language.
 fn block(language: &str) -> String {
     let page = std::fs::read_to_string(root().join("docs/udf.md")).expect("the page");
     let block = page.split(&format!("```{language}\n")).nth(1).expect("a block");
     block.split("```").next().expect("its end").to_owned()
 }
 
-/// Puts the agent into a folder; gives the Python that runs it.
+/// Writes the agent into a folder, and returns the Python interpreter that runs it.
 fn install(folder: &Path) -> Option<String> {
     let installed = Command::new(root().join("e2e/agents.sh")).status();
     if !installed.is_ok_and(|status| status.success()) {

@@ -1,12 +1,12 @@
-//! The pages of `docs/` are whole: what a user can write in a file is told, links lead somewhere. What a
-//! program lists itself (nodes, handlers, functions, commands) is held against its page beside that list.
+//! The pages of `docs/` are complete: every option is documented, and every link resolves. Lists that a
+//! program keeps (nodes, handlers, functions, commands) are checked against the docs in that program's tests.
 
 use std::path::{Path, PathBuf};
 
 use serde_yaml::Value as Yaml;
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e lies in the root").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
 fn read(path: &str) -> String {
@@ -30,7 +30,7 @@ fn every_section_of_the_configuration_is_documented() {
     assert!(
         sections.len() > 30 && missing.is_empty(),
         "docs/configure.md does not name {missing:?}: add a heading `### [name]` if the section is \
-         built, else an entry in the table of what is not"
+         supported, or an entry in the table of unsupported sections"
     );
 }
 
@@ -47,7 +47,7 @@ fn every_field_of_the_resource_is_documented() {
 }
 
 #[test]
-fn links_between_pages_lead_somewhere() {
+fn links_between_pages_resolve() {
     let mut pages: Vec<PathBuf> =
         ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"]
             .iter()
@@ -96,7 +96,7 @@ fn paths_in_the_architecture_exist() {
     assert!(seen > 20, "the table was found");
 }
 
-/// The anchor of a heading, as forges make it.
+/// The anchor of a heading, as GitHub and similar sites generate it.
 fn slug(heading: &str) -> String {
     let text = heading.trim_start_matches('#').trim().to_lowercase();
     let kept = text.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));

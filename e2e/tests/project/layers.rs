@@ -21,7 +21,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("connect", &[]),
     ("client", &["model", "alert", "connect"]),
     ("influx", &["connect"]),
-    // Tests of scripts run in it.
+    // Rule tests run in it.
     ("cli", &["model", "tick", "alert", "engine", "replay", "client", "influx"]),
     ("sim", &["model", "gossip", "dedup", "alert", "rpc", "member"]),
     (
@@ -39,7 +39,7 @@ const TABLE: &[(&str, &[&str])] = &[
 const LAYERS: &[&str] =
     &["model", "tick", "template", "gossip", "alert", "dedup", "engine", "replay", "rpc", "member"];
 
-/// Libraries that do I/O, or know the time or the environment.
+/// Libraries that do I/O, or read the clock or the environment.
 const IO: &[&str] = &[
     "tokio",
     "axum",
@@ -93,7 +93,7 @@ fn layers_import_no_io() {
         for library in IO {
             assert!(
                 !imports[*name].contains(*library),
-                "{name} does no I/O and imports {library}: take values in, and give effects out"
+                "{name} does no I/O and imports {library}: accept values and return effects instead"
             );
         }
     }

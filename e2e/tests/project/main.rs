@@ -1,4 +1,4 @@
-//! Rules that keep the project easy to find one's way in. Quick: no program is started.
+//! Rules that keep the project easy to navigate. These tests are quick, because they start no program.
 
 mod docs;
 mod layers;

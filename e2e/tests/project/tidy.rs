@@ -1,9 +1,9 @@
-//! Rules of the project that no linter knows. Each failure says what to do.
+//! Project rules that no linter checks. Each failure says what to do.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// What may lie at the top.
+/// Entries allowed in the root directory.
 const TOP: &[&str] = &[
     ".cargo",
     ".ci",
@@ -31,10 +31,10 @@ const TOP: &[&str] = &[
     "target",
 ];
 
-/// Lines of a source file, tests beside code included.
+/// Maximum lines of a source file, including its tests.
 const MAX_LINES: usize = 600;
 
-/// Names that say nothing about what lives in a file.
+/// Names that say nothing about a file's content.
 const HOMELESS: &[&str] =
     &["utils", "util", "common", "helpers", "types", "misc", "manager", "base"];
 
@@ -42,12 +42,12 @@ const HOMELESS: &[&str] =
 const CORE: &[&str] =
     &["model", "tick", "template", "gossip", "dedup", "alert", "engine", "rpc", "member"];
 
-/// Files that read responses of other servers themselves: there, each part is handed on, or each call has a limit.
+/// Files that may read responses directly, because they stream them or limit each call.
 const READERS: [&str; 3] =
     ["daemon/connect/src/response.rs", "daemon/client/src/download.rs", "daemon/src/net/call.rs"];
 
 pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e lies in the root").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()
 }
 
 pub(crate) fn sources() -> Vec<PathBuf> {
@@ -81,7 +81,10 @@ fn shown(path: &Path) -> String {
 fn the_top_level_holds_only_what_is_listed() {
     for entry in std::fs::read_dir(root()).expect("readable") {
         let name = entry.expect("readable").file_name().to_string_lossy().into_owned();
-        assert!(TOP.contains(&name.as_str()), "{name} has no place at the top: find its crate");
+        assert!(
+            TOP.contains(&name.as_str()),
+            "{name} is not allowed in the root: move it into a crate"
+        );
     }
 }
 
@@ -107,14 +110,11 @@ fn files_stay_small_enough_to_read() {
             (lines > MAX_LINES).then(|| format!("{} has {lines} lines", shown(path)))
         })
         .collect();
-    assert!(
-        large.is_empty(),
-        "split by what the parts are about (at most {MAX_LINES}): {large:#?}"
-    );
+    assert!(large.is_empty(), "split these files by topic (at most {MAX_LINES}): {large:#?}");
 }
 
 #[test]
-fn files_are_named_after_what_lives_in_them() {
+fn files_are_named_after_their_content() {
     for path in sources() {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         assert!(!HOMELESS.contains(&stem.as_str()), "{}: name it after its content", shown(&path));
@@ -144,7 +144,7 @@ fn every_source_file_is_part_of_a_crate() {
             let text = std::fs::read_to_string(parent).unwrap_or_default();
             text.contains(&format!("mod {stem};")) || text.contains(&format!("{stem}.rs\""))
         });
-        assert!(declared, "{} is compiled by nobody: declare it or delete it", shown(&path));
+        assert!(declared, "{} is never compiled: declare it or delete it", shown(&path));
     }
 }
 
@@ -199,7 +199,7 @@ fn programs_are_small() {
         let lines = std::fs::read_to_string(&main).expect("readable").lines().count();
         assert!(
             lines <= 40,
-            "{} has {lines} lines; at most 40, the rest belongs to a library",
+            "{} has {lines} lines; at most 40, the rest belongs in a library",
             shown(&main)
         );
     }

@@ -1,4 +1,4 @@
-//! Wall clocks that are wrong: nothing about alerts depends on them, and the doctor names them.
+//! Wrong wall clocks: alerts do not depend on them, and the doctor reports them.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn set(clock: &std::path::Path, seconds: i64) {
 }
 
 #[test]
-fn a_clock_that_is_set_back_or_on_changes_nothing() {
+fn setting_a_clock_back_or_forward_changes_nothing() {
     if e2e::program::need("kapacitorctl").is_none() {
         return;
     }
@@ -41,20 +41,20 @@ fn a_clock_that_is_set_back_or_on_changes_nothing() {
     for seconds in [-3600, 86_400, -86_400] {
         set(&clock, seconds);
         produce(&members, &events, &receiver, step);
-        // A restart takes its boot generation from the clock only where that is later.
+        // A restart takes its boot generation from the clock only if that is higher.
         members[0].stop(SOON);
         members[0].set_variable("KAPACITOR_FAULT_CLOCK", &variable);
         members[0].run();
         everyone_lists(&all(&members), 3);
         produce(&members, &events, &receiver, step);
     }
-    assert!(boot(&members) > first + 86_000_000, "a day on, then later than that");
+    assert!(boot(&members) > first + 86_000_000, "still over a day ahead");
     each_once(&receiver, 3);
     states_are_equal(&all(&members), TOPICS, SOON);
 }
 
 #[test]
-fn the_doctor_is_content_with_members_until_a_clock_is_off() {
+fn the_doctor_finds_nothing_until_a_clock_is_off() {
     if e2e::program::need("kapacitorctl").is_none() {
         return;
     }

@@ -1,4 +1,4 @@
-//! A network that is cut, or loses packets.
+//! Network partitions and packet loss.
 
 use std::time::{Duration, Instant};
 
@@ -10,13 +10,13 @@ use super::{
 };
 use crate::cluster::{everyone_lists, has_status};
 
-/// How long the network is cut.
+/// Duration of the partition.
 const APART: Duration = Duration::from_mins(1);
 
-/// From the heal on, until all members list all as alive.
+/// Time from the end of the partition until all members see each other as alive.
 const HEALS: Duration = Duration::from_secs(10);
 
-/// Both sides of a cut produce; each sends what it holds, and after the heal nobody sends again.
+/// Both sides of a partition raise and send alerts; nothing is sent again after it heals.
 fn apart(hosts: u8, groups: &[&[usize]]) {
     let Some((lab, members)) = lab_of(hosts) else { return };
     let n = usize::from(hosts);
@@ -36,7 +36,7 @@ fn apart(hosts: u8, groups: &[&[usize]]) {
             has_status(&members[side[0]], &members[other], "failed");
         }
     }
-    // What only one side hears of is delivered by that side.
+    // An alert raised on only one side is delivered by that side.
     let heard_by = |side: &&[usize]| {
         let side: Vec<_> = side.iter().map(|n| members[*n].http()).collect();
         events.write(&side, 50, TOPICS)
@@ -66,17 +66,17 @@ fn apart(hosts: u8, groups: &[&[usize]]) {
 }
 
 #[test]
-fn a_minute_of_one_member_apart_from_two_costs_a_copy_per_side_at_most() {
+fn a_partition_of_one_member_from_two_sends_at_most_one_copy_per_side() {
     apart(3, &[&[0], &[1, 2]]);
 }
 
 #[test]
-fn a_minute_of_two_members_apart_from_two_costs_a_copy_per_side_at_most() {
+fn a_partition_of_two_members_from_two_sends_at_most_one_copy_per_side() {
     apart(4, &[&[0, 1], &[2, 3]]);
 }
 
 #[test]
-fn every_fifth_udp_packet_lost_costs_no_copy() {
+fn losing_every_fifth_udp_packet_causes_no_duplicates() {
     let Some((lab, members)) = lab_of(3) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
@@ -90,12 +90,12 @@ fn every_fifth_udp_packet_lost_costs_no_copy() {
 }
 
 #[test]
-fn the_doctor_names_two_that_know_each_other_by_way_of_a_third_only() {
+fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
     let Some((lab, members)) = lab_of(3) else { return };
     let doctor = |expect: bool| {
         let (at, of) = (members[0].http(), members[1].http().ip());
         let wanted = format!("{at} cannot receive UDP from {of}:9090");
-        // Five rounds of probes for each member, and what a probe takes.
+        // Five probe rounds per member, plus the duration of a probe.
         until(Duration::from_secs(40), &format!("the doctor finds it: {expect}"), || {
             let said = members[2].ctl(&["doctor"]);
             if said.out.contains(&wanted) == expect { Ok(()) } else { Err(format!("{said:?}")) }
@@ -109,7 +109,7 @@ fn the_doctor_names_two_that_know_each_other_by_way_of_a_third_only() {
 }
 
 #[test]
-fn a_member_that_hears_nobody_and_is_heard_costs_a_copy_at_most() {
+fn a_member_that_can_send_but_not_receive_causes_at_most_one_duplicate() {
     let Some((lab, members)) = lab_of(3) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
@@ -138,7 +138,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
         let both = member.json("/alerts/topics/cpu/handlers/both")?;
         Ok(both["options"]["url"].as_str().unwrap_or("?").to_owned())
     };
-    until(SOON * 2, "all members have all handlers and the same of both edits", || {
+    until(SOON * 2, "all members have all handlers and the same winning edit", || {
         let urls = members.iter().map(&read).collect::<Result<Vec<_>, _>>()?;
         let lists = members.iter().map(|m| m.handlers("cpu")).collect::<Result<Vec<_>, _>>()?;
         let whole = lists.iter().all(|l| l == &["both", "left", "right"]);
@@ -155,7 +155,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
         }
         Ok(())
     });
-    // Its text stays where it was held: at the loser, or where both edits met.
+    // Its text is kept only by the losing member, or by the member that merged both edits.
     let (by, shown) = until(SOON, "the losing edit is shown", || {
         for member in &members {
             let conflict = member.cluster()?["conflicts"][0].clone();
@@ -172,5 +172,5 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
     assert!(text("lost").contains(&url(2 - winner)), "{shown}");
     assert!(by.log().contains("lost against a concurrent one"), "it is logged");
     let said = by.ctl(&["member", "list"]);
-    assert_eq!(said.code, Some(0), "conflicts are no obstacle to kapacitorctl: {said:?}");
+    assert_eq!(said.code, Some(0), "conflicts do not break kapacitorctl: {said:?}");
 }

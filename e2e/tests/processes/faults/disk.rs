@@ -32,7 +32,7 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
     load.set(&events, &addresses(&members));
     let mut n = 0;
     let filler = disk.fill();
-    // What was preallocated is used up first.
+    // The preallocated space is used up first.
     until(LONG, "the disk is full", || {
         disk.fill();
         let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
@@ -45,11 +45,11 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
     });
     pass(SOON);
     load.stop();
-    // Nobody waits for the member whose disk is full.
+    // No member waits for the one whose disk is full.
     events.all_received(&receiver, SOON);
     let during = events.next();
     fs::remove_file(&filler).expect("removed");
-    until(SOON, "the disk takes writes again", || {
+    until(SOON, "the disk accepts writes again", || {
         match members[0].metric("kapacitor_disk_failing") {
             Ok(0.0) => Ok(()),
             other => Err(format!("{other:?}")),

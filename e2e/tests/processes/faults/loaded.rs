@@ -1,4 +1,4 @@
-//! Changes under load. These use the whole machine, so they are left out where tests run side by side:
+//! Changes under load. These use the whole machine, so parallel test runs skip them. To run them:
 //! `cargo test -p e2e --test processes -- --ignored --test-threads 1`.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,7 +24,7 @@ fn cluster(n: usize) -> Option<Vec<Member>> {
     Some(members)
 }
 
-/// The tasks of the load on a member that has joined.
+/// Defines the load's tasks on a member that has joined.
 fn take_part(member: &Member) {
     for topic in 0..TOPICS {
         member.define(&format!("t{topic}"), &Load::script(topic));
@@ -47,7 +47,7 @@ fn a_rolling_restart_and_a_join_at_a_thousand_events_a_second_send_each_once() {
         members[n].run();
         everyone_lists(&all(&members), 3);
     }
-    let mut joiner = prepare(None, 3).expect("found before");
+    let mut joiner = prepare(None, 3).expect("the program exists");
     joiner.run();
     take_part(&joiner);
     members.push(joiner);
@@ -63,10 +63,10 @@ fn a_rolling_restart_and_a_join_at_a_thousand_events_a_second_send_each_once() {
     states_are_equal(&all(&members), TOPICS, SYNCED);
 }
 
-/// Events a second while the cluster grows and shrinks.
+/// Events per second while the cluster grows and shrinks.
 const CHANGING: u64 = 100;
 
-/// The latest an event may come: after the turns of seven members, each of which may hold it for three delays.
+/// Maximum delay of an event: the turns of seven members, each of which may hold it for three delays.
 const LATEST: Duration = Duration::from_secs(DELAY.as_secs() * 7 * 3);
 
 #[test]
@@ -83,7 +83,7 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
     std::thread::scope(|scope| {
         scope.spawn(|| edit(first, &receiver, &editing, &edits));
         for n in 1..7 {
-            let mut joiner = prepare(None, n).expect("found before");
+            let mut joiner = prepare(None, n).expect("the program exists");
             joiner.set("[logging]", "level", "\"WARN\"").run();
             take_part(&joiner);
             add(&members[n / 2], &joiner);
@@ -116,7 +116,7 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
     each_once(&receiver, 7);
 }
 
-/// The load ends: everything has arrived, and all members are equal within one sync.
+/// Ends the load, and checks that everything has arrived and all members are equal within one sync.
 fn comes_to_rest(load: Load, events: &Events, receiver: &Receiver, members: &[Member]) {
     load.stop();
     events.all_taken(SOON);
@@ -125,12 +125,12 @@ fn comes_to_rest(load: Load, events: &Events, receiver: &Receiver, members: &[Me
     handlers_are_equal(members);
 }
 
-/// Edits handlers again and again: the load's get another path, others come and go.
+/// Edits handlers repeatedly: changes the path of the load's handlers, and creates and deletes others.
 fn edit(member: std::net::SocketAddr, receiver: &Receiver, go_on: &AtomicBool, edits: &AtomicU64) {
     let send = |method: &str, path: &str, body: &serde_json::Value| {
         let path = format!("/kapacitor/v1/alerts/topics/{path}");
         let answer = e2e::http::request(member, method, &path, &[], body.to_string().as_bytes());
-        answer.expect("answered").success().unwrap_or_else(|e| panic!("{method} {path}: {e}"));
+        answer.expect("a response").success().unwrap_or_else(|e| panic!("{method} {path}: {e}"));
     };
     while go_on.load(Ordering::Relaxed) {
         let n = edits.fetch_add(1, Ordering::Relaxed);
@@ -187,7 +187,7 @@ fn ten_thousand_handlers_converge_on_five_members_and_a_joiner_has_them_in_five_
     for member in &members {
         until(SOON, "a member has every handler", || have_all(member));
     }
-    let mut joiner = prepare(None, 5).expect("found before");
+    let mut joiner = prepare(None, 5).expect("the program exists");
     joiner.run();
     let start = Instant::now();
     add(&members[0], &joiner);

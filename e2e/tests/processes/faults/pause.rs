@@ -1,4 +1,4 @@
-//! Members that stand still, and what answers nobody.
+//! Paused members, and peers that never respond.
 
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use super::{
 use crate::cluster::everyone_lists;
 
 #[test]
-fn a_member_that_stands_still_for_half_a_minute_costs_what_it_had_in_flight() {
+fn a_member_paused_for_half_a_minute_duplicates_only_what_was_in_flight() {
     let Some((_lab, mut members)) = lab_of(3) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
@@ -43,13 +43,13 @@ fn a_member_that_stands_still_for_half_a_minute_costs_what_it_had_in_flight() {
 }
 
 #[test]
-fn a_member_that_accepts_and_never_answers_stalls_nobody() {
+fn a_member_that_accepts_but_never_responds_stalls_no_other() {
     let Some((_lab, mut members)) = lab_of(3) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
     produce(&members, &events, &receiver, Duration::from_secs(1));
-    // The kernel still accepts for it; that it is dead is known only after some seconds.
+    // The kernel still accepts its connections, so it is declared down only after a few seconds.
     members[0].signal(Signal::STOP);
     let stopped = Instant::now();
     let (writers, quick) = (addresses(&members[1..]), Duration::from_secs(2));
@@ -64,7 +64,7 @@ fn a_member_that_accepts_and_never_answers_stalls_nobody() {
         events.all_received(&receiver, DELAY + quick);
         slowest = slowest.max(start.elapsed());
     }
-    // Where it was the first in line, the next one waits for its turn and for no answer.
+    // For topics where it came first, the next member waits only for its turn, not for a response.
     assert!(slowest < DELAY + quick, "an event took {slowest:?}");
     members[0].signal(Signal::CONT);
     everyone_lists(&all(&members), 3);
@@ -73,7 +73,7 @@ fn a_member_that_accepts_and_never_answers_stalls_nobody() {
 }
 
 #[test]
-fn adding_what_accepts_and_never_answers_fails_in_time_and_stalls_nobody() {
+fn adding_a_peer_that_never_responds_times_out_without_stalling_the_cluster() {
     let Some((_lab, members)) = lab_of(2) else { return };
     let receiver = Receiver::start_on(Lab::HERE);
     let events = Events::default();

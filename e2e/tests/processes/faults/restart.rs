@@ -1,4 +1,4 @@
-//! Restarts: of all members at once, of one with long windows, of each with another setting.
+//! Restarts: all members at once, one member with long windows, and one by one with a new setting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::cluster::everyone_lists;
 
-/// Three members are killed; of each id of two topics one event may be under way then.
+/// Three members are killed, with up to one event in flight for each id of two topics.
 const MAX_IN_FLIGHT: usize = 3 * 2;
 
 fn three() -> Option<Vec<Member>> {
@@ -51,7 +51,7 @@ fn all_members_killed_at_once_lose_nothing_and_repeat_only_what_was_in_flight() 
     }
     events.all_received(&receiver, LONG);
     receiver.settle(DELAY * 5);
-    // Sent by the first start, by the second, by the third: a copy more per crash at most.
+    // Each of the three runs may send it: at most one extra copy per crash.
     let copies = copies(&receiver);
     let worst = copies.iter().filter(|(n, c)| **n >= first && **c > 3).collect::<BTreeMap<_, _>>();
     assert!(worst.is_empty(), "more than one copy per crash: {worst:?}");
@@ -79,13 +79,13 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
     }
     let everyone = |members: &[Member], lines: &str| {
         for member in members.iter().chain([&reference]) {
-            member.write(lines).expect("taken");
+            member.write(lines).expect("accepted");
         }
     };
     for member in members.iter().chain([&reference]) {
         member.define("windowed", script);
     }
-    // A point each 10 s of data time for an hour; high in the middle, and some missing near the end.
+    // One point every 10 s of data time for an hour; high in the middle, with gaps near the end.
     let line = |n: u64| {
         let value = if (150..230).contains(&n) { 95 } else { 10 + n % 7 };
         format!("cpu,host=a value={value} {}", (1_700_000_000 + n * 10) * 1_000_000_000)
@@ -118,7 +118,7 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
     states_are_equal_to(&members);
 }
 
-/// What is not OK is the same on all; what was OK before a restart is not kept.
+/// All members agree on the states that are not OK. OK states are not kept across a restart.
 fn states_are_equal_to(members: &[Member]) {
     until(SOON, "the members show the same", || {
         for topic in ["few", "high"] {
@@ -161,7 +161,7 @@ fn redundancy_is_changed_by_restarting_one_member_at_a_time() {
     each_once(&receiver, 3);
 }
 
-/// Every member names so many owners for each topic of the load.
+/// Waits until every member lists this number of owners for each topic of the load.
 fn owned_by(members: &[Member], owners: usize) {
     for member in members {
         until(SOON, &format!("each topic has {owners} owners"), || {

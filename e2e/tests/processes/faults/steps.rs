@@ -1,5 +1,5 @@
-//! kill -9 of a member at each step of an alert, of a sync, a join and a removal: nothing may be lost, and only what the
-//! dead one may have sent may come twice. The programs under test are builds with debug assertions: these have fault
+//! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost, and only alerts that the
+//! killed member may have sent can arrive twice. The programs under test are built with debug assertions, which enable fault
 //! points (`daemon/src/fault.rs`).
 
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use e2e::{Events, Member, Receiver, copies, until};
 use super::{SOON, addresses, all, join, prepare, received_once, states_are_equal, watch};
 use crate::cluster::{add, everyone_lists, holds_nothing};
 
-/// Longer than a member that has started waits until the others know of it.
+/// Longer than a newly started member waits for the others to learn of it.
 const DELAY: Duration = Duration::from_millis(1_200);
 
 /// Enough that each member is the first to send for some of them.
@@ -31,7 +31,7 @@ const ALERT: &[&str] = &[
     "recv:progress",
 ];
 
-/// Steps of a sync after one member was away.
+/// Steps of a sync after one member was down.
 const SYNC: &[&str] = &[
     "send:sync",
     "recv:sync",
@@ -64,14 +64,14 @@ impl Scene {
         Some(Self { members, events: Events::default(), receiver })
     }
 
-    /// An event of each topic on all members, or on one alone.
+    /// Raises one event per topic, on all members or on only one.
     fn raise(&self, on: Option<usize>) {
         let all = addresses(&self.members);
         let members = on.map_or(&all[..], |n| &all[n..=n]);
         self.events.write(members, TOPICS, TOPICS);
     }
 
-    /// Does something again and again until a member has died at this step.
+    /// Repeats an action until a member has died at this step.
     fn dies(&mut self, who: &[usize], step: &str, mut act: impl FnMut(&mut Self)) {
         for n in who {
             self.members[*n].arm(step);
@@ -87,7 +87,7 @@ impl Scene {
         });
     }
 
-    /// Starts again who has ended; then all is as if nothing had been.
+    /// Restarts the members that died, and checks that the cluster has fully recovered.
     fn recover(&mut self, who: &[usize], step: &str) {
         for n in who {
             self.members[*n].kill();
@@ -137,7 +137,7 @@ fn members_may_die_at_any_step_of_a_sync() {
     let Some(mut scene) = Scene::set() else { return };
     for step in SYNC {
         let mut round = 0;
-        // Each side syncs with the other: whoever comes to the step first dies.
+        // Each side syncs with the other; the first to reach the step dies.
         scene.dies(&[0, 1, AWAY], step, |scene| {
             scene.members[AWAY].kill();
             let id = format!("{}-{round}", step.replace(':', "-"));
@@ -213,7 +213,7 @@ fn an_adder_and_a_joiner_may_die_at_any_step_of_the_join() {
                 member.arm(step);
             }
         }
-        // Whatever it says: one of the two is dead.
+        // The result does not matter, because one of the two is dead.
         members[0].ctl(&["member", "add", &members[1].rpc().to_string()]);
         let process = members[who].process();
         until(SOON, &format!("member {who} dies at {step}"), || {

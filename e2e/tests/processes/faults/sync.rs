@@ -1,4 +1,4 @@
-//! What members tell each other when nothing differs, and when little does.
+//! The traffic between members when nothing differs, and when little does.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ const TOPICS: usize = 1_000;
 /// Bytes of one full sync with one peer in which nothing differs, headers included.
 const EQUAL: f64 = 2048.0;
 
-/// By so many bytes it may cost more with all topics than with none.
+/// Extra bytes that a sync may cost with all topics, compared with none.
 const MORE: f64 = 256.0;
 
-/// Bytes that a short cut costs in which one member missed an event: each tells the other how far every topic is.
+/// Bytes caused by a short partition in which one member missed an event: both exchange the positions of every topic.
 const LITTLE: f64 = 90_000.0;
 
 /// Bytes of a sync between two members that are equal.
@@ -35,7 +35,7 @@ fn cost(lab: &Lab, members: &[Member]) -> f64 {
 
 /// One event that is published to every topic.
 fn raise(member: &Member, host: &str) {
-    member.write(&format!("cpu,host={host} value=99 1700000000000000000")).expect("taken");
+    member.write(&format!("cpu,host={host} value=99 1700000000000000000")).expect("accepted");
 }
 
 fn everywhere(members: &[Member], states: usize) {
@@ -52,7 +52,7 @@ fn everywhere(members: &[Member], states: usize) {
     }
 }
 
-/// What a member knows of the other one: when they synced, and whether the two have the same.
+/// Waits for a member's view of the other one: their last sync, and whether their digests are equal.
 fn knows(member: &Member, equal: bool) {
     until(SOON, &format!("{} says digest-equal: {equal}", member.host()), || {
         let (cluster, own) = (member.cluster()?, member.id());
@@ -100,7 +100,7 @@ fn a_full_sync_is_cheap_when_nothing_or_little_differs() {
         .replace(".topic('one')", ".topic('topic-number-7')");
     members[0].define("one", &one);
     lab.split(&[&[0], &[1]]);
-    members[0].write("one,host=b value=99 1700000001000000000").expect("taken");
+    members[0].write("one,host=b value=99 1700000001000000000").expect("accepted");
     until(SOON, "one more is received", || {
         let count = receiver.count();
         if count > before { Ok(()) } else { Err(count.to_string()) }
