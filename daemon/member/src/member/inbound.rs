@@ -11,6 +11,8 @@ impl Member {
         // These responses promise nothing about the disk. The sender of a frame keeps its events until they are done.
         let is_immediate = match &request {
             Request::Frame(frame) => !frame.is_handover,
+            // A slow disk must not delay the next push. A sync restores states and tasks after a crash.
+            Request::Push(rows) => rows.specs.is_empty(),
             request => matches!(request, Request::Write(_) | Request::Ask(_)),
         };
         let answer = match self.authorize(header, &request) {

@@ -190,10 +190,15 @@ impl Member {
 
     /// Takes the next step if this member is leaving and has handed everything over. Returns true if it did.
     pub(in crate::member) fn advance_leaving(&mut self) -> bool {
+        // The others refuse the pushes of a removed member.
+        let is_removed = matches!(self.membership.phase, Phase::Removed { .. });
         let is_done = self.membership.is_leaving()
             && self.events.is_idle()
             && self.gate.is_settled()
-            && self.peers.values().all(|peer| peer.outbox.is_empty());
+            && self
+                .peers
+                .values()
+                .all(|peer| peer.outbox.is_empty() && (is_removed || !peer.changes.has_states()));
         match &mut self.membership.phase {
             Phase::Draining { callers, handed_over, .. }
                 if is_done && (!*handed_over || !callers.is_empty()) =>

@@ -14,7 +14,7 @@ use crate::member::calls::Purpose;
 
 /// Minimum time between pushes to one peer, and the wait after a failure. Specs skip it, because a user is waiting.
 const GAP: Duration = Duration::from_millis(200);
-/// Maximum number of keys queued for one peer. Further changes are left to the next sync.
+/// Maximum number of keys queued for one peer. Further changes of event states are left to the next sync.
 const MAX_QUEUED: usize = 100_000;
 
 /// The changed rows that one peer does not have yet. One push is in flight at a time.
@@ -32,10 +32,16 @@ impl Changes {
     }
 
     pub(in crate::member) fn has_specs(&self) -> bool {
-        let specs = (SharedTable::Specs, 0)..=(SharedTable::Specs, RowKey::MAX);
-        [&self.queued, &self.in_flight]
-            .iter()
-            .any(|keys| keys.range(specs.clone()).next().is_some())
+        self.has(SharedTable::Specs)
+    }
+
+    pub(in crate::member) fn has_states(&self) -> bool {
+        self.has(SharedTable::States) || self.has(SharedTable::OkStates)
+    }
+
+    fn has(&self, table: SharedTable) -> bool {
+        let rows = (table, 0)..=(table, RowKey::MAX);
+        [&self.queued, &self.in_flight].iter().any(|keys| keys.range(rows.clone()).next().is_some())
     }
 }
 
@@ -48,7 +54,7 @@ impl Member {
 
     pub(in crate::member) fn push_row(&mut self, to: MemberId, table: SharedTable, key: RowKey) {
         let Some(changes) = self.peers.get_mut(&to).map(|peer| &mut peer.changes) else { return };
-        if changes.queued.len() >= MAX_QUEUED {
+        if table >= SharedTable::States && changes.queued.len() >= MAX_QUEUED {
             self.counters.messages_dropped += 1;
             return;
         }
