@@ -64,6 +64,7 @@ struct GroupState {
     functions: FunctionState,
     /// While the condition is true: since when, and for how many points.
     streak: Option<(Time, i64)>,
+    is_batch: bool,
 }
 
 impl Transform for StateNode {
@@ -73,7 +74,8 @@ impl Transform for StateNode {
         let Some(holds) = self.condition.test(point, &mut state.functions, EVALUATING, out) else {
             return Step::Drop;
         };
-        let time = out.plausible(point.time);
+        // A batch may hold a forecast, so its future times are real.
+        let time = if state.is_batch { point.time } else { out.plausible(point.time) };
         let (since, count) = state.streak.unwrap_or((time, 0));
         state.streak = holds.then_some((since, count + 1));
         let value = match self.unit {
@@ -82,6 +84,10 @@ impl Transform for StateNode {
             None => Value::Int(if holds { count + 1 } else { -1 }),
         };
         Step::Replace(point.with_fields(point.fields.with(self.name.clone(), value)))
+    }
+
+    fn begin_batch(state: &mut GroupState) {
+        state.is_batch = true;
     }
 
     fn end_batch(state: &mut GroupState, _: &mut Batch) {

@@ -28,6 +28,8 @@ pub(super) trait Transform: Send + Sized + 'static {
 
     fn apply(&mut self, state: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step;
 
+    fn begin_batch(_: &mut Self::State) {}
+
     /// Called before a batch is emitted. By default, the next batch starts with a fresh state.
     fn end_batch(state: &mut Self::State, _batch: &mut Batch) {
         *state = Self::State::default();
@@ -55,6 +57,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let state = self.groups.entry(&batch.group, T::State::default);
+        T::begin_batch(state);
         let mut points = Vec::with_capacity(batch.points.len());
         for point in views(batch) {
             match self.transform.apply(state, point, out) {
