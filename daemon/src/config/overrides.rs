@@ -226,7 +226,9 @@ impl Config {
         let influxdb = build_influxdb(&draft, &self.hostname);
         let (kubernetes, sections) = (build_kubernetes(&draft), build_sections(&draft));
         if let Some(error) = draft.errors.into_inner().first() {
-            return Err(format!("failed validation: {}", error.text));
+            // The errors of handler sections are the original's, and name no key.
+            let key = error.subject.starts_with('[').then(|| format!("{}: ", error.subject));
+            return Err(format!("failed validation: {}{}", key.unwrap_or_default(), error.text));
         }
         Ok(Self { influxdb, sections, kubernetes, settings: draft.settings, ..self.clone() })
     }

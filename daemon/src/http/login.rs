@@ -66,6 +66,8 @@ pub(super) async fn authorize(app: AppState, request: Request, next: Next) -> Re
     }
 }
 
+const SHUTTING_DOWN: &str = "this member is shutting down";
+
 async fn admit(app: &App, head: &Parts) -> Result<Caller, Denied> {
     let (path, credentials) = (head.uri.path(), Credentials::of(&head.headers, &head.uri));
     let resource = match Resource::at(path) {
@@ -122,6 +124,9 @@ async fn admit_without_logins(
     if !is_guarded || privilege == Privilege::Read || app.permission.open {
         return Ok(Caller::Anyone);
     }
+    if why == SHUTTING_DOWN {
+        return Err(Denied("busy", ApiError::unavailable(why)));
+    }
     let text = format!(
         "{why}: this needs the token in {} on this member, or a token signed by one of [cluster] admin-keys. \
          kapacitor and kapacitorctl find the file on the same host; elsewhere, set KAPACITOR_ADMIN_TOKEN",
@@ -154,6 +159,9 @@ async fn identify(
         Some(Credentials::Bearer(token)) => {
             let admin = check_admin(app, token.expose(), privilege).await;
             let Err(why) = admin else { return Ok(Caller::Admin) };
+            if why == SHUTTING_DOWN {
+                return Err(Denied("busy", ApiError::unavailable(why)));
+            }
             let name = Jwt::parse(token.expose()).and_then(|jwt| match &*jwt.algorithm {
                 ADMIN_ALGORITHM => Err(format!("invalid token: {why}")),
                 _ => jwt.user(&app.auth.shared_secret, clock::now()),
@@ -177,7 +185,7 @@ async fn check_admin(app: &App, token: &str, privilege: Privilege) -> Result<(),
     match app.member.look(member::Member::cluster).await {
         Ok(cluster) if audience.contains(&cluster.to_string()) => Ok(()),
         Ok(_) => Err("the token is for another cluster"),
-        Err(_) => Err("this member is shutting down"),
+        Err(_) => Err(SHUTTING_DOWN),
     }
 }
 

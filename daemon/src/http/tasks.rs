@@ -46,7 +46,8 @@ async fn list_tasks(app: AppState, params: Params) -> ApiResult {
 
 async fn list_templates(app: AppState, params: Params) -> ApiResult {
     let (all, options) = (params.page(app.tasks.templates(), |t| &t.id)?, view_options(&params)?);
-    let mut templates = params.select(all.iter().map(|t| app.tasks.template_json(t, options)))?;
+    let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
+    let mut templates = tokio::task::block_in_place(|| params.select(shown))?;
     // The original lists `vars` only on request.
     if params.fields().is_empty() {
         for template in &mut templates {
@@ -72,7 +73,7 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
         return Ok(no_content());
     }
     let template = app.tasks.create_template(request, &right).await?;
-    Ok(ok(&app.tasks.template_json(&template, ViewOptions::default())))
+    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
@@ -98,7 +99,7 @@ async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiRes
     let options = view_options(&params)?;
     let template =
         app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
-    Ok(ok(&app.tasks.template_json(&template, options)))
+    Ok(ok(&app.tasks.template_json(&template, &[], options)))
 }
 
 async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
@@ -110,7 +111,7 @@ async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) 
 async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
     let template = app.tasks.patch_template(&id, request, &right).await?;
-    Ok(ok(&app.tasks.template_json(&template, ViewOptions::default())))
+    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
 }
 
 async fn delete_task(app: AppState, id: Path<String>) -> ApiResult {

@@ -20,7 +20,7 @@ use crate::logging::QUIET_THREAD;
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 
 /// The schema version, stored under [`SCHEMA_KEY`] in [`META`].
-const SCHEMA: u64 = 1;
+const SCHEMA: u64 = 2;
 
 const META: &str = "meta";
 const SCHEMA_KEY: &[u8] = b"schema";
@@ -56,7 +56,10 @@ impl Database {
         let meta = database.rows(META).map_err(|e| e.to_string())?;
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
-            Some(..=SCHEMA) => Ok(database),
+            Some(SCHEMA) => Ok(database),
+            Some(..SCHEMA) => Err("it was written by a development build from before release 0.1.0; start with an empty \
+                                   data_dir, and copy the definitions from that build with `kapacitor import`"
+                .to_owned()),
             Some(version) => Err(format!(
                 "it was written by a newer release (schema {version}, this one knows {SCHEMA}); \
                  start that release, or restore the data directory from an earlier backup"

@@ -121,13 +121,19 @@ impl Tasks {
         }))
     }
 
-    pub(crate) fn template_json(&self, template: &TaskTemplate, options: ViewOptions) -> Json {
-        let checked = script::check_template(&template.script, &self.functions());
+    pub(crate) fn template_json(
+        &self,
+        template: &TaskTemplate,
+        fields: &[&str],
+        options: ViewOptions,
+    ) -> Json {
+        let check = || script::check_template(&template.script, &self.functions()).ok();
+        let checked = wants(fields, "dot").then(check).flatten();
         json!({
             "link": Link::to(format_args!("/templates/{}", template.id)),
             "id": template.id,
             "type": template.kind,
-            "script": options.script(&template.script),
+            "script": wants(fields, "script").then(|| options.script(&template.script)),
             "vars": template.vars,
             "dot": checked.map(|checked| checked.plan.dot(&template.id)).unwrap_or_default(),
             "error": "",
