@@ -193,6 +193,28 @@ fn handlers_of_a_script_are_deduplicated_over_the_members_that_run_the_task() {
 }
 
 #[test]
+fn a_removed_member_with_seeds_sends_nothing_until_it_is_added_again() {
+    let mut world =
+        World::with(2, |config| config.has_seeds = config.addresses.rpc.starts_with("m1:"));
+    let add = || Command::AddMember { rpc_address: "m1:9091".into() };
+    assert!(world.command(0, add()).is_ok());
+    for n in 0..2 {
+        world.input(n, inline_task(true));
+    }
+    world.run(10 * SECOND);
+    let id = super::world::member_id(1);
+    assert!(world.command(0, Command::RemoveMember { id }).is_ok());
+    world.run(SECOND);
+    world.raise(&[0, 1], TOPIC, "a", 1);
+    world.run(60 * SECOND);
+    assert_eq!(world.member(1).readiness(), Readiness::Joining);
+    assert!(world.command(0, add()).is_ok());
+    world.run(60 * SECOND);
+    assert_eq!(world.member(1).readiness(), Readiness::Ready);
+    assert!(matches!(world.sent[..], [(0, ..)]), "{:?}", world.sent);
+}
+
+#[test]
 fn a_member_with_seeds_sends_nothing_before_it_has_joined_or_begun_the_cluster() {
     let has_seeds = |config: &mut crate::Config| {
         config.has_seeds = config.addresses.rpc.starts_with("m1:");

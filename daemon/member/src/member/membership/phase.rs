@@ -245,6 +245,11 @@ impl Member {
             _ => Err(self.membership.leaving_error()),
         };
         self.membership.phase = Phase::Ready { synced: true };
+        if self.config.has_seeds {
+            // It may still get points, and would repeat the alerts of its former cluster.
+            self.membership.phase = Phase::Joining;
+            self.events.send_not_before(Duration::MAX);
+        }
         self.membership.identity.has_begun = false;
         self.switch_cluster(next.id, next.key, ClusterState::Uninitialized, Roster::new());
         self.finish_change(result);
