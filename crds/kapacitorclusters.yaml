@@ -16,21 +16,18 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - jsonPath: .status.replicas
-      name: Members
-      type: integer
-    - jsonPath: .status.readyReplicas
+    - jsonPath: .status.ready
       name: Ready
-      type: integer
-    - jsonPath: .spec.replicas
-      name: Desired
-      type: integer
+      type: string
     - jsonPath: .status.version
       name: Version
       type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
+    - jsonPath: .status.problems
+      name: Problems
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -73,7 +70,7 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <= duration('24h')
                   redundancy:
                     default: 0
-                    description: Members to which an event is offered that they have not raised themselves; 0 = every member.
+                    description: Number of members that receive an event which they have not raised themselves; 0 means all.
                     format: int32
                     maximum: 100.0
                     minimum: 0.0
@@ -82,8 +79,8 @@ spec:
               allowExec:
                 default: false
                 description: |-
-                  Let handlers of kind `exec` run programs in the pods. Every user with the right to define a handler can do
-                  this. The default image has no other programs.
+                  Allows handlers of kind `exec`, so that every user who can define a handler can run programs in the pods. The
+                  default image contains no other programs.
                 type: boolean
               cluster:
                 default:
@@ -103,7 +100,7 @@ spec:
                       rule: duration(self) == duration('0s') || (duration(self) >= duration('20ms') && duration(self) <= duration('1m'))
                   gossipMembers:
                     default: 0
-                    description: Members that each gossip message goes to; 0 means 3. More converges faster and costs bandwidth.
+                    description: Number of members that receive each gossip message; 0 means 3. More converge faster and use more bandwidth.
                     format: int32
                     maximum: 100.0
                     minimum: 0.0
@@ -119,9 +116,9 @@ spec:
                       rule: duration(self) == duration('0s') || (duration(self) >= duration('1s') && duration(self) <= duration('1h'))
                   keysSecretRef:
                     description: |-
-                      Keys that encrypt gossip and the calls between members: a key of a Secret that holds one key per
-                      line, each base64 of 32 bytes (`kapacitorctl keys generate`). The first encrypts, all decrypt; a
-                      changed Secret is followed without a restart. By default the operator makes one key.
+                      Key of a Secret with the keys that encrypt traffic between members: one per line, each 32 bytes in base64
+                      (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes need no restart. By default the
+                      operator generates one key.
                     nullable: true
                     properties:
                       key:
@@ -149,8 +146,8 @@ spec:
                 type: string
               env:
                 description: |-
-                  Variables of the members' environment, such as KAPACITOR_SECTION_OPTION with a value from a
-                  Secret. Those of what the operator sets itself are refused.
+                  Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables
+                  that the operator sets are rejected.
                 items:
                   description: EnvVar represents an environment variable present in a Container.
                   properties:
@@ -233,7 +230,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               envFrom:
-                description: ConfigMaps and Secrets whose keys all become variables; those of `env` and of the operator win.
+                description: ConfigMaps and Secrets whose keys all become variables. `env` and the operator's variables take precedence.
                 items:
                   description: EnvFromSource represents the source of a set of ConfigMaps or Secrets
                   properties:
@@ -273,9 +270,9 @@ spec:
                 properties:
                   addressTemplate:
                     description: |-
-                      Address that subscriptions name in place of the pod's own, `host` or `host:port`, e.g.
-                      `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, {port}
-                      9092. It must be another address for each member.
+                      Address to use in subscriptions instead of the pod's host name: `host` or `host:port`, such as
+                      `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It
+                      must differ between members.
                     maxLength: 253
                     nullable: true
                     pattern: ^([-a-zA-Z0-9._]|\{ordinal\}|\{name\})+(:(\{port\}|[0-9]*(\{ordinal\})?[0-9]*))?$
@@ -286,8 +283,8 @@ spec:
                 type: object
               extraConfig:
                 description: |-
-                  Further options of kapacitor.conf, TOML. What the operator sets itself (host name, data
-                  directory, addresses, admin keys, InfluxDBs) is refused. Put no secrets here.
+                  Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory,
+                  addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
                 maxLength: 65536
                 type: string
               http:
@@ -297,8 +294,8 @@ spec:
                 properties:
                   adminKeySecretRef:
                     description: |-
-                      Secret with the Ed25519 key that signs changes of membership, PEM in its key
-                      `private-key.pem`. By default the operator makes one.
+                      Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`. By default the
+                      operator generates one.
                     nullable: true
                     properties:
                       name:
@@ -312,12 +309,10 @@ spec:
                     type: object
                   authEnabled:
                     default: false
-                    description: |-
-                      Ask for a login: each user of `usersSecretRef` has the permissions given there, all others
-                      have none. InfluxDB sends points with a token that its subscription holds.
+                    description: Requires a login from `usersSecretRef`. InfluxDB logs in with a token in its subscription.
                     type: boolean
                   usersSecretRef:
-                    description: Secret with the users of all members. A changed Secret is followed without a restart.
+                    description: Secret with the users of all members. Changes need no restart.
                     nullable: true
                     properties:
                       key:
@@ -392,8 +387,8 @@ spec:
                 type: array
               influxdb:
                 description: |-
-                  The InfluxDBs that send points to each member and that tasks read and write. None: points come
-                  through the members' HTTP API alone.
+                  The InfluxDBs that send points to each member, and that tasks query and write to. Without any, points arrive
+                  only through the HTTP API.
                 items:
                   description: One InfluxDB. Each member subscribes for itself, so that each receives every point.
                   properties:
@@ -401,7 +396,6 @@ spec:
                       default:
                         policy: BestEffort
                         deadline: 5m
-                        sweepInterval: 10m
                       description: Cleanup of the subscriptions of removed members.
                       properties:
                         deadline:
@@ -416,35 +410,15 @@ spec:
                         policy:
                           default: BestEffort
                           description: |-
-                            What to do if the resource is deleted and the InfluxDB does not answer. BestEffort: delete the resource
-                            after `deadline`, with a Warning that has the statements to run. Required: wait until it answers (five
-                            minutes if the Secret with the login is missing). Skip: never drop subscriptions there.
+                            Applies if the resource is deleted and the InfluxDB does not respond. BestEffort: delete the resource after
+                            `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
+                            drop subscriptions in this InfluxDB.
                           enum:
                           - BestEffort
                           - Required
                           - Skip
                           type: string
-                        sweep:
-                          description: |-
-                            What to do with orphaned subscriptions of this cluster: Drop them, or only Report them. Drop is the
-                            default, but Report with policy Skip.
-                          enum:
-                          - Report
-                          - Drop
-                          type: string
-                        sweepInterval:
-                          default: 10m
-                          description: Time between two checks for orphaned subscriptions. From 10s to 24h.
-                          maxLength: 20
-                          pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
-                          type: string
-                          x-kubernetes-validations:
-                          - message: cleanup.sweepInterval must be from 10s to 24h
-                            rule: duration(self) >= duration('10s') && duration(self) <= duration('24h')
                       type: object
-                      x-kubernetes-validations:
-                      - message: 'with cleanup.policy Skip nothing may be dropped: leave cleanup.sweep out, or set it to Report'
-                        rule: '!(self.policy == ''Skip'' && has(self.sweep) && self.sweep == ''Drop'')'
                     credentialsSecretRef:
                       description: |-
                         Secret in the same namespace with the keys `influxdb-user` and `influxdb-password`, or
@@ -462,7 +436,7 @@ spec:
                       type: object
                     default:
                       default: false
-                      description: The one that scripts mean when they name none. A single one is it anyway.
+                      description: Makes this the InfluxDB of scripts that do not name one. Not needed if there is only one.
                       type: boolean
                     excludedSubscriptions:
                       additionalProperties:
@@ -511,9 +485,7 @@ spec:
                         rule: self.all(db, db.matches('^[^\\x00-\\x1f\\x7f]+$'))
                     subscriptionsSyncInterval:
                       default: 1m
-                      description: |-
-                        Time between comparisons of the subscriptions with the databases that there are; 0s means 1m.
-                        Shorter sees new databases sooner and costs queries.
+                      description: Time between checks for new databases and missing subscriptions; 0s means 1m.
                       maxLength: 20
                       pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                       type: string
@@ -526,7 +498,7 @@ spec:
                       description: CA and client certificate for https.
                       properties:
                         caSecretRef:
-                          description: 'Secret whose key `ca.crt` is the authority to trust. None: those of the image, which has none.'
+                          description: Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
                           nullable: true
                           properties:
                             name:
@@ -539,7 +511,7 @@ spec:
                           - name
                           type: object
                         clientSecretRef:
-                          description: Secret whose keys `tls.crt` and `tls.key` are the certificate to show.
+                          description: Secret with a client certificate, in `tls.crt` and `tls.key`.
                           nullable: true
                           properties:
                             name:
@@ -553,11 +525,11 @@ spec:
                           type: object
                         insecureSkipVerify:
                           default: false
-                          description: Do not verify its certificate. Anyone in between can read and change what is sent.
+                          description: Skips verification of the server's certificate. Anyone on the path can then read and change the traffic.
                           type: boolean
                       type: object
                     urls:
-                      description: Addresses, used in turn; each starts with http:// or https://. Put no user or password here.
+                      description: URLs, used in turn; each starts with http:// or https://. Do not include a user or password.
                       items:
                         maxLength: 500
                         pattern: ^https?://[!#-\[\]-~]+$
@@ -578,17 +550,14 @@ spec:
                 - message: 'exactly one influxdb must have default: true'
                   rule: self.size() <= 1 || self.exists_one(i, i.default)
               load:
-                description: |-
-                  ConfigMaps with tasks, templates and handlers: every member has them, also those that come
-                  later.
+                description: ConfigMaps with tasks, templates and handlers for all members.
                 items:
                   description: Files for the load directory of every member.
                   properties:
                     configMapRef:
                       description: |-
-                        ConfigMap whose keys are the file names, such as `cpu.tick` or `pager.yaml`. Changes reach all
-                        members without a restart, as soon as Kubernetes has brought them to the pods. Names that several
-                        ConfigMaps of one kind hold are taken from the last of them.
+                        ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all members without a
+                        restart. If several ConfigMaps of one kind have the same key, the last one wins.
                       properties:
                         name:
                           description: Its name.
@@ -600,7 +569,7 @@ spec:
                       - name
                       type: object
                     kind:
-                      description: 'What is in it: tasks, templates or handlers.'
+                      description: 'Its content: tasks, templates or handlers.'
                       enum:
                       - tasks
                       - templates
@@ -623,11 +592,11 @@ spec:
                     default:
                       enabled: false
                       interval: 30s
-                    description: A PodMonitor, for Prometheus' operator.
+                    description: A PodMonitor for Prometheus Operator.
                     properties:
                       enabled:
                         default: false
-                        description: Keep one. It is written to suit `tls.api`.
+                        description: Creates a PodMonitor that matches the TLS settings.
                         type: boolean
                       interval:
                         default: 30s
@@ -641,7 +610,7 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: Labels that make Prometheus choose it.
+                        description: Labels by which Prometheus selects it.
                         maxProperties: 50
                         type: object
                       loginSecretRef:
@@ -761,7 +730,7 @@ spec:
                 type: object
               paused:
                 default: false
-                description: Change nothing in the cluster. If the resource is deleted, the operator still cleans up.
+                description: Suspends all changes to the cluster. If the resource is deleted, the operator still cleans up.
                 type: boolean
               podDisruptionBudget:
                 default:
@@ -770,7 +739,7 @@ spec:
                 properties:
                   enabled:
                     default: true
-                    description: 'Keep one. A single member never has one: it would block the drain of its node.'
+                    description: Creates a budget, except for a single member, where it would block draining the node.
                     type: boolean
                 type: object
               podTemplate:
@@ -797,11 +766,10 @@ spec:
                     type: object
                   spec:
                     description: |-
-                      A PodSpec. Lists whose entries have names (containers, volumes, env) are merged entry by entry,
-                      other lists are replaced. The member's container is called `kapacitord`. What holds the
-                      operator's design together (command, host name, its volumes and variables) is refused, and so is what
-                      reaches out of the pods (privileges, paths and namespaces of the node, `nodeName`, other
-                      ServiceAccounts), unless the operator's chart allows it.
+                      A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name; other lists are
+                      replaced. The member's container is `kapacitord`. Fields that the operator depends on (command, host name, its
+                      volumes and variables) are rejected. So is access to the node (privileges, host paths and namespaces,
+                      `nodeName`, other ServiceAccounts), unless the operator's chart allows it.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
@@ -823,20 +791,22 @@ spec:
                 properties:
                   limits:
                     additionalProperties:
+                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[mkMGTPE]|[eE][0-9]+)?$
                       x-kubernetes-int-or-string: true
-                    description: What a member may use at most.
+                    description: Maximum resources of each member.
                     maxProperties: 16
                     type: object
                   requests:
                     additionalProperties:
+                      pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[mkMGTPE]|[eE][0-9]+)?$
                       x-kubernetes-int-or-string: true
-                    description: What a member is given at least.
+                    description: Resources reserved for each member.
                     maxProperties: 16
                     type: object
                 type: object
               stopped:
                 default: false
-                description: 'Stop all members and remove none, as `replicas: 0` does, but without losing the number.'
+                description: 'Stops all members without removing any, like `replicas: 0`, but keeps the number.'
                 type: boolean
               storage:
                 default:
@@ -847,9 +817,7 @@ spec:
                 properties:
                   size:
                     default: 8Gi
-                    description: |-
-                      Size of each member's volume. It may grow, where the storage class lets volumes grow
-                      (allowVolumeExpansion); it never shrinks.
+                    description: Size of each member's volume. It can grow if the storage class has allowVolumeExpansion, but never shrink.
                     maxLength: 20
                     pattern: ^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                     type: string
@@ -863,8 +831,8 @@ spec:
                   whenDeleted:
                     default: Retain
                     description: |-
-                      What to do with all volumes when the resource is deleted: Retain, so that a new resource with the same
-                      name gets the same members, or Delete.
+                      Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same
+                      name gets the same members.
                     enum:
                     - Delete
                     - Retain
@@ -872,9 +840,8 @@ spec:
                   whenScaled:
                     default: Delete
                     description: |-
-                      What to do with the volume of a member that is removed because `replicas` is lowered: Delete or Retain.
-                      The volume of a member that did not answer is always deleted, unless the claim has the annotation
-                      `kapacitor.dev/keep`. A stop (`replicas: 0`) removes no member.
+                      Policy for the volume of a member that is removed because `replicas` is lowered: Delete or Retain. Stopping
+                      (`replicas: 0`) removes no member.
                     enum:
                     - Delete
                     - Retain
@@ -912,23 +879,9 @@ spec:
                     - secretName
                     type: object
                   certManager:
-                    description: Have cert-manager make the certificate, and renew it, in place of Secrets of yours.
+                    description: Lets cert-manager issue and renew the certificate, instead of `api`.
                     nullable: true
                     properties:
-                      endpoints:
-                        default:
-                        - api
-                        description: 'Where it is shown: `api` is port 9092. `peer` is deprecated and has no effect.'
-                        items:
-                          description: Where members show a certificate.
-                          enum:
-                          - api
-                          - peer
-                          type: string
-                        maxItems: 2
-                        minItems: 1
-                        type: array
-                        x-kubernetes-list-type: set
                       issuerRef:
                         description: |-
                           The issuer. Its CA must be in the Secret that cert-manager writes, as with issuers of
@@ -943,7 +896,7 @@ spec:
                             type: string
                           kind:
                             default: Issuer
-                            description: '`Issuer`, of the same namespace, or `ClusterIssuer`; an issuer of another group has its own kind.'
+                            description: '`Issuer` (in the same namespace), `ClusterIssuer`, or the kind of an external issuer.'
                             maxLength: 63
                             minLength: 1
                             pattern: ^[A-Za-z0-9]+$
@@ -960,33 +913,10 @@ spec:
                     required:
                     - issuerRef
                     type: object
-                  peer:
-                    description: |-
-                      Deprecated, has no effect: members encrypt their calls and prove themselves by the keys of
-                      `cluster.keysSecretRef`.
-                    nullable: true
-                    properties:
-                      caSecretName:
-                        description: Secret whose key `ca.crt` is the authority that signed it. By default the same Secret.
-                        maxLength: 253
-                        minLength: 1
-                        nullable: true
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                        type: string
-                      secretName:
-                        description: 'Secret of type kubernetes.io/tls: `tls.crt` and `tls.key`.'
-                        maxLength: 253
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                        type: string
-                    required:
-                    - secretName
-                    type: object
                 type: object
                 x-kubernetes-validations:
-                - fieldPath: .certManager.endpoints
-                  message: 'tls.api names a Secret: leave api out of tls.certManager.endpoints'
-                  rule: '!has(self.api) || !has(self.certManager) || !self.certManager.endpoints.exists(e, e == ''api'')'
+                - message: tls.api and tls.certManager exclude each other
+                  rule: '!has(self.api) || !has(self.certManager)'
               updateStrategy:
                 default:
                   paused: false
@@ -1001,7 +931,7 @@ spec:
                     type: integer
                   paused:
                     default: false
-                    description: Update no further pod.
+                    description: Updates no more pods.
                     type: boolean
                 type: object
             type: object
@@ -1010,15 +940,17 @@ spec:
               message: alert.redundancy must not exceed replicas
               rule: self.replicas == 0 || self.stopped || self.alert.redundancy <= self.replicas
           status:
+            default:
+              observedGeneration: -1
             description: The state of the cluster, as the operator last saw it.
             nullable: true
             properties:
               clusterID:
-                description: The ID of the cluster; recorded before the first member is added, and never changed.
+                description: The ID of the cluster.
                 nullable: true
                 type: string
               conditions:
-                description: Ready, Available, Progressing, Degraded, Stalled, MembersInSync, SubscriptionsClean, Paused.
+                description: Ready, Reconciling, Stalled, Available, ProblemFree and SubscriptionsClean.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -1053,58 +985,20 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              droppedSubscriptions:
-                description: Number of subscriptions that the operator has dropped.
-                format: int64
-                type: integer
               image:
-                description: The image that the members run, when they agree.
-                nullable: true
-                type: string
-              lastSweepTime:
-                description: When the operator last dropped orphaned subscriptions.
-                format: date-time
+                description: The image that all pods last agreed on.
                 nullable: true
                 type: string
               members:
-                description: The members, also those that are still being removed. So a pod can have several.
+                description: The members, including removed ones whose subscriptions have not been dropped yet.
                 items:
                   description: A member.
                   properties:
-                    cause:
-                      description: Why a member is removed.
-                      enum:
-                      - ScaleDown
-                      - Replace
-                      - VolumeLost
-                      nullable: true
-                      type: string
-                    claimUID:
-                      description: UID of its volume claim.
-                      nullable: true
-                      type: string
-                    clusterID:
-                      description: The ID of the cluster that it is in, as it last answered.
-                      nullable: true
-                      type: string
-                    lastError:
-                      description: 'The last error: the member does not answer, or a step failed.'
-                      nullable: true
-                      type: string
                     memberID:
-                      description: Its Member ID; empty for a pod that never answered.
+                      description: Its member ID. Its subscriptions in InfluxDB are named kapacitor-ID.
                       type: string
                     name:
                       description: Name of its pod.
-                      type: string
-                    ordinal:
-                      description: Number of its pod.
-                      format: int32
-                      type: integer
-                    since:
-                      description: Since when it is in this state.
-                      format: date-time
-                      nullable: true
                       type: string
                     state:
                       description: Its state.
@@ -1112,60 +1006,46 @@ spec:
                       - Joining
                       - InSync
                       - Unreachable
-                      - InOtherCluster
-                      - PendingRemoval
-                      - Unsubscribing
-                      - Removing
-                      - Stopping
-                      - CleaningUp
-                      - Reclaiming
+                      - Leaving
+                      - Removed
+                      - Stopped
                       type: string
-                    subscriptionName:
-                      description: The name of its subscriptions, as `SHOW SUBSCRIPTIONS` lists them.
-                      nullable: true
-                      type: string
-                    unclean:
-                      description: It was removed without passing on its waiting alerts.
-                      type: boolean
                   required:
                   - memberID
                   - name
-                  - ordinal
                   - state
                   type: object
                 type: array
-                x-kubernetes-list-map-keys:
-                - name
-                - memberID
-                x-kubernetes-list-type: map
               observedGeneration:
-                description: The generation of the resource that this status is about.
+                description: The generation of the resource that this status describes.
                 format: int64
                 nullable: true
                 type: integer
+              problems:
+                description: Number of problems that keep alerts from being raised or delivered; see the condition ProblemFree.
+                format: int32
+                nullable: true
+                type: integer
+              ready:
+                default: ''
+                description: Ready and desired pods, such as 2/3.
+                type: string
               readyReplicas:
                 default: 0
-                description: Pods that are ready.
+                description: Number of ready pods.
                 format: int32
                 type: integer
-              removedMembers:
-                description: |-
-                  IDs of the members that were removed last, newest last. Subscriptions of theirs are dropped if they appear
-                  again.
-                items:
-                  type: string
-                type: array
               replicas:
                 default: 0
-                description: Pods of the StatefulSet.
+                description: Number of pods.
                 format: int32
                 type: integer
               selector:
-                description: Labels of the pods, for the scale subresource.
+                description: Label selector of the pods, for the scale subresource.
                 nullable: true
                 type: string
               version:
-                description: The release that the members run, when they agree.
+                description: The version that all members last agreed on.
                 nullable: true
                 type: string
             type: object

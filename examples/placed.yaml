@@ -1,4 +1,4 @@
-# Sizes, place and variables of the pods.
+# Resources, placement and environment of the pods.
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata:

@@ -1,4 +1,4 @@
-# What members say to each other is sealed, so is their HTTP API, and few may reach them. The Secrets:
+# Your own cluster keys, TLS for the HTTP API, and a strict NetworkPolicy. The Secrets:
 #   kapacitorctl keys generate >keys && kubectl create secret generic demo-gossip --from-file=keys
 #   demo-tls: tls.crt and tls.key for demo and *.demo-members.NAMESPACE.svc.cluster.local, and ca.crt, which this InfluxDB
 #   trusts, too ([subscriber] ca-certs); docs/kubernetes.md, "TLS at the HTTP API", shows how to make it

@@ -9,14 +9,14 @@ image:
   pullPolicy: IfNotPresent
 
 memberImage:
-  # Image of the members of clusters that name none, without tag.
+  # Image for clusters that do not specify one, without tag. A change restarts their members.
   repository: kapacitor/kapacitord
   # Tag; empty: the chart's appVersion.
   tag: ""
   # Digest, sha256:…; it wins over the tag.
   digest: ""
 
-# Operators: one works, the others stand by and take over within 20 s should it fall.
+# Number of operators. One works; if it fails, another takes over within 20 s.
 replicas: 2
 
 # Logins for the registry of the operator's image, such as [{name: login}].
@@ -25,22 +25,25 @@ imagePullSecrets: []
 # Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole.
 watchNamespaces: []
 
-# Let the podTemplate of a KapacitorCluster ask for what reaches out of the pods: privileged containers, paths and namespaces of the node, other ServiceAccounts.
+# Allow a podTemplate with access to the node: privileged containers, host paths and namespaces, other ServiceAccounts.
 allowUnsafePods: false
 
+# Let the built-in role view read KapacitorClusters, and edit and admin change them (unless allowUnsafePods is set). null: true unless watchNamespaces is set.
+aggregateRoles: null
+
 rights:
-  # Make Certificates of cert-manager, for clusters that set tls.certManager.
+  # Allow creating cert-manager Certificates, for clusters that set tls.certManager.
   certificates: false
-  # Make PodMonitors of Prometheus' operator, for clusters that set monitoring.podMonitor.
+  # Allow creating PodMonitors, for clusters that set monitoring.podMonitor.
   podMonitors: false
 
 crds:
-  # Install the definition of KapacitorCluster with the chart, and upgrade it with it.
+  # Install and upgrade the CRD with the chart.
   install: true
-  # Keep it, and so all clusters, when the chart is uninstalled.
+  # Keep the CRD, and with it all clusters, when the chart is uninstalled.
   keep: true
 
-# What is logged: error, warn, info, debug, trace.
+# Log level: error, warn, info, debug, trace.
 logLevel: info
 
 # Requests and limits of the operator.
@@ -52,45 +55,45 @@ resources:
     memory: 128Mi
 
 networkPolicy:
-  # Let nobody reach the operator but at its port for health.
+  # Allow traffic to the operator only on its health and metrics port.
   enabled: false
   # Clients that may reach that port; empty: all.
   peers: []
 
 podDisruptionBudget:
-  # Let a drain of nodes take one operator at a time; one alone has no budget.
+  # Evict one operator at a time. A single operator has no budget.
   enabled: true
 
 serviceMonitor:
-  # Have Prometheus' operator scrape the operator; needs its ServiceMonitor.
+  # Create a ServiceMonitor; needs Prometheus Operator.
   enabled: false
-  # Labels that make Prometheus choose it.
+  # Labels by which Prometheus selects it.
   labels: {}
   # Time between scrapes.
   interval: 30s
 
 prometheusRule:
-  # Alerts about the operator and the clusters that it runs; needs the PrometheusRule of Prometheus' operator.
+  # Alerts about the operator and the clusters that it runs; needs Prometheus Operator.
   enabled: false
   # Names of alerts to leave out.
   disabled: []
-  # Where people read docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its part.
+  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its section.
   runbookUrl: ""
-  # Labels that make Prometheus choose it.
+  # Labels by which Prometheus selects it.
   labels: {}
 
 dashboard:
   # A ConfigMap with the dashboard of the operator, for Grafana's sidecar.
   enabled: false
-  # Labels that make the sidecar choose it.
+  # Labels by which the sidecar selects it.
   labels:
     grafana_dashboard: "1"
 
 # Annotations of the pod.
 podAnnotations: {}
-# Labels of nodes that it may run on.
+# Node selector of the pod.
 nodeSelector: {}
-# Taints of nodes that it tolerates.
+# Tolerations of the pod.
 tolerations: []
-# Where else it should run.
+# Affinity of the pod.
 affinity: {}

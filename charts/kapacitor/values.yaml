@@ -2,7 +2,7 @@
 # characters of a-z, 0-9 and -, starting with a letter.
 nameOverride: ""
 
-# Members; 0 = stopped, with nothing lost.
+# Number of members; 0 stops the cluster and keeps its data.
 replicas: 3
 
 # Stop all members without losing the number.
@@ -21,7 +21,7 @@ image:
 # Logins for the registry, such as [{name: login}].
 imagePullSecrets: []
 
-# The InfluxDB that points come from and that tasks use. Without urls none is made of it.
+# The InfluxDB that points come from and that tasks use. Ignored without urls.
 influxdb:
   # Addresses, used in turn, such as http://influxdb:8086.
   urls: []
@@ -32,7 +32,7 @@ influxdb:
   # Further fields of spec.influxdb[], such as subscriptions or tls.
   extra: {}
 
-# More InfluxDBs, as spec.influxdb[] takes them. The one above stays the default.
+# More InfluxDBs, in the form of spec.influxdb[]. The one above stays the default.
 moreInfluxdbs: []
 
 # Files for the load directory of every member, by name.
@@ -43,7 +43,7 @@ load:
   templates: {}
   # Handlers of topics: NAME.yaml.
   handlers: {}
-  # ConfigMaps that are there already, such as [{name: cpu-tasks, kind: tasks}].
+  # ConfigMaps that already exist, such as [{name: cpu-tasks, kind: tasks}].
   existing: []
 
 # De-duplication: redundancy, delayPerMember, fullSyncInterval.
@@ -56,14 +56,14 @@ cluster: {}
 # Or certManager, as {issuerRef: {name}}, which makes one.
 tls: {}
 
-# The HTTP API: authEnabled and usersSecretRef, so that it asks for a login; adminKeySecretRef.
+# The HTTP API: authEnabled and usersSecretRef, to require a login; adminKeySecretRef.
 http: {}
 
 # Secret with the keys username and password (such as one of type kubernetes.io/basic-auth): the login of Prometheus
 # and of `helm test` where http.authEnabled is set. Its user needs the permission api.
 loginSecret: ""
 
-# Further options of kapacitor.conf, TOML. No secrets: it lands in a ConfigMap.
+# Further options of kapacitor.conf, TOML. No secrets: it is stored in a ConfigMap.
 extraConfig: ""
 
 # Variables of the members, such as [{name: KAPACITOR_LOGGING_LEVEL, value: DEBUG}].
@@ -81,11 +81,11 @@ persistence:
   # Storage class; empty: the cluster's default.
   storageClass: ""
 
-# Labels and annotations to add to the pods, and a PodSpec to lay over theirs.
+# Labels and annotations to add to the pods, and a PodSpec to merge into theirs.
 podTemplate: {}
 
 podDisruptionBudget:
-  # Let a drain of nodes take one member at a time.
+  # Evict one member at a time.
   enabled: true
 
 networkPolicy:
@@ -94,33 +94,33 @@ networkPolicy:
   # Further clients that may reach the HTTP API; empty: all.
   peers: []
 
-# Any other field of the KapacitorCluster's spec; wins over what is above.
+# Any other field of the KapacitorCluster's spec; overrides the values above.
 spec: {}
 
 podMonitor:
-  # Have Prometheus' operator scrape the members; needs its PodMonitor, and rights.podMonitors in the chart of
+  # Have Prometheus Operator scrape the members; needs its PodMonitor, and rights.podMonitors in the chart of
   # the operator.
   enabled: false
-  # Labels that make Prometheus choose it.
+  # Labels by which Prometheus selects it.
   labels: {}
   # Time between scrapes.
   interval: 30s
 
 prometheusRule:
-  # Alerts about the members, for Prometheus' operator; needs its PrometheusRule. One release with them
+  # Alerts about the members, for Prometheus Operator; needs its PrometheusRule. One release with them
   # is enough for all clusters that a Prometheus watches.
   enabled: false
   # Names of alerts to leave out, such as [KapacitorDiskFailing].
   disabled: []
-  # Where people read docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its part.
+  # URL of docs/alerts.md, such as https://git.example.com/kapacitor/docs/alerts.md: each alert gets a runbook_url to its section.
   runbookUrl: ""
-  # Labels that make Prometheus choose it.
+  # Labels by which Prometheus selects it.
   labels: {}
 
 dashboard:
   # A ConfigMap with the dashboard of a cluster, for Grafana's sidecar.
   enabled: false
-  # Labels that make the sidecar choose it.
+  # Labels by which the sidecar selects it.
   labels:
     grafana_dashboard: "1"
 

@@ -157,7 +157,7 @@ def scale(table):
 
 
 def rest(table, minutes):
-    """What the operator writes while nothing changes."""
+    """The operator's writes while nothing changes."""
     before, began = writes(), time.time()
     if not any(resource == 'statefulsets' for _, resource in before):
         sys.exit('the API server has not noted how the operator made a StatefulSet: %s' % before)

@@ -14,9 +14,6 @@ BIN = os.environ.get('KUBE_BIN') or os.path.join(KUBE, 'bin')
 RUN = '/run/e2e-kube'
 SYSTEM, SPACE = 'kapacitor-system', 'kapacitor-demo'
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
-# The steps of a member that leaves, as its events report them.
-LEAVING = ['MemberRemovalPending', 'MemberUnsubscribing', 'MemberRemovalStarted', 'MemberRemovalRequested', 'MemberRemoved', 'ScalingDown', 'PodDeleted',
-           'NoOrphanedSubscriptions', 'VolumeClaimDeleted', 'MemberRemovalFinished']
 START = time.time()
 with open(os.path.join(ROOT, 'docs', 'kubernetes.md')) as f:
     PAGE = f.read()
@@ -114,7 +111,7 @@ def members(text):
 
 def identities():
     status = get('kc', 'demo').get('status', {})
-    return status.get('clusterID'), {m['ordinal']: m['memberID'] for m in status.get('members', [])}
+    return status.get('clusterID'), {int(m['name'].rpartition('-')[2]): m['memberID'] for m in status.get('members', [])}
 
 
 def influx(statement):
@@ -170,9 +167,9 @@ def make():
     took = in_sync(3)
     say('Three members became one cluster within %.0f s.' % took)
     rows = user('kubectl', 'get', 'kc').splitlines()
-    check('the columns', rows[0].split() == 'NAME MEMBERS READY DESIRED VERSION STATUS AGE'.split(), rows[0])
+    check('the columns', rows[0].split() == 'NAME READY VERSION STATUS PROBLEMS AGE'.split(), rows[0])
     row = rows[1].split()
-    check('the row', row[:4] == ['demo', '3', '3', '3'] and row[5] == 'InSync', row)
+    check('the row', row[:2] == ['demo', '3/3'] and row[3] == 'InSync', row)
     listed = user('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')
     check('three members by their stable names', members(listed) == [host(o) for o in range(3)], listed)
     subscribed(3)
@@ -191,31 +188,22 @@ def shrink():
     _, ids = identities()
     say('The cluster is scaled down.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=2')
-    most = [5]
 
-    def one_at_a_time():
+    def have_left():
         n = len(members(run('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')))
-        check('members leave one after the other', n >= most[0] - 1, '%d, then %d' % (most[0], n))
-        most[0] = n
         it = get('kc', 'demo')
         left = len(it['status'].get('members', []))
         return (n, left, condition(it, 'Ready')) == (2, 2, ('True', 'InSync')), (n, left, condition(it, 'Ready'))
-    _, took = until('three have left', one_at_a_time, 240)
+    _, took = until('three have left', have_left, 240)
     in_sync(2)
     check('no subscription is left behind', subscriptions() == ['http://%s:9092' % host(o) for o in range(2)], subscriptions())
-    reported = events()
-    for gone in [4, 3, 2]:
-        name = 'member %d (%s)' % (gone, ids[gone])
-        steps = [reason for _, reason, note in reported if name in note and reason in LEAVING]
-        check('the events show how member %d left' % gone, steps == LEAVING, steps)
-    pending = [note.split()[1] for _, reason, note in reported if reason == 'MemberRemovalPending']
-    check('the highest goes first', pending == ['4', '3', '2'], pending)
-    claims = sorted(c['metadata']['name'] for c in items('pvc'))
-    check('their volumes are deleted, the others are not', claims == ['data-demo-0', 'data-demo-1'], claims)
-    say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events of the last one:' % took)
-    for _, reason, note in reported:
-        if 'member 2 (%s)' % ids[2] in note and reason in LEAVING:
-            print('        %-20s %s' % (reason, note), flush=True)
+    removed = [note for _, reason, note in events() if reason == 'MemberRemoved']
+    check('the highest goes first', removed == ['member %s in pod demo-%d' % (ids[o], o) for o in [4, 3, 2]], removed)
+    claims = lambda: sorted(c['metadata']['name'] for c in items('pvc'))
+    until('their volumes are deleted, the others are not', lambda: (claims() == ['data-demo-0', 'data-demo-1'], claims()), 30)
+    say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events:' % took)
+    for note in removed:
+        print('        MemberRemoved  ' + note, flush=True)
 
 
 def stop():
@@ -240,7 +228,7 @@ def describe():
     reported = text[text.index('Events:'):].splitlines()
     for line in reported[:3] + ['  …'] + reported[-3:]:
         print('        ' + line[:150], flush=True)
-    for word in ['MembersInSync', 'SubscriptionsClean', 'MemberRemoved', 'ScalingDown', 'MemberRemovalFinished']:
+    for word in ['ProblemFree', 'SubscriptionsClean', 'MemberAdded', 'MemberRemoved']:
         check('the description mentions %s' % word, word in text)
 
 

@@ -1,4 +1,4 @@
-# What a user writes: three members. e2e/kube/smoke.sh applies it as it stands.
+# The cluster of e2e/kube/smoke.sh.
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata:

@@ -69,13 +69,22 @@ bad() { # text SPEC...: a resource with this spec is refused and the refusal say
 ids() { k get kc demo -o jsonpath='{.status.clusterID} {.status.members[*].memberID}'; }
 same_ids() { echo "$1 / $(ids)"; [ "$1" = "$(ids)" ]; }
 no_claim() { [ -z "$(k get pvc "data-demo-$1" -o name --ignore-not-found)" ]; }
-# story POD REASON...: the events about this pod tell these, in this order.
-story() {
-    local pod=$1 next; shift
-    k get events -o jsonpath='{range .items[*]}{.eventTime} {.reason} {.related.name}{"\n"}{end}' | sort >"$work/events"
-    cat "$work/events"
-    for next in $(awk -v pod="$pod" '$3 == pod { print $2 }' "$work/events"); do [ "$next" = "${1-}" ] && shift; done
-    [ $# = 0 ]
+removed() { k get events --field-selector reason=MemberRemoved -o jsonpath='{.items[*].message}' | grep "$1"; }
+# problems STATUS PATTERN: the condition ProblemFree has this status and message.
+problems() { k get kc demo -o 'jsonpath={range .status.conditions[?(@.type=="ProblemFree")]}{.status} {.message}{end}' | grep "^$1 ${2-}"; }
+# A task that fails on every point.
+broken() {
+    k exec -i demo-0 -- kapacitor define broken -type stream -dbrp smoke.autogen -tick /dev/stdin \
+        <<<"stream|from().measurement('b')|alert().crit(lambda: \"v\" + 'text' > 9)" && k exec demo-0 -- kapacitor enable broken
+}
+feed() { printf 'b v=%s\n' 1 2 3 4 5 6 7 8 9 10 | curl -sSf -m 5 --data-binary @- "http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/kapacitor/v1/write?db=smoke&rp=autogen"; }
+fails() { feed && problems False '1 problem: task broken (task-fails)'; }
+version() { k get kc demo -o jsonpath='{.metadata.resourceVersion}'; }
+# A change of the resource makes the operator reconcile at once; the status must stay as it is.
+at_rest() {
+    local before
+    feed && sleep 2 && before=$(k annotate --overwrite kc demo "poke=$RANDOM" -o jsonpath='{.metadata.resourceVersion}') &&
+        sleep 2 && [ "$(version)" = "$before" ]
 }
 no_pods() { [ -z "$(k get pods -o name)" ]; }
 # hot TIME MEMBER...: points that raise two alerts, written to these members.
@@ -145,8 +154,8 @@ bad "fullSyncInterval must be from 1s" '{alert: {fullSyncInterval: 500ms}}'
 bad "must differ between members" '{external: {addressTemplate: kap.example.com}}'
 bad "hold control characters" '{influxdb: [{name: a, urls: ["http://a"], subscriptions: {"a\tb": []}}]}'
 bad "spec.influxdb\[0\].subscriptions.a\[0\]" '{influxdb: [{name: a, urls: ["http://a"], subscriptions: {a: ["b\n"]}}]}'
-bad "nothing may be dropped" '{influxdb: [{name: a, urls: ["http://a"], cleanup: {policy: Skip, sweep: Drop}}]}'
-bad "leave api out" '{tls: {api: {secretName: a}, certManager: {issuerRef: {name: ca}, endpoints: [api]}}}'
+bad "tls.api and tls.certManager exclude each other" '{tls: {api: {secretName: a}, certManager: {issuerRef: {name: ca}}}}'
+bad "spec.resources.limits.memory" '{resources: {limits: {memory: 1Gib}}}'
 bad "spec.storage.size" '{storage: {size: big}}'
 bad "unknown field \"spec.replica\"" '{replica: 3}'
 check "examples are accepted as they stand" 5 k apply --dry-run=server --validate=strict -f "$root/examples"
@@ -168,6 +177,16 @@ check "a topic handler, defined on demo-1" 5 handler 1
 for m in 0 2; do check "is on demo-$m" 5 has_handler $m; done
 check "the same points to every member" 5 hot 1000000000 0 1 2
 check "two alerts are received" 10 received 2
+
+# --- a problem ------------------------------------------------------------------------------
+check "no problems" 40 problems True
+check "a task that fails on every point" 5 broken
+check "shows as a problem" 90 fails
+k get kc
+check "the cluster stays ready" 1 ready 3
+check "the status is not written again" 1 at_rest
+check "the task is deleted" 5 k exec demo-0 -- kapacitor delete tasks broken
+check "the problem is gone" 60 problems True
 
 # --- pods and volumes are lost ----------------------------------------------------------------
 one=$(own_id 1) zero=$(own_id 0)
@@ -195,7 +214,7 @@ check "kubectl scale: three members" 3 k scale kc/demo --replicas=3
 check "three members, ready and in sync" 60 ready 3
 check "every member lists the three, the fourth is gone" 5 all_see 3
 check "its claim is gone, too" 20 no_claim 3
-check "events tell how it went" 5 story demo-3 MemberRemovalPending MemberRemovalStarted MemberRemovalRequested MemberRemoved ScalingDown PodDeleted NoOrphanedSubscriptions VolumeClaimDeleted MemberRemovalFinished
+check "an event records the removal" 5 removed demo-3
 check "nothing else was lost" 5 same_ids "$known"
 check "stopped" 3 k scale kc/demo --replicas=0
 check "no pod is left" 90 no_pods

@@ -1,284 +1,174 @@
-//! The controller: observe → decide → build → apply → status, once per change or tick of a resource.
+//! The controller of KapacitorClusters.
 //!
-//! At most one effect with consequences per reconcile; the next one is asked for at once. Between
-//! effects nothing that matters is remembered: a restart at any point loses nothing.
+//! ```text
+//! reconcile: read → validate → apply objects → add and remove members → drop subscriptions → status
+//! ```
+//!
+//! Each reconcile starts from live objects and from the member lists, and each step can be repeated, so the operator
+//! can crash at any point. Members form the cluster by themselves (`[cluster] seeds`), and Kubernetes rolls the pods.
 
-mod apply;
 pub mod build;
-pub mod decide;
 pub mod desired;
-mod influx;
-mod memory;
-mod observe;
+mod membership;
+mod objects;
 mod owner;
-mod secret;
+mod pod;
+mod progress;
+mod snapshot;
 mod status;
-mod watch;
+mod subscriptions;
 #[cfg(test)]
-mod world;
+mod tests;
+mod volumes;
 
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::Instant;
 
+use futures::StreamExt as _;
+use futures::future::join_all;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
+use kube::api::{Patch, PatchParams};
+use kube::runtime::controller::{self, Action};
+use kube::runtime::reflector::ObjectRef;
+use kube::runtime::{Controller, watcher};
+use serde_json::json;
 
-use crate::crd::{KapacitorCluster, PodTemplate};
-use crate::environment::Environment;
-use crate::metrics::Metrics;
-use crate::server::{Event, Server as _};
-use apply::Executor;
-use decide::{Decision, Effect, EventType, Reason, decide};
+use crate::context::Context;
+use crate::crd::KapacitorCluster;
+use crate::name::{self, Names};
+use crate::reason::{Outcome, Reason, failed_to};
 use desired::Desired;
-use memory::Memory;
-pub(crate) use watch::may_list;
-pub use watch::{run, scopes, terminated, watch_definition};
+use snapshot::Snapshot;
+use subscriptions::LoginCache;
 
-/// After an effect: look again at once, but let others have a turn.
-const AFTER_EFFECT: Duration = Duration::from_millis(50);
-/// While members start, join or leave.
-const WHILE_WAITING: Duration = Duration::from_secs(1);
-/// While nothing is to be done: members may change without an event from Kubernetes.
-const AT_REST: Duration = Duration::from_secs(30);
-/// After a failure.
-const AFTER_ERROR: Duration = Duration::from_secs(5);
-
-/// Runs clusters in an environment.
-pub struct Operator<O> {
-    env: O,
-    memory: Memory,
-}
-
-/// What ends a reconcile.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// Kubernetes refused or did not answer.
-    #[error("failed to {what}: {source}")]
-    Kube {
-        /// What was tried.
-        what: &'static str,
-        /// Why it failed.
-        source: Box<kube::Error>,
-    },
-    /// A member refused or did not answer.
-    #[error("failed to {what}: {source}")]
-    Member {
-        /// What was tried.
-        what: String,
-        /// Why it failed.
-        source: Box<client::Error>,
-    },
-    /// An InfluxDB refused or did not answer.
-    #[error("failed to drop subscriptions from InfluxDB {influxdb:?}: {source}")]
-    Drop {
-        /// Which.
-        influxdb: String,
-        /// Why it failed.
-        source: ::influx::Error,
-    },
-    /// No login for an InfluxDB.
-    #[error("failed to log in: {0}")]
-    Login(String),
-    /// The status contains an invalid Member ID.
-    #[error("failed to remove {0}: that is no Member ID")]
-    NoMemberId(String),
-    /// What was decided may not hold any more.
-    #[error("the resource has changed meanwhile")]
-    Changed,
-    /// Another process leads.
-    #[error("another operator leads")]
-    LeadsNoMore,
-    /// No randomness.
-    #[error("failed to make a key: {0}")]
-    Entropy(#[from] getrandom::Error),
-}
-
-impl Error {
-    fn of(what: &'static str) -> impl FnOnce(kube::Error) -> Self {
-        move |source| Self::Kube { what, source: Box::new(source) }
-    }
-
-    fn asking(what: String) -> impl FnOnce(client::Error) -> Self {
-        move |source| Self::Member { what, source: Box::new(source) }
-    }
-
-    /// What failed, as a label.
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::Kube { .. } | Self::Changed => "kube",
-            Self::Member { .. } => "member",
-            Self::Drop { .. } | Self::Login(_) => "influxdb",
-            Self::LeadsNoMore => "leadership",
-            Self::NoMemberId(_) | Self::Entropy(_) => "other",
-        }
-    }
-
-    /// What was to be changed is not what was seen any more.
-    fn is_outdated(&self) -> bool {
-        match self {
-            Self::Changed => true,
-            Self::Kube { source, .. } => {
-                matches!(&**source, kube::Error::Api(status) if status.is_conflict())
+/// Runs the controller in all watched namespaces.
+pub async fn run(context: &Arc<Context>) {
+    let state = Arc::new(State { context: context.clone(), logins: LoginCache::default() });
+    let managed = watcher::Config::default().labels(name::MANAGED);
+    let cluster_of = |pod: Pod| {
+        Some(ObjectRef::new(pod.labels().get(name::INSTANCE)?).within(&pod.namespace()?))
+    };
+    let controller = |scope| {
+        Controller::new(context.scoped_api(scope), watcher::Config::default())
+            .owns(context.scoped_api::<StatefulSet>(scope), managed.clone())
+            .watches(context.scoped_api(scope), managed.clone(), cluster_of)
+    };
+    let controllers: Vec<Controller<KapacitorCluster>> = context.scopes().map(controller).collect();
+    context.cluster_stores.get_or_init(|| controllers.iter().map(Controller::store).collect());
+    let retry = |_, error: &Outcome, _| Action::requeue(error.reason.retry_after());
+    let runs = controllers.into_iter().map(|controller| {
+        controller.run(reconcile, retry, state.clone()).for_each(async |result| {
+            // A retry for a resource that was deleted meanwhile is not a failure.
+            if let Err(error) = result
+                && !matches!(error, controller::Error::ObjectNotFound(_))
+            {
+                tracing::warn!(error = connect::causes(&error), "reconcile failed");
             }
-            _ => false,
-        }
-    }
+        })
+    });
+    join_all(runs).await;
+}
 
-    /// When to try again: soon after a conflict.
-    fn pause(&self) -> Duration {
-        let is_conflict = match self {
-            Self::Member { source, .. } => source.status() == Some(409),
-            _ => self.is_outdated(),
-        };
-        if is_conflict { WHILE_WAITING } else { AFTER_ERROR }
+/// State of the controller between reconciles.
+struct State {
+    context: Arc<Context>,
+    logins: LoginCache,
+}
+
+async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<Action, Outcome> {
+    let (start, names) = (Instant::now(), Names::of(&cached));
+    let result = async {
+        // The cache can lag behind, and removing a member cannot be undone.
+        let live = state.context.api(&names.namespace).get_opt(&names.cluster).await;
+        let Some(cluster) = live.map_err(failed_to("read the resource"))? else { return Ok(None) };
+        let (context, logins, names) = (&*state.context, &state.logins, Names::of(&cluster));
+        Box::pin(Reconciler { context, logins, cluster, names }.run()).await
+    };
+    let result = result.await.unwrap_or_else(Some);
+    let failed = result.as_ref().is_some_and(|it| it.reason == Reason::ReconcileFailed);
+    state.context.metrics.reconciled("kapacitorcluster", failed, start.elapsed());
+    match result {
+        None => Ok(Action::await_change()),
+        Some(outcome) if failed => Err(outcome),
+        Some(outcome) => Ok(Action::requeue(outcome.reason.retry_after())),
     }
 }
 
-impl<O: Environment> Operator<O> {
-    /// An operator in this environment.
-    pub fn new(env: O) -> Self {
-        Self { env, memory: Memory::default() }
-    }
+/// One reconcile of one cluster. The submodules add its steps.
+struct Reconciler<'a> {
+    context: &'a Context,
+    logins: &'a LoginCache,
+    cluster: KapacitorCluster,
+    names: Names,
+}
 
-    /// Looks at a cluster, does the next thing, and says when to look again; `None`: when it changes.
-    pub async fn reconcile(&self, namespace: &str, name: &str) -> Result<Option<Duration>, Error> {
-        let server = self.env.server();
-        // The watch may lag behind, so the resource is read again.
-        let live: Option<KapacitorCluster> =
-            server.get(namespace, name).await.map_err(Error::of("read the resource"))?;
-        let Some(mut resource) = live else {
-            self.env.metrics().forget(&(namespace.to_owned(), name.to_owned()));
-            self.memory.forget(namespace, name);
+impl Reconciler<'_> {
+    /// Returns `None` if the operator has finished with the resource.
+    async fn run(mut self) -> Result<Option<Outcome>, Outcome> {
+        let is_deleted = self.cluster.metadata.deletion_timestamp.is_some();
+        let has_finalizer = self.cluster.finalizers().iter().any(|it| it == name::FINALIZER);
+        if is_deleted && !has_finalizer {
             return Ok(None);
-        };
-        self.env.metrics().cluster(&(namespace.to_owned(), name.to_owned()), &resource);
-        if resource.metadata.deletion_timestamp.is_some() {
-            // Mistakes in the spec must not prevent its deletion.
-            let spec = &mut resource.spec;
-            spec.extra_config.clear();
-            spec.env.clear();
-            spec.pod_template = PodTemplate::default();
         }
-        let key = observe::admin_key(server, &resource).await?;
-        let desired = Desired::of(&resource, self.env.image(), key.public());
-        let is_free = self.env.allows_unsafe_pods();
-        let desired = match desired.and_then(|it| if is_free { Ok(it) } else { it.within_pods() }) {
-            Ok(desired) => desired,
-            Err(why) => {
-                let decision = Decision::stuck(Reason::InvalidSpec, why.to_string());
-                self.tell(&resource, &decision, None).await;
-                let now = self.env.now();
-                let status = status::next(&resource, None, &decision, None, now);
-                status::write(server, &resource, status).await?;
-                return Ok(None);
+        let is_paused = self.cluster.spec.paused && !is_deleted;
+        if !is_deleted && has_finalizer != self.needs_cleanup() {
+            self.set_finalizer(!has_finalizer).await?;
+        }
+
+        let snapshot = Snapshot::read(self.context, &self.cluster).await?;
+        let outcome = if is_deleted {
+            self.stop_pods(&snapshot).await
+        } else if is_paused {
+            Ok(Reason::Paused.because("spec.paused is set, so the operator changes nothing"))
+        } else {
+            Box::pin(self.converge(&snapshot)).await
+        };
+        let mut outcome = outcome.unwrap_or_else(|outcome| outcome);
+
+        let mut members = snapshot.member_statuses(self.cluster.recorded_members());
+        let failures = if is_paused {
+            Vec::new()
+        } else {
+            self.drop_subscriptions(&snapshot, &mut members).await
+        };
+        if is_deleted && snapshot.pods.is_empty() && outcome.reason == Reason::Deleting {
+            match self.finish_deletion(&members, &failures).await {
+                Ok(()) => return Ok(None),
+                Err(waiting) => outcome = waiting,
             }
-        };
-        let (seen, apis) = Box::pin(observe::observe(self, &resource, &desired, &key)).await?;
-        let mut decision = decide(&seen);
-        if resource.spec.tls.peer.is_some() {
-            decision.message.push_str("; spec.tls.peer is deprecated and has no effect");
         }
-        let outcome = match &decision.effect {
-            None => Ok(()),
-            Some(effect) => {
-                let reason = decision.reason.as_str();
-                let why = &decision.message;
-                tracing::info!(cluster = name, namespace, reason, why, "{effect}");
-                let (resource, desired) = (&resource, &desired);
-                self.env.reached("before", effect.name()).await;
-                let executor = Executor {
-                    operator: self,
-                    resource,
-                    desired,
-                    seen: &seen,
-                    apis: &apis,
-                    key: &key,
-                };
-                let outcome = executor.apply(effect).await;
-                self.env.reached("after", effect.name()).await;
-                outcome
-            }
-        };
-        // The next reconcile decides again: there is nothing to report.
-        if outcome.as_ref().is_err_and(|why| matches!(why, Error::LeadsNoMore) || why.is_outdated())
-        {
-            return outcome.map(|()| None);
-        }
-        let trouble = outcome.as_ref().err().map(ToString::to_string);
-        // A record gets its event after it is written, every other effect before the status is written: so
-        // nothing that happened lacks its event.
-        let is_record = decision.effect.as_ref().is_some_and(Effect::is_record);
-        if !is_record {
-            self.tell(&resource, &decision, trouble.as_deref()).await;
-        }
-        if outcome.is_ok() && decision.effect.as_ref().is_some_and(Effect::changes_resource) {
-            // The resource has changed, so the next reconcile writes the status.
-            return Ok(Some(AFTER_EFFECT));
-        }
-        let status =
-            status::next(&resource, Some(&seen), &decision, trouble.as_deref(), self.env.now());
-        status::write(server, &resource, status).await?;
-        outcome?;
-        if is_record {
-            self.tell(&resource, &decision, None).await;
-        }
-        if let Some(effect) = &decision.effect {
-            self.env.reached("recorded", effect.name()).await;
-        }
-        let pause = match (&decision.effect, decision.reason) {
-            (Some(_), _) => AFTER_EFFECT,
-            (None, reason) if reason.is_waiting() => WHILE_WAITING,
-            (None, _) => AT_REST,
-        };
-        let ask = self.memory.next_ask(&memory::key(&resource), seen.now).unwrap_or(pause);
-        Ok(Some(pause.min(ask.max(WHILE_WAITING))))
+        self.write_status(&snapshot, &outcome, members, &failures).await?;
+        Ok(Some(outcome))
     }
 
-    /// Publishes one event for every effect, and counts it. Waiting gets an event only if its reason is new and a
-    /// warning.
-    async fn tell(&self, about: &KapacitorCluster, decision: &Decision, trouble: Option<&str>) {
-        let conditions = about.status.iter().flat_map(|status| &status.conditions);
-        let old = conditions.into_iter().find(|condition| condition.type_ == "Ready");
-        let (reason, note) = match (&decision.effect, trouble) {
-            (Some(effect), None) => {
-                count(self.env.metrics(), about, effect);
-                (decision.reason, decision.message.clone())
-            }
-            (_, Some(trouble)) => {
-                if old.is_some_and(|old| old.message.contains(trouble)) {
-                    return;
-                }
-                (Reason::ReconcileFailed, trouble.to_owned())
-            }
-            (None, None) => {
-                let known = old.is_some_and(|old| old.reason == decision.reason.as_str());
-                if known || decision.reason.event_type() == EventType::Normal {
-                    return;
-                }
-                (decision.reason, decision.message.clone())
-            }
-        };
-        let effect = decision.effect.as_ref();
-        let ordinal = effect.and_then(Effect::ordinal);
-        let event = Event {
-            reason: reason.as_str(),
-            warning: reason.event_type() == EventType::Warning,
-            action: effect.map_or("Wait", Effect::name).to_owned(),
-            note,
-            pod: ordinal.map(|ordinal| format!("{}-{ordinal}", about.name_any())),
-        };
-        self.env.server().publish(about, event).await;
+    /// Takes the next steps towards the spec.
+    async fn converge(&self, snapshot: &Snapshot) -> Result<Outcome, Outcome> {
+        let options = &self.context.options;
+        let desired = Desired::of(&self.cluster, &options.image, options.allow_unsafe_pods)
+            .map_err(|invalid| Reason::InvalidSpec.because(invalid.to_string()))?;
+        let objects = self.apply_objects(&desired, snapshot).await?;
+        self.restart_stuck_pods(snapshot).await?;
+        self.change_membership(snapshot).await?;
+        snapshot.check_progress()?;
+        self.reconcile_claims(snapshot).await?;
+        // Last, since members work without it.
+        self.apply_optional(objects.pod_monitor, "Prometheus Operator", "podMonitors").await?;
+        Ok(snapshot.settled())
     }
-}
 
-/// Counts an effect that was carried out.
-fn count(metrics: &Metrics, cluster: &KapacitorCluster, effect: &Effect) {
-    let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    match effect {
-        Effect::StartRemoval { member, .. } => metrics.removal_started(&key, &member.to_string()),
-        Effect::CancelRemoval { member, .. } => {
-            metrics.removal_ended(&key, &member.to_string(), false);
-        }
-        Effect::ForgetMember { member } => metrics.removal_ended(&key, &member.to_string(), true),
-        Effect::RemoveFinalizer { orphaned, .. } => metrics.orphaned(*orphaned),
-        _ => {}
+    /// Adds or removes the operator's finalizer, and keeps all others.
+    async fn set_finalizer(&mut self, present: bool) -> Result<(), Outcome> {
+        let mut finalizers = self.cluster.finalizers().to_vec();
+        finalizers.retain(|finalizer| finalizer != name::FINALIZER);
+        finalizers.extend(present.then(|| name::FINALIZER.to_owned()));
+        let version = self.cluster.resource_version();
+        let patch = json!({"metadata": {"resourceVersion": version, "finalizers": finalizers}});
+        let api = self.context.api(&self.names.namespace);
+        let patched =
+            api.patch(&self.names.cluster, &PatchParams::default(), &Patch::Merge(patch)).await;
+        self.cluster = patched.map_err(failed_to("change the finalizers"))?;
+        Ok(())
     }
 }

@@ -1,10 +1,10 @@
 //! The resource `kapacitorclusters.kapacitor.dev/v1alpha1`: spec and status.
 //!
-//! `crds/` and the chart's copy are generated from these types ([`yaml`]); a test compares them. The
-//! rules of validation stand in the schema (CEL), so no webhook is needed. Fields follow one rule: a
-//! default that works, and the name the daemon's configuration has for the same thing.
+//! `crds/` and the chart's copy are generated from these types ([`yaml`]); a test compares them. Validation rules are
+//! part of the schema (CEL). Every field has a working default, and the name that the daemon's configuration uses for
+//! the same thing.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 mod alert;
 mod bounded;
@@ -25,13 +25,14 @@ mod tests;
 mod tls;
 
 use k8s_openapi::api::core::v1::{EnvFromSource, EnvVar, ResourceRequirements};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSON;
 use kube::{CustomResource, CustomResourceExt as _, KubeSchema};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub use alert::{Alert, Cluster, Http};
 pub use bounded::{MAX_VALUES, TOO_LARGE};
-pub use cleanup::{Cleanup, CleanupPolicy, Sweep};
+pub use cleanup::{Cleanup, CleanupPolicy};
 pub use duration::Duration;
 pub use influxdb::{Influxdb, InfluxdbTls, SubscriptionProtocol};
 pub use monitoring::{Monitoring, PodMonitoring};
@@ -41,13 +42,16 @@ pub use pod::{
     UpdateStrategy,
 };
 pub use reference::{ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
-pub use status::{Cause, KapacitorClusterStatus, MemberState, MemberStatus};
-pub use tls::{CertManager, Endpoint, IssuerRef, Tls, TlsSecrets};
+pub use status::{KapacitorClusterStatus, MemberState, MemberStatus};
+pub use tls::{CertManager, IssuerRef, Tls, TlsSecrets};
 
 /// The API group.
 pub const GROUP: &str = "kapacitor.dev";
 
-/// Members that a cluster has at most.
+/// A quantity, such as `50m` or `64Mi`.
+const QUANTITY: &str = r"^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[mkMGTPE]|[eE][0-9]+)?$";
+
+/// Maximum number of members.
 pub const MAX_REPLICAS: i32 = 100;
 
 /// A highly available Kapacitor: members that run the same tasks and deliver each alert once.
@@ -68,15 +72,14 @@ pub const MAX_REPLICAS: i32 = 100;
         status_replicas_path = ".status.replicas",
         label_selector_path = ".status.selector"
     ),
-    printcolumn(name = "Members", type_ = "integer", json_path = ".status.replicas"),
-    printcolumn(name = "Ready", type_ = "integer", json_path = ".status.readyReplicas"),
-    printcolumn(name = "Desired", type_ = "integer", json_path = ".spec.replicas"),
+    printcolumn(name = "Ready", type_ = "string", json_path = ".status.ready"),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version"),
     printcolumn(
         name = "Status",
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
+    printcolumn(name = "Problems", type_ = "integer", json_path = ".status.problems"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(
         name = "ClusterID",
@@ -103,11 +106,11 @@ pub struct KapacitorClusterSpec {
     #[schemars(range(min = 0, max = MAX_REPLICAS))]
     pub replicas: i32,
 
-    /// Stop all members and remove none, as `replicas: 0` does, but without losing the number.
+    /// Stops all members without removing any, like `replicas: 0`, but keeps the number.
     #[serde(default)]
     pub stopped: bool,
 
-    /// Change nothing in the cluster. If the resource is deleted, the operator still cleans up.
+    /// Suspends all changes to the cluster. If the resource is deleted, the operator still cleans up.
     #[serde(default)]
     pub paused: bool,
 
@@ -137,8 +140,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub http: Http,
 
-    /// The InfluxDBs that send points to each member and that tasks read and write. None: points come
-    /// through the members' HTTP API alone.
+    /// The InfluxDBs that send points to each member, and that tasks query and write to. Without any, points arrive
+    /// only through the HTTP API.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(
@@ -152,26 +155,25 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub external: External,
 
-    /// ConfigMaps with tasks, templates and handlers: every member has them, also those that come
-    /// later.
+    /// ConfigMaps with tasks, templates and handlers for all members.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub load: Vec<Load>,
 
-    /// Further options of kapacitor.conf, TOML. What the operator sets itself (host name, data
-    /// directory, addresses, admin keys, InfluxDBs) is refused. Put no secrets here.
+    /// Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory,
+    /// addresses, admin keys, InfluxDBs) are rejected. Do not put secrets here.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 65536))]
     pub extra_config: String,
 
-    /// Variables of the members' environment, such as KAPACITOR_SECTION_OPTION with a value from a
-    /// Secret. Those of what the operator sets itself are refused.
+    /// Environment variables of the members, such as KAPACITOR_SECTION_OPTION with a value from a Secret. Variables
+    /// that the operator sets are rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub env: Vec<EnvVar>,
 
-    /// ConfigMaps and Secrets whose keys all become variables; those of `env` and of the operator win.
+    /// ConfigMaps and Secrets whose keys all become variables. `env` and the operator's variables take precedence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
     pub env_from: Vec<EnvFromSource>,
@@ -210,10 +212,17 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub monitoring: Monitoring,
 
-    /// Let handlers of kind `exec` run programs in the pods. Every user with the right to define a handler can do
-    /// this. The default image has no other programs.
+    /// Allows handlers of kind `exec`, so that every user who can define a handler can run programs in the pods. The
+    /// default image contains no other programs.
     #[serde(default)]
     pub allow_exec: bool,
+}
+
+impl KapacitorCluster {
+    /// The members in the status.
+    pub fn recorded_members(&self) -> &[MemberStatus] {
+        self.status.as_ref().map_or(&[], |status| &status.members)
+    }
 }
 
 impl KapacitorClusterSpec {
@@ -225,15 +234,19 @@ impl KapacitorClusterSpec {
 
 impl Default for KapacitorClusterSpec {
     fn default() -> Self {
-        // What the schema says is said once.
         serde_json::from_value(serde_json::json!({})).expect("every field has a default")
     }
 }
 
 /// The definition as YAML: the content of `crds/` and of the chart's copy.
 pub fn yaml() -> String {
-    let crd = serde_yaml::to_string(&KapacitorCluster::crd());
-    let crd = crd.expect("a definition has only string keys");
+    let mut crd = KapacitorCluster::crd();
+    let schema = crd.spec.versions[0].schema.as_mut().and_then(|it| it.open_api_v3_schema.as_mut());
+    let status = schema.and_then(|schema| schema.properties.as_mut()?.get_mut("status"));
+    // Without a status, kstatus would consider a new resource ready before the operator has seen it.
+    status.expect("the resource has a status").default =
+        Some(JSON(serde_json::json!({"observedGeneration": -1})));
+    let crd = serde_yaml::to_string(&crd).expect("a definition has only string keys");
     format!("# Generated by `kapacitor-operator crds`; `make generated` rewrites it.\n{crd}")
 }
 
@@ -250,8 +263,7 @@ fn small() -> ResourceRequirements {
         .expect("these are resources")
 }
 
-/// `cpu: 1` is a quantity as good as `cpu: "1"`, but the type knows text only. One resource that cannot
-/// be read would stop the watch of all.
+/// Accepts `cpu: 1` like `cpu: "1"`. One resource that fails to parse would stop the watch of all.
 fn quantities_as_text<'de, D: Deserializer<'de>>(
     from: D,
 ) -> Result<ResourceRequirements, D::Error> {
@@ -266,22 +278,22 @@ fn quantities_as_text<'de, D: Deserializer<'de>>(
     serde_json::from_value(value).map_err(serde::de::Error::custom)
 }
 
-/// Kubernetes' own schema repeats a page of prose for each quantity; this one says the same.
+/// A short form of the Kubernetes schema, which has a page of text for each quantity.
 fn resources_schema(_: &mut SchemaGenerator) -> Schema {
     let quantities = |what: &str| {
         json_schema!({
             "type": "object",
             "description": what,
             "maxProperties": 16,
-            "additionalProperties": {"x-kubernetes-int-or-string": true}
+            "additionalProperties": {"x-kubernetes-int-or-string": true, "pattern": QUANTITY}
         })
     };
     json_schema!({
         "type": "object",
         "description": "CPU and memory of each member.",
         "properties": {
-            "requests": quantities("What a member is given at least."),
-            "limits": quantities("What a member may use at most."),
+            "requests": quantities("Resources reserved for each member."),
+            "limits": quantities("Maximum resources of each member."),
         }
     })
 }

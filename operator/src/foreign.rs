@@ -1,5 +1,5 @@
-//! Kinds of other projects, as far as the operator writes them. Kubernetes may not know them, and the
-//! operator has rights to them only where its chart says so.
+//! Kinds that other projects define. They may not be installed, and the operator has rights to them only if its chart
+//! says so.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use kube::CustomResource;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A certificate that cert-manager makes.
+/// A certificate for cert-manager to issue.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "cert-manager.io",
@@ -18,12 +18,12 @@ use serde_json::Value;
     derive = "PartialEq"
 )]
 pub struct CertificateSpec {
-    /// As it is written; nothing of it is read.
+    /// Written, but never read.
     #[serde(flatten)]
     pub fields: BTreeMap<String, Value>,
 }
 
-/// Which pods Prometheus' operator has scraped, and how.
+/// Tells Prometheus Operator which pods to scrape.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "monitoring.coreos.com",
@@ -34,7 +34,7 @@ pub struct CertificateSpec {
     derive = "PartialEq"
 )]
 pub struct PodMonitorSpec {
-    /// As it is written; nothing of it is read.
+    /// Written, but never read.
     #[serde(flatten)]
     pub fields: BTreeMap<String, Value>,
 }

@@ -1,83 +1,75 @@
-//! `/healthz`, `/readyz` and `/metrics` of the operator.
+//! The operator's `/healthz`, `/readyz` and `/metrics`. It is ready if it can list KapacitorClusters.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
+use kube::api::ListParams;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use crate::metrics::Metrics;
+use crate::context::Context;
+use crate::crd::KapacitorCluster;
 
-/// What the operator lacks.
-#[derive(Debug)]
-pub struct Health {
-    missing: watch::Sender<Option<String>>,
-}
+/// Time between checks of the CRD, while it is missing and while it exists.
+const WHILE_MISSING: Duration = Duration::from_secs(2);
+const WHILE_READY: Duration = Duration::from_mins(1);
+
+/// Readiness of the process, or the reason why it is not ready.
+pub(crate) struct Health(watch::Sender<Result<(), String>>);
 
 impl Default for Health {
     fn default() -> Self {
-        Self { missing: watch::Sender::new(Some("starting".to_owned())) }
+        Self(watch::Sender::new(Err("starting".to_owned())))
     }
 }
 
 impl Health {
-    /// It cannot work, and why.
-    pub(crate) fn missing(&self, why: String) {
-        self.missing.send_replace(Some(why));
-    }
-
-    /// It works.
-    pub(crate) fn complete(&self) {
-        self.missing.send_replace(None);
-    }
-
-    /// Waits until it works.
-    pub(crate) async fn until_complete(&self) {
-        // The sender is `self`: it does not go meanwhile.
-        let _ = self.missing.subscribe().wait_for(Option::is_none).await;
-    }
-
-    fn answer(&self) -> (StatusCode, String) {
-        match &*self.missing.borrow() {
-            None => (StatusCode::OK, "ok\n".to_owned()),
-            Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+    /// Keeps the readiness up to date.
+    pub(crate) async fn monitor(&self, context: &Context) -> ! {
+        loop {
+            let result = check_crd(context).await.inspect_err(|error| tracing::warn!("{error}"));
+            context.metrics.crd_missing.set(result.is_err().into());
+            let pause = if result.is_ok() { WHILE_READY } else { WHILE_MISSING };
+            let _ = self.0.send_replace(result);
+            tokio::time::sleep(pause).await;
         }
     }
-}
 
-/// Serves for ever.
-pub(crate) async fn serve(
-    address: SocketAddr,
-    health: Arc<Health>,
-    metrics: Arc<Metrics>,
-) -> std::io::Result<()> {
-    let text = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-    let router = Router::new()
-        .route("/healthz", get(async || "ok\n"))
-        .route("/readyz", get(async |State(health): State<Arc<Health>>| health.answer()))
-        .route("/metrics", get(async move || (text, metrics.text())))
-        .with_state(health);
-    axum::serve(TcpListener::bind(address).await?, router).await
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn an_incomplete_operator_is_not_ready_and_says_why() {
-        let health = Health::default();
-        assert_eq!(health.answer(), (StatusCode::SERVICE_UNAVAILABLE, "starting\n".to_owned()));
-        health.complete();
-        health.until_complete().await;
-        assert_eq!(health.answer(), (StatusCode::OK, "ok\n".to_owned()));
-        health.missing("no definition".to_owned());
-        let expect = (StatusCode::SERVICE_UNAVAILABLE, "no definition\n".to_owned());
-        assert_eq!(health.answer(), expect, "what was there may go");
+    pub(crate) async fn until_ready(&self) {
+        let _ = self.0.subscribe().wait_for(Result::is_ok).await;
     }
+
+    pub(crate) async fn serve(
+        &self,
+        address: SocketAddr,
+        context: Arc<Context>,
+    ) -> std::io::Result<()> {
+        let readiness = self.0.subscribe();
+        let ready = async move || match &*readiness.borrow() {
+            Ok(()) => (StatusCode::OK, "ok\n".to_owned()),
+            Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
+        };
+        let header = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
+        let metrics = async move || (header, context.metrics.render(&context.clusters()));
+        let router = Router::new()
+            .route("/healthz", get(async || "ok\n"))
+            .route("/readyz", get(ready))
+            .route("/metrics", get(metrics));
+        axum::serve(TcpListener::bind(address).await?, router).await
+    }
+}
+
+/// Checks that the CRD exists and can be listed in all watched namespaces.
+pub(crate) async fn check_crd(context: &Context) -> Result<(), String> {
+    for namespace in context.scopes() {
+        let clusters = context.scoped_api::<KapacitorCluster>(namespace);
+        let listed = clusters.list_metadata(&ListParams::default().limit(1)).await;
+        listed.map_err(|error| format!("cannot list kapacitorclusters.kapacitor.dev: {error}"))?;
+    }
+    Ok(())
 }

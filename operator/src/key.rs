@@ -1,8 +1,7 @@
-//! The key of a cluster's operator: made once, kept in a Secret; members get the public half.
+//! The admin key of a cluster. The operator keeps it in a Secret, and members get the public half.
 //!
-//! A change of membership carries a token (JWT, EdDSA) that names the cluster and ends soon, so it is
-//! of no use anywhere else or later; where members ask for a login, so does a question, with a token that
-//! names the one member. The private half is never printed.
+//! A request carries a short-lived token (JWT, EdDSA) for one cluster or one member, so it is useless elsewhere or
+//! later. The private half is never printed.
 
 use std::fmt;
 
@@ -11,8 +10,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::json;
 
-/// How long a token is good for, in seconds. Too short and clocks that differ refuse it, too long and
-/// a stolen one is of use.
+/// Lifetime of a token in seconds; long enough for clocks that differ.
 pub const TOKEN_SECONDS: u64 = 300;
 
 /// Key of the Secret that holds the private half, PEM.
@@ -20,7 +18,7 @@ pub const PRIVATE: &str = "private-key.pem";
 /// Key of the Secret that holds the public half, base64 of 32 bytes.
 pub const PUBLIC: &str = "public-key";
 
-/// What precedes the 32 bytes in the DER form of an Ed25519 private key (RFC 8410).
+/// Prefix of the 32 bytes in the DER form of an Ed25519 private key (RFC 8410).
 const DER_PREFIX: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
@@ -30,9 +28,11 @@ const END: &str = "-----END PRIVATE KEY-----";
 /// An Ed25519 key.
 pub struct AdminKey(SigningKey);
 
-/// Why a text is no key. Says nothing of the text.
+/// The text is not a key. The message never quotes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("is no Ed25519 private key in PEM (`openssl genpkey -algorithm ed25519` makes one)")]
+#[error(
+    "invalid key: expected an Ed25519 private key in PEM, as from `openssl genpkey -algorithm ed25519`"
+)]
 pub struct InvalidKey;
 
 impl AdminKey {

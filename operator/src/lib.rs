@@ -1,24 +1,21 @@
-//! Runs clusters of Kapacitor on Kubernetes: one [`crd::KapacitorCluster`] is one cluster.
+//! Runs Kapacitor clusters on Kubernetes: one [`crd::KapacitorCluster`] is one cluster.
 //!
-//! A reconcile is observe → decide → build → apply → status. [`controller::decide`] is pure and names
-//! **one** effect and its reason; everything is idempotent, so a crash at any point is made up for by
-//! the next reconcile. Members are spoken to through their HTTP API only.
+//! The process ([`command`]) holds a lease and runs the controllers, which share a [`context::Context`]. It talks to
+//! members only through their HTTP API ([`member`]).
 //!
-//! Start with [`controller::decide`]; then [`controller::build`].
+//! Start with [`controller`].
 
-mod check;
 pub mod command;
+pub mod context;
 pub mod controller;
 pub mod crd;
-pub mod environment;
 pub mod foreign;
 mod health;
 pub mod key;
-pub mod lease;
+mod lease;
 pub mod member;
 pub mod metrics;
 pub mod name;
 pub mod quantity;
-pub mod rights;
-pub mod server;
-pub mod subscriptions;
+pub mod reason;
+pub mod secret;

@@ -1,7 +1,7 @@
-//! kapacitor-operator: `run` and `crds`.
+//! The program kapacitor-operator.
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    kapacitor_operator::command::run(std::env::args().skip(1))
+    kapacitor_operator::command::run()
 }

@@ -1,167 +1,91 @@
-//! Requests to members: the state of their cluster, adding a member, removing one.
+//! Access to the HTTP API of members.
 //!
-//! A trait, so that tests stand in for the members; [`Http`] asks real ones.
+//! During a rolling update some pods use TLS or require a login and others do not, so the settings come from each
+//! pod, not from the spec.
 
-use std::collections::BTreeSet;
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::metrics::Metrics;
-use crate::name::HTTP_PORT;
-pub use client::cluster::{Cluster, ClusterState, Status};
-pub use client::{Error, MemberId};
 use connect::Trust;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt as _;
 
-/// Longest wait for a member's view of its cluster or its tasks. Too short and a busy member counts as
-/// away; too long and one that hangs holds up its cluster's reconcile.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Longest wait for a member to subscribe, or to drop its subscriptions: it waits six seconds for InfluxDB.
-const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest wait for a member to be added or removed: it waits for both sides, and one that goes hands
-/// over what it holds first.
+use crate::context::Context;
+use crate::controller::build;
+use crate::crd::KapacitorCluster;
+use crate::key::{AdminKey, PRIVATE};
+use crate::name::{HTTP_PORT, Names};
+use crate::reason::{Outcome, Reason};
+use crate::secret;
+
+/// Timeout for reading. A member that hangs delays each reconcile of its cluster by this much.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for changes. A member that is removed first hands over its pending alerts.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
+/// Memory limit for a response: any image can pose as a member, and the operator has 128 MiB.
+const RESPONSE_MEMORY: usize = 64 << 20;
 
-/// Memory that an answer may take: any image may claim to be a member, and the operator has 128 MiB.
-const ANSWER_MEMORY: usize = 64 << 20;
+/// Reads the key with which the operator signs its requests to a cluster.
+pub async fn admin_key(context: &Context, cluster: &KapacitorCluster) -> Result<AdminKey, Outcome> {
+    let names = Names::of(cluster);
+    let given = cluster.spec.http.admin_key_secret_ref.as_ref();
+    let name = given.map_or_else(|| names.admin_key(), |secret| secret.name.clone());
+    let pem = secret::read_key(context, &names.namespace, &name, PRIVATE).await?;
+    AdminKey::parse(&String::from_utf8_lossy(&pem))
+        .map_err(|error| Reason::MissingDependency.because(format!("Secret {name}: {error}")))
+}
 
-/// The HTTP API of a member. Holds what opens it: it is never shown.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Api {
-    /// `http://host:9092`, or the same with https.
-    pub url: String,
-    /// The authority that signed its certificate, PEM, if it speaks TLS.
+/// The HTTP API of one member.
+#[derive(Clone, Debug)]
+pub struct MemberApi {
+    host: String,
+    /// The CA of its certificate, in PEM; `None` without TLS.
     authority: Option<Vec<u8>>,
-    /// What lets the operator read, if the member asks for a login.
-    token: Option<String>,
+    requires_login: bool,
+    key: Option<Arc<AdminKey>>,
 }
 
-impl Api {
-    /// Of a member that does not speak TLS.
-    pub fn plain(host: &str) -> Self {
-        Self { url: format!("http://{host}:{HTTP_PORT}"), authority: None, token: None }
-    }
-
-    /// Of a member that does.
-    pub fn tls(host: &str, authority: Vec<u8>) -> Self {
-        let url = format!("https://{host}:{HTTP_PORT}");
-        Self { url, authority: Some(authority), token: None }
-    }
-
-    /// Of a member that asks for a login.
-    pub fn with_token(self, token: String) -> Self {
-        Self { token: Some(token), ..self }
-    }
-
-    /// What is shown to read.
-    pub fn token(&self) -> Option<&String> {
-        self.token.as_ref()
-    }
-}
-
-/// Asks members over HTTP.
-pub trait Members: Send + Sync {
-    /// The cluster as a member sees it.
-    fn cluster(&self, api: &Api) -> impl Future<Output = Result<Cluster, Error>> + Send;
-
-    /// Names of the tasks that a member runs.
-    fn tasks(&self, api: &Api) -> impl Future<Output = Result<BTreeSet<String>, Error>> + Send;
-
-    /// Has a member add the one whose RPC is at `rpc_address`.
-    fn add(
-        &self,
-        api: &Api,
-        token: String,
-        rpc_address: &str,
-    ) -> impl Future<Output = Result<(), Error>> + Send;
-
-    /// Has a member subscribe to an InfluxDB, or drop its subscriptions there and make none.
-    fn subscribe(
-        &self,
-        api: &Api,
-        token: String,
-        influxdb: &str,
-        subscribes: bool,
-    ) -> impl Future<Output = Result<(), Error>> + Send;
-
-    /// Has a member remove another one. One that is gone already is a success.
-    fn remove(
-        &self,
-        api: &Api,
-        token: String,
-        id: MemberId,
-    ) -> impl Future<Output = Result<(), Error>> + Send;
-}
-
-/// Real members.
-#[derive(Clone)]
-pub struct Http {
-    metrics: Arc<Metrics>,
-}
-
-impl Http {
-    /// Counts what it asks.
-    pub fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics }
-    }
-
-    fn counted<T>(&self, op: &str, answer: Result<T, Error>) -> Result<T, Error> {
-        let code = match &answer {
-            Ok(_) => "200".to_owned(),
-            Err(error) => error.status().map_or("error".to_owned(), |code| code.to_string()),
+impl MemberApi {
+    /// The API of the member in `pod`. Without `key`, only requests that need no login succeed.
+    pub async fn of(
+        context: &Context,
+        names: &Names,
+        pod: &Pod,
+        key: Option<Arc<AdminKey>>,
+    ) -> Result<Self, Outcome> {
+        let authority = match build::authority(pod) {
+            Some(name) => Some(secret::read_key(context, &names.namespace, &name, "ca.crt").await?),
+            None => None,
         };
-        self.metrics.member_request(op, &code);
-        answer
-    }
-}
-
-impl Members for Http {
-    async fn cluster(&self, api: &Api) -> Result<Cluster, Error> {
-        let token = api.token().cloned();
-        self.counted("cluster", client(api, token, LOOK_TIMEOUT)?.cluster().await)
+        let (host, requires_login) = (names.host(&pod.name_any()), build::requires_login(pod));
+        Ok(Self { host, authority, requires_login, key })
     }
 
-    async fn tasks(&self, api: &Api) -> Result<BTreeSet<String>, Error> {
-        let token = api.token().cloned();
-        let tasks = client(api, token, LOOK_TIMEOUT)?.tasks("", &["id", "executing"]).await;
-        let tasks = self.counted("tasks", tasks)?;
-        Ok(tasks.into_iter().filter(|task| task.executing).map(|task| task.id).collect())
+    /// A client that can read. Its token is valid for this member only.
+    pub fn reader(&self) -> Result<client::Client, client::Error> {
+        self.client(self.requires_login.then_some(&*self.host), READ_TIMEOUT)
     }
 
-    async fn add(&self, api: &Api, token: String, rpc_address: &str) -> Result<(), Error> {
-        let added = client(api, Some(token), CHANGE_TIMEOUT)?.add_member(rpc_address, None).await;
-        self.counted("add", added)
+    /// A client with all permissions in the cluster with this ID.
+    pub fn admin(&self, cluster_id: &str) -> Result<client::Client, client::Error> {
+        self.client(Some(cluster_id), CHANGE_TIMEOUT)
     }
 
-    async fn subscribe(
+    fn client(
         &self,
-        api: &Api,
-        token: String,
-        influxdb: &str,
-        subscribes: bool,
-    ) -> Result<(), Error> {
-        let client = client(api, Some(token), SUBSCRIBE_TIMEOUT)?;
-        let told = client.disable_subscriptions(influxdb, !subscribes).await;
-        match self.counted(if subscribes { "subscribe" } else { "unsubscribe" }, told) {
-            // A member whose configuration may not be changed, or that is of an older release, was never told to
-            // drop them.
-            Err(error) if subscribes && matches!(error.status(), Some(403 | 501)) => Ok(()),
-            told => told,
-        }
+        audience: Option<&str>,
+        timeout: Duration,
+    ) -> Result<client::Client, client::Error> {
+        let scheme = if self.authority.is_some() { "https" } else { "http" };
+        let now = Timestamp::now().as_second().unsigned_abs();
+        client::Client::new(client::Options {
+            url: format!("{scheme}://{}:{HTTP_PORT}", self.host),
+            trust: self.authority.clone().map_or(Trust::System, Trust::Only),
+            token: self.key.as_ref().zip(audience).map(|(key, audience)| key.token(audience, now)),
+            timeout,
+            memory: RESPONSE_MEMORY,
+            user_agent: concat!("kapacitor-operator/", env!("CARGO_PKG_VERSION")).to_owned(),
+        })
     }
-
-    async fn remove(&self, api: &Api, token: String, id: MemberId) -> Result<(), Error> {
-        let removed = client(api, Some(token), CHANGE_TIMEOUT)?.remove_member(id).await;
-        match self.counted("remove", removed) {
-            Err(error) if error.is_missing() => Ok(()),
-            done => done,
-        }
-    }
-}
-
-fn client(api: &Api, token: Option<String>, timeout: Duration) -> Result<client::Client, Error> {
-    let user_agent = concat!("kapacitor-operator/", env!("CARGO_PKG_VERSION")).to_owned();
-    let trust = api.authority.clone().map_or(Trust::System, Trust::Only);
-    let (url, memory) = (api.url.clone(), ANSWER_MEMORY);
-    client::Client::new(client::Options { url, trust, token, timeout, memory, user_agent })
 }

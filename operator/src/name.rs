@@ -1,4 +1,4 @@
-//! Names of everything that belongs to a cluster, from the name of its resource.
+//! Names of the objects, labels and annotations of a cluster.
 
 use std::collections::BTreeMap;
 
@@ -13,26 +13,11 @@ pub const RPC_PORT: i32 = 9091;
 /// Port of gossip, UDP and TCP.
 pub const GOSSIP_PORT: i32 = 9090;
 
-/// What the names of subscriptions begin with.
+/// Prefix of the names of subscriptions.
 const SUBSCRIPTION: &str = "kapacitor-";
 
-/// Finalizer of the resource: subscriptions are to be dropped before it is deleted.
+/// Finalizer that keeps the resource until its subscriptions are dropped.
 pub const FINALIZER: &str = "kapacitor.dev/cleanup";
-/// Annotation of a claim: ID of its member.
-pub const MEMBER_ID: &str = "kapacitor.dev/member-id";
-/// Annotation of a claim: the cluster that its member is in.
-pub const CLUSTER_ID: &str = "kapacitor.dev/cluster-id";
-/// Annotation of a claim: the name of its member's subscriptions.
-pub const SUBSCRIPTION_NAME: &str = "kapacitor.dev/subscription-name";
-/// Annotation of a claim: InfluxDBs, with commas, at which its member was told to drop its subscriptions and to
-/// make none. It stays until the member was told the contrary.
-pub const UNSUBSCRIBED: &str = "kapacitor.dev/unsubscribed";
-/// Annotation of a claim: its member is being removed.
-pub const LEAVING: &str = "kapacitor.dev/leaving";
-/// Annotation of a claim: its member was removed, and the claim is retained.
-pub const RETAINED: &str = "kapacitor.dev/retained";
-/// Annotation of a claim, set by users: `true` keeps it when its member is removed.
-pub const KEEP: &str = "kapacitor.dev/keep";
 /// Annotation of a pod, set by users: `true` replaces its member by a new one with a new volume.
 pub const REPLACE: &str = "kapacitor.dev/replace";
 /// Annotation of the resource, set by users: `true` does not wait until subscriptions are dropped.
@@ -42,39 +27,37 @@ pub const ALLOW_TASK_LOSS: &str = "kapacitor.dev/allow-task-loss";
 
 /// Label that holds the name of the resource.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
-/// Label that says what runs.
+/// Label with the name of the application.
 const APP: &str = "app.kubernetes.io/name";
 /// Label with the manager.
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-/// What all children have in common, as list and watch requests take it.
-pub const OURS: &str = "app.kubernetes.io/managed-by=kapacitor-operator";
+/// Label selector for all objects that the operator creates.
+pub const MANAGED: &str = "app.kubernetes.io/managed-by=kapacitor-operator";
 
 /// Name of the subscriptions of a member, in `subscription-mode = "server"`.
 pub fn subscription(member_id: &str) -> String {
     format!("{SUBSCRIPTION}{member_id}")
 }
 
-/// The Member ID in the name of a subscription.
-pub fn subscriber(subscription: &str) -> Option<&str> {
-    subscription.strip_prefix(SUBSCRIPTION)
+/// True if an object has this annotation with the value `true`.
+pub fn is_set(object: &impl kube::Resource, annotation: &str) -> bool {
+    object.annotations().get(annotation).is_some_and(|value| value == "true")
 }
 
 /// Labels of pods that users cannot set.
 pub const OWN_LABELS: [&str; 3] = [APP, INSTANCE, MANAGED_BY];
 
 /// The names of one cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    /// Of the resource, the StatefulSet and the Service for people.
+    /// Name of the resource, the StatefulSet and the client Service.
     pub cluster: String,
-    /// Of the namespace.
     pub namespace: String,
     /// DNS domain of Kubernetes.
     pub domain: String,
 }
 
 impl Names {
-    /// Of a resource's children.
     pub fn of(resource: &KapacitorCluster) -> Self {
         Self {
             cluster: resource.name_any(),
@@ -83,45 +66,43 @@ impl Names {
         }
     }
 
-    /// Of the headless Service that gives each pod its host name.
+    /// The headless Service that gives each pod its host name.
     pub fn headless(&self) -> String {
         format!("{}-members", self.cluster)
     }
 
-    /// Of the ConfigMap with kapacitor.conf.
+    /// The ConfigMap with kapacitor.conf.
     pub fn config(&self) -> String {
         format!("{}-config", self.cluster)
     }
 
-    /// Of the Secret with the key that signs membership changes.
+    /// The Secret with the key that signs changes of membership.
     pub fn admin_key(&self) -> String {
         format!("{}-admin-key", self.cluster)
     }
 
-    /// Of the Secret with the keys that encrypt traffic between members.
+    /// The Secret with the keys that encrypt traffic between members.
     pub fn cluster_keys(&self) -> String {
         format!("{}-cluster-keys", self.cluster)
     }
 
-    /// Of the Secret with the certificate that cert-manager makes.
+    /// The Secret that cert-manager writes.
     pub fn certificate(&self) -> String {
         format!("{}-tls", self.cluster)
     }
 
-    /// Of a member's pod.
     pub fn pod(&self, ordinal: i32) -> String {
         format!("{}-{ordinal}", self.cluster)
     }
 
-    /// Of the claim of a member's pod.
     pub fn claim(&self, ordinal: i32) -> String {
         format!("data-{}", self.pod(ordinal))
     }
 
-    /// The number in the name of a pod or claim, `prefix` in front of the cluster's name.
-    pub fn ordinal(&self, prefix: &str, name: &str) -> Option<i32> {
-        let rest = name.strip_prefix(prefix)?.strip_prefix(&self.cluster)?.strip_prefix('-')?;
-        rest.parse().ok().filter(|ordinal: &i32| rest == ordinal.to_string())
+    /// The ordinal in the name of a pod.
+    pub fn ordinal(&self, pod: &str) -> Option<i32> {
+        let rest = pod.strip_prefix(&self.cluster)?.strip_prefix('-')?;
+        rest.parse::<u16>().ok().filter(|ordinal| rest == ordinal.to_string()).map(i32::from)
     }
 
     /// The host name of the pod called `pod`.
@@ -129,15 +110,16 @@ impl Names {
         format!("{pod}.{}.{}.svc.{}", self.headless(), self.namespace, self.domain)
     }
 
-    /// Where the RPC of a member is, `host:port`.
+    /// The RPC address of a member, `host:port`.
     pub fn rpc_address(&self, ordinal: i32) -> String {
         format!("{}:{RPC_PORT}", self.host(&self.pod(ordinal)))
     }
 
-    /// Whether a host name is that of the member with this number, with or without the domain.
-    pub fn is_host(&self, ordinal: i32, host: &str) -> bool {
-        let short = format!("{}.{}.{}.svc", self.pod(ordinal), self.headless(), self.namespace);
-        host == short || host.strip_prefix(&short).is_some_and(|rest| rest.starts_with('.'))
+    /// The ordinal of the pod with this address, `host:port`; `None` for a host outside the StatefulSet.
+    pub fn ordinal_at(&self, address: &str) -> Option<i32> {
+        let (pod, rest) = address.split_once('.')?;
+        let service = format!("{}.{}.svc.", self.headless(), self.namespace);
+        self.ordinal(pod).filter(|_| rest.starts_with(&service))
     }
 
     /// Labels that select the pods.
@@ -146,22 +128,22 @@ impl Names {
         pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect()
     }
 
-    /// The same as text, as list requests and the scale subresource take it.
+    /// The selector as text, for list requests and the scale subresource.
     pub fn selector_text(&self) -> String {
         let pairs: Vec<String> = self.selector().iter().map(|(k, v)| format!("{k}={v}")).collect();
         pairs.join(",")
     }
 
-    /// Labels of all children.
+    /// Labels of all objects.
     pub fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.selector();
         labels.insert(MANAGED_BY.to_owned(), "kapacitor-operator".to_owned());
         labels
     }
 
-    /// A URL of the resource as it is written in another namespace: a host without a dot is
-    /// a Service beside the members.
-    pub fn seen_from_outside(&self, url: &str) -> String {
+    /// Makes a URL from the spec usable in the operator's namespace: a host without a dot is a Service in the
+    /// cluster's namespace.
+    pub fn qualify_url(&self, url: &str) -> String {
         let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
         let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let (login, place) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
@@ -194,7 +176,7 @@ mod tests {
             ("http://[::1]:8086", "http://[::1]:8086"),
             ("http://localhost:8086", "http://localhost:8086"),
         ] {
-            assert_eq!(names.seen_from_outside(url), expect);
+            assert_eq!(names.qualify_url(url), expect);
         }
     }
 }

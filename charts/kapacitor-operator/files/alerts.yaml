@@ -27,23 +27,13 @@ groups:
         annotations:
           summary: No member of a cluster works
           description: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has no member in sync.
-      - alert: KapacitorMembersOutOfSync
-        expr: >-
-          max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="MembersInSync"}) == 0
-          unless on (namespace, cluster) max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="Ready"}) == 1
+      - alert: KapacitorClusterNotReady
+        expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="Ready"}) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A cluster has fewer members in sync than it should
-          description: Not all members of {{ $labels.namespace }}/{{ $labels.cluster }} are in sync.
-      - alert: KapacitorDecommissionStuck
-        expr: >-
-          max by (namespace, cluster, state) (kapacitor_operator_members{state=~"PendingRemoval|Unsubscribing|Removing|Stopping|CleaningUp|Reclaiming"}) > 0
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: The removal of a member is stuck
-          description: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.cluster }} have been {{ $labels.state }} for 30 minutes.'
+          summary: A cluster does not match its spec
+          description: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has not been ready for 15 minutes.
       - alert: KapacitorOrphanedSubscriptions
         expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="SubscriptionsClean"}) == 0
         for: 1h
@@ -51,13 +41,6 @@ groups:
         annotations:
           summary: InfluxDB sends to removed members
           description: Subscriptions of removed members of {{ $labels.namespace }}/{{ $labels.cluster }} could not be dropped for an hour.
-      - alert: KapacitorInfluxUnreachable
-        expr: max by (namespace, cluster, influxdb) (kapacitor_operator_influxdb_up) == 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: The operator cannot work with an InfluxDB
-          description: InfluxDB {{ $labels.influxdb }} of {{ $labels.namespace }}/{{ $labels.cluster }} has not answered the operator for 10 minutes.
       - alert: KapacitorOperatorNoLeader
         expr: max(kapacitor_operator_leader) == 0
         for: 2m

@@ -59,6 +59,8 @@ spec:
               path: /healthz
               port: health
             periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
           readinessProbe:
             httpGet:
               path: /readyz

@@ -1,4 +1,4 @@
-{{- /* With watchNamespaces rights in these alone: no ClusterRole is made. */}}
+{{- /* With watchNamespaces, a Role in each namespace replaces the ClusterRole. */}}
 {{- $kind := ternary "Role" "ClusterRole" (gt (len .Values.watchNamespaces) 0) }}
 {{- range .Values.watchNamespaces | default (list "") }}
 apiVersion: rbac.authorization.k8s.io/v1
@@ -32,7 +32,7 @@ subjects:
     namespace: {{ $.Release.Namespace }}
 ---
 {{- end }}
-# Which of several operators works stands in a lease beside them.
+# The lease for leader election.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -43,7 +43,7 @@ metadata:
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    verbs: [get, create, update]
+    verbs: [get, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -19,17 +19,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{- /* Of the Secret with the authority of the members' HTTP API; empty: it is plain. */}}
+{{- /* Name of the Secret with the CA of the HTTP API; empty without TLS. */}}
 {{- define "kapacitor.authority" -}}
 {{- $tls := dig "tls" dict (include "kapacitor.spec" . | fromYaml) }}
 {{- if $tls.api }}
 {{- $tls.api.caSecretName | default $tls.api.secretName }}
 {{- else if $tls.certManager }}
-{{- if has "api" ($tls.certManager.endpoints | default (list "api")) }}{{ include "kapacitor.name" . }}-tls{{ end }}
+{{- include "kapacitor.name" . }}-tls
 {{- end }}
 {{- end }}
 
-{{- /* Whether the members' HTTP API asks for a login; empty: it does not. */}}
+{{- /* Not empty if the HTTP API requires a login. */}}
 {{- define "kapacitor.asksLogin" -}}
 {{- if dig "http" "authEnabled" false (include "kapacitor.spec" . | fromYaml) }}true{{ end }}
 {{- end }}
@@ -41,7 +41,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- printf "%s-0.%s-members.%s.svc.%s" $name $name .Release.Namespace $domain }}
 {{- end }}
 
-{{- /* The spec, as a map: what the values say, under what `spec` says. Empty values are left to the operator. */}}
+{{- /* The spec, as a map: the values, overridden by `spec`. Empty values are left to the operator. */}}
 {{- define "kapacitor.spec" -}}
 {{- $v := .Values }}
 {{- $name := include "kapacitor.name" . }}

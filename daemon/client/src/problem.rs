@@ -6,6 +6,10 @@ use crate::{Client, Error};
 
 #[derive(Clone, Debug, Deserialize)]
 pub struct Problem {
+    /// `receiver`, `task-fails`, …
+    pub kind: String,
+    /// The affected object, such as `task cpu`.
+    pub subject: String,
     pub text: String,
     pub remedy: String,
     /// RFC 3339.

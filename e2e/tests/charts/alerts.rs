@@ -15,11 +15,11 @@ const SOURCES: [(&str, &str); 2] = [
     ("kapacitor", "daemon/src/http/metrics.rs"),
     ("kapacitor-operator", "operator/src/metrics.rs"),
 ];
-/// What the operator's source leaves out of names.
+/// Prefix that the operator's source omits.
 const OPERATOR: &str = "kapacitor_operator_";
-/// What Prometheus' library adds to the name of a histogram.
+/// Suffixes of the series of a histogram.
 const OF_HISTOGRAMS: [&str; 3] = ["_bucket", "_sum", "_count"];
-/// What Grafana puts into queries, and something of the kind that Prometheus reads.
+/// Grafana's variables, with values that Prometheus accepts.
 const VARIABLES: [(&str, &str); 1] = [("$__rate_interval", "5m")];
 
 fn read(path: &str) -> String {

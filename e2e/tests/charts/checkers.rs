@@ -11,7 +11,7 @@ use super::tool::{output, root};
 /// Versions of Kubernetes that the charts are for.
 const VERSIONS: [&str; 8] = ["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
-/// What checkov finds and why it stays: check, kind, reason.
+/// Accepted findings of checkov: check, kind, reason.
 const EXPLAINED: [(&str, &str, &str); 12] = [
     ("CKV_K8S_8", "Pod", "a test that ends is not probed"),
     ("CKV_K8S_9", "Pod", "a test that ends is not probed"),
@@ -32,7 +32,7 @@ const EXPLAINED: [(&str, &str, &str); 12] = [
     ("CKV_K8S_38", "Pod", "helm test asks Kubernetes whether an operator leads"),
     ("CKV_K8S_43", "Deployment", "image.digest is a value; a release's chart names its tag"),
     ("CKV_K8S_43", "Pod", "image.digest is a value; a release's chart names its tag"),
-    ("CKV2_K8S_6", "Pod", "a test that ends; nobody connects to it"),
+    ("CKV2_K8S_6", "Pod", "a test that ends; nothing connects to it"),
 ];
 
 /// A program of the checkers, if they are installed.

@@ -73,7 +73,6 @@ fn generated_tables_of_values_are_fresh() {
     }
 }
 
-/// A value that nobody explains is a riddle.
 #[test]
 fn every_value_is_explained() {
     for chart in CHARTS {

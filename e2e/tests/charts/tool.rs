@@ -16,7 +16,7 @@ pub(crate) fn helm() -> Command {
     Command::new(helm)
 }
 
-/// What a command prints, or what it complains of.
+/// The output of a command, or its error.
 pub(crate) fn output(command: &mut Command) -> Result<String, String> {
     let shown = format!("{command:?}");
     let out = command.output().unwrap_or_else(|error| panic!("{shown}: {error}"));

@@ -15,8 +15,8 @@ pub(crate) const SOON: Duration = Duration::from_mins(2);
 /// Timeout for changes of one member after another.
 pub(crate) const LONG: Duration = Duration::from_mins(4);
 
-/// What becomes of subscriptions, with times that a test can wait for.
-pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s, sweepInterval: 10s}";
+/// A cleanup policy with a short deadline.
+pub(crate) const BEST_EFFORT: &str = "{policy: BestEffort, deadline: 10s}";
 
 /// A spec of `n` members that subscribe to the InfluxDB of their space, `main`, with its `cleanup`, and
 /// `more` fields.
@@ -105,6 +105,30 @@ impl<'a> Cluster<'a> {
         });
     }
 
+    /// Waits until a condition has this status, and its message contains `part`.
+    pub(crate) fn await_message(&self, kind: &str, status: &str, part: &str) {
+        until(LONG, &format!("{kind} is {status} and mentions {part}"), || {
+            let conditions = self.resource()["status"]["conditions"].clone();
+            let found = conditions.as_array().into_iter().flatten().any(|it| {
+                it["type"] == kind && it["status"] == status && text(&it["message"]).contains(part)
+            });
+            if found { Ok(()) } else { Err(conditions.to_string()) }
+        });
+    }
+
+    /// Waits until exactly `n` volume claims exist.
+    pub(crate) fn await_claims(&self, n: usize) {
+        until(SOON, &format!("there are {n} claims"), || {
+            let claims = self.space.names("pvc");
+            if claims.len() == n { Ok(()) } else { Err(format!("{claims:?}")) }
+        });
+    }
+
+    /// `kubectl wait --for=condition=Ready`.
+    pub(crate) fn wait_ready(&self) {
+        self.space.kubectl(&["wait", "--for=condition=Ready", "kc", self.name, "--timeout=240s"]);
+    }
+
     /// Waits until the resource says that it is stopped.
     pub(crate) fn await_stopped(&self, within: Duration) {
         until(within, "the resource says that it is stopped", || {
@@ -184,30 +208,14 @@ impl<'a> Cluster<'a> {
         http::request(to, method, &path, &[], body.as_bytes()).map_err(|e| format!("{to}: {e}"))
     }
 
-    /// What a member shows to Prometheus.
+    /// The metrics of a member.
     pub(crate) fn metrics(&self, ordinal: usize) -> Result<String, String> {
         let to = SocketAddr::new(self.space.pod_ip(&self.pod(ordinal))?, 9092);
         let answer = http::request(to, "GET", "/metrics", &[], b"").map_err(|e| e.to_string())?;
         Ok(answer.success()?.text())
     }
 
-    /// Creates the claim that a member leaves if it is removed without the operator.
-    pub(crate) fn left_claim(&self, ordinal: usize, member_id: &str) {
-        let labels =
-            json!({"app.kubernetes.io/instance": self.name, "app.kubernetes.io/name": "kapacitor"});
-        let claim = json!({
-            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-            "metadata": {
-                "name": format!("data-{}", self.pod(ordinal)),
-                "labels": labels,
-                "annotations": {"kapacitor.dev/member-id": member_id},
-            },
-            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
-        });
-        must(self.space.apply(&claim.to_string()));
-    }
-
-    /// What a member says of its cluster.
+    /// A member's view of its cluster.
     pub(crate) fn view(&self, ordinal: usize) -> Result<Json, String> {
         Ok(self.http(ordinal, "GET", "/cluster", "")?.success()?.json())
     }
@@ -299,8 +307,8 @@ impl<'a> Cluster<'a> {
     /// Waits until an event about the resource has this reason.
     pub(crate) fn await_event(&self, reason: &str, within: Duration) {
         until(within, &format!("an event tells {reason}"), || {
-            let told = self.reasons();
-            if told.iter().any(|r| r == reason) { Ok(()) } else { Err(format!("{told:?}")) }
+            let reasons = self.reasons();
+            if reasons.iter().any(|r| r == reason) { Ok(()) } else { Err(format!("{reasons:?}")) }
         });
     }
 

@@ -11,9 +11,6 @@ use crate::space::{Space, must};
 /// Where `run.sh` installed the operator that watches all namespaces.
 pub(crate) const SYSTEM: &str = "kapacitor-system";
 
-/// Variable of the operator: where it crashes, such as `after:ScaleDown`.
-const FAULT: &str = "KAPACITOR_OPERATOR_FAULT";
-
 /// An operator that watches the namespace of a test only, and lives in it. Tests with one are below
 /// `own`; they run when the one that watches all namespaces is gone.
 pub(crate) struct Operator<'a> {
@@ -53,7 +50,7 @@ impl<'a> Operator<'a> {
         helm(&["test", &self.release, "-n", &self.space.name, "--timeout", "60s"])
     }
 
-    /// What was installed.
+    /// The installed manifest.
     pub(crate) fn manifest(&self) -> String {
         must(helm(&["get", "manifest", &self.release, "-n", &self.space.name]))
     }
@@ -75,35 +72,6 @@ impl<'a> Operator<'a> {
         pods
     }
 
-    /// Crashes at this point while `does` runs, and is started again.
-    pub(crate) fn crashes_at(&self, point: &str, does: impl FnOnce()) {
-        self.set_fault(Some(point));
-        does();
-        self.await_crash(Duration::from_mins(2));
-        self.set_fault(None);
-    }
-
-    /// From now on it crashes each time that it gets to this point, `before`, `after` or `recorded`, a
-    /// colon and the name of an effect; `None`: it does not crash.
-    fn set_fault(&self, point: Option<&str>) {
-        let deployment = format!("deployment/{}", self.name());
-        let variable = point.map_or(format!("{FAULT}-"), |point| format!("{FAULT}={point}"));
-        self.space.kubectl(&["set", "env", &deployment, &variable]);
-        self.space.kubectl(&["rollout", "status", &deployment, "--timeout=120s"]);
-    }
-
-    /// Waits until it has crashed.
-    fn await_crash(&self, within: Duration) {
-        until(within, "the operator crashes", || {
-            let crashed = |p: &Json| {
-                let status = &p["status"]["containerStatuses"][0];
-                status["restartCount"].as_u64() > Some(0)
-                    || !status["state"]["terminated"].is_null()
-            };
-            if self.pods().iter().any(crashed) { Ok(()) } else { Err("it runs") }
-        });
-    }
-
     /// The holder of the lease; empty once it is released.
     pub(crate) fn holder(&self) -> String {
         let lease = self.space.get("lease", &self.name());
@@ -118,7 +86,7 @@ impl<'a> Operator<'a> {
         names.find(|pod| holder.starts_with(pod.as_str()))
     }
 
-    /// Starts another one beside it with a lease of its own: a leader that knows of no other.
+    /// Starts another one beside it with a separate lease, so that both lead.
     pub(crate) fn start_rival(&self) {
         let mut deployment = self.space.get("deployment", &self.name());
         let rival = format!("{}-rival", self.release);

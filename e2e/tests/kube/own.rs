@@ -1,4 +1,4 @@
-//! Scenarios that want an operator of their own.
+//! Scenarios that need a separate operator.
 
 mod certificate;
 mod crash;

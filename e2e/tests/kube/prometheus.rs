@@ -17,7 +17,7 @@ const PROMETHEUS: &str = include_str!("prometheus.yaml");
 /// Time between scrapes in place of the monitors': a test does not wait half a minute.
 const INTERVAL: &str = "1s";
 
-/// What Grafana makes of `$__rate_interval`: at least four scrapes.
+/// Grafana's value for `$__rate_interval`: at least four scrapes.
 const RATE_INTERVAL: &str = "10s";
 
 /// Objects that a chart renders.
@@ -58,7 +58,7 @@ impl Prometheus {
         Self(SocketAddr::new(must(space.pod_ip("prometheus")), 9090))
     }
 
-    /// What the API answers to this, given as a form.
+    /// Sends a form to the API.
     fn ask(&self, path: &str, form: &[(&str, &str)]) -> Result<Json, String> {
         let pairs: Vec<String> =
             form.iter().map(|(key, value)| format!("{key}={}", escaped(value))).collect();

@@ -12,4 +12,4 @@ mod load;
 mod logins;
 mod scale;
 pub(crate) mod tls;
-pub(crate) mod volumes;
+mod volumes;

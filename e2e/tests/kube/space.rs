@@ -136,14 +136,14 @@ impl Space {
             .collect()
     }
 
-    /// What an InfluxDB says of its subscriptions.
+    /// The subscriptions in an InfluxDB.
     fn subscriptions(&self, pod: &str) -> Result<String, String> {
         let to = SocketAddr::new(self.pod_ip(pod)?, 8086);
         let answer = http::request(to, "GET", "/query?q=SHOW%20SUBSCRIPTIONS", &[], b"");
         Ok(answer.map_err(|e| e.to_string())?.text())
     }
 
-    /// What happened here, for a failure.
+    /// Events, objects and logs, for a failure.
     fn timeline(&self) -> String {
         let mut text = format!("--- timeline of {}\n", self.name);
         for (about, reason, note) in self.events() {
@@ -168,7 +168,7 @@ impl Space {
 }
 
 impl Space {
-    /// What the operator of all says of this space, and one that lives in it, before and after a crash.
+    /// Log lines of all operators about this namespace.
     fn operator_says(&self) -> String {
         let logs = "logs -l app.kubernetes.io/name=kapacitor-operator --tail=60 --prefix";
         let mut said = Vec::new();
@@ -213,7 +213,7 @@ pub(crate) fn define_foreign_kinds() {
     must(kubectl(&[&["wait", "--for=condition=Established"], &names[..]].concat()));
 }
 
-/// What a test could not go on without.
+/// Panics on an error.
 pub(crate) fn must<T>(result: Result<T, String>) -> T {
     result.unwrap_or_else(|e| panic!("{e}"))
 }

@@ -1,7 +1,6 @@
-//! Builds the owned objects of a cluster from [`Desired`], without I/O. Each kind of object has its own file.
+//! Builds the objects of a cluster from [`Desired`], without I/O. Each kind of object has a file.
 //!
-//! Every object has its own hash in an annotation ([`MARK`]); if the hash differs, it is applied again. The size
-//! of the StatefulSet is not part of it, since the controller changes it step by step.
+//! Every object carries a hash of its content in an annotation ([`HASH`]), and is applied again if that differs.
 
 mod admin_key;
 mod budget;
@@ -30,21 +29,19 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::decide::SetSeen;
 use super::desired::Desired;
 use crate::foreign::{Certificate, PodMonitor};
-use crate::quantity::Quantity;
 
 pub use admin_key::admin_key;
 pub(super) use cluster_keys::KEYS;
 pub use cluster_keys::cluster_keys;
-pub(super) use mounts::{asks_login, authority, files};
+pub(crate) use mounts::{authority, requires_login, secret_keys};
 pub(super) use pod::{CONTAINER, problem as pod_problem, unsafe_field};
 
 /// Annotation with the hash of an owned object.
-pub const MARK: &str = "kapacitor.dev/built-from";
+pub const HASH: &str = "kapacitor.dev/built-from";
 
-/// What is applied, in this order: the set comes last, since its pods need the rest.
+/// The objects of a cluster. `None` means that the object must not exist.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Children {
     /// The members' account, without any right.
@@ -53,60 +50,36 @@ pub struct Children {
     pub config: ConfigMap,
     /// Gives each pod its host name.
     pub headless: Service,
-    /// One address for people and tools.
+    /// One address for all members.
     pub service: Service,
-    /// Lets a drain take one member at a time; `None`: there must be none.
     pub budget: Option<PodDisruptionBudget>,
-    /// Access to the members; `None`: there must be none.
     pub network_policy: Option<NetworkPolicy>,
-    /// Their certificate, if cert-manager makes it; `None`: there must be none.
     pub certificate: Option<Certificate>,
-    /// Has them scraped; `None`: there must be none.
     pub pod_monitor: Option<PodMonitor>,
-    /// The members.
     pub set: StatefulSet,
 }
 
-/// Fields that an existing StatefulSet keeps for now, since they change step by step.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Kept {
-    /// Size of its volume claims, if it is not yet the desired one.
-    pub claim_size: Option<String>,
-    /// Pods from this number on are updated; not part of the hash.
-    pub partition: i32,
-}
-
-impl Kept {
-    /// Of this set.
-    pub fn of(desired: &Desired, set: Option<&SetSeen>) -> Self {
-        let size = Quantity::parse(&desired.spec.storage.size).unwrap_or_default();
-        let other = set.filter(|set| set.claim_size != size);
-        let partition = set.map_or(0, |set| set.partition);
-        Self { claim_size: other.map(|set| set.claim_size.to_string()), partition }
-    }
-}
-
-/// Builds all children. How many pods the set has is no part of them: a set keeps the size it has.
-pub fn children(desired: &Desired, kept: &Kept) -> Children {
-    let config = config::config_map(desired);
-    // What else is in it is followed by running members.
+/// Builds all objects. `admin_key` is the public half of the operator's key; `size` is the number of pods.
+pub fn children(desired: &Desired, admin_key: &str, size: i32) -> Children {
+    let config = config::config_map(desired, admin_key);
+    // Running members reload the other files, so those must not roll the pods.
     let content = hash(&config.data.as_ref().and_then(|files| files.get(config::FILE)));
     Children {
-        account: marked(set::service_account(desired)),
-        config: marked(config),
-        headless: marked(services::headless(desired)),
-        service: marked(services::service(desired)),
-        budget: budget::budget(desired).map(marked),
-        network_policy: network_policy::network_policy(desired).map(marked),
-        certificate: certificate::certificate(desired).map(marked),
-        pod_monitor: pod_monitor::pod_monitor(desired).map(marked),
-        set: set::held_back(marked(set::stateful_set(desired, kept, &content)), kept.partition),
+        account: with_hash(set::service_account(desired)),
+        config: with_hash(config),
+        headless: with_hash(services::headless(desired)),
+        service: with_hash(services::service(desired)),
+        budget: budget::budget(desired).map(with_hash),
+        network_policy: network_policy::network_policy(desired).map(with_hash),
+        certificate: certificate::certificate(desired).map(with_hash),
+        pod_monitor: pod_monitor::pod_monitor(desired).map(with_hash),
+        set: with_hash(set::stateful_set(desired, size, &content)),
     }
 }
 
-fn marked<K: ResourceExt + Serialize>(mut child: K) -> K {
-    let mark = hash(&child);
-    child.annotations_mut().insert(MARK.to_owned(), mark);
+fn with_hash<K: ResourceExt + Serialize>(mut child: K) -> K {
+    let hash = hash(&child);
+    child.annotations_mut().insert(HASH.to_owned(), hash);
     child
 }
 
@@ -125,7 +98,7 @@ fn metadata(desired: &Desired, name: &str) -> Value {
     })
 }
 
-/// Typed from JSON. A field that the type does not know would be lost: that is a mistake here.
+/// Converts JSON to a typed object. In tests, a field that the type would silently drop is an error.
 fn typed<K: DeserializeOwned + Serialize>(value: Value) -> K {
     let typed: K = serde_json::from_value(value.clone()).expect("the object is well formed");
     debug_assert_eq!(

@@ -1,7 +1,6 @@
 //! The desired state of a cluster: its resource, validated.
 //!
-//! CEL has checked single values when the resource was written; here is what it cannot see, such as
-//! the TOML inside of `extraConfig`.
+//! The API server has checked single values with CEL. This module checks the rest, such as the TOML in `extraConfig`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::Resource as _;
@@ -42,61 +41,54 @@ const OWNED: [&str; 27] = [
     "skip-config-overrides",
 ];
 
-/// What variables of options begin with.
+/// Prefix of the environment variables that set options.
 const PREFIX: &str = "KAPACITOR_";
-/// Variables of the pods that are no option.
+/// Other variables that the operator sets.
 const OWN_VARIABLES: [&str; 5] =
     ["POD_NAME", "POD_INDEX", "KAPACITOR_CONFIG_PATH", "KAPACITOR_URL", "KAPACITOR_CA_CERT"];
-/// Options of an InfluxDB that are the user's, as variables: what follows KAPACITOR_INFLUXDB_0_.
+/// Options of an InfluxDB that users may set, after the prefix KAPACITOR_INFLUXDB_0_.
 const INFLUXDB_OPTIONS: [&str; 4] =
     ["TIMEOUT", "STARTUP_TIMEOUT", "COMPRESSION", "SUBSCRIPTION_PATH"];
 
 /// A validated resource.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Desired {
-    /// Names of everything.
     pub names: Names,
     /// Owner reference of all objects.
     pub owner: OwnerReference,
-    /// The spec, with the Secrets of certificates and keys filled in if the operator has them made.
+    /// The spec, with the names of generated Secrets filled in.
     pub spec: KapacitorClusterSpec,
     /// Image of the members.
     pub image: String,
     /// `extraConfig`, parsed.
     pub extra: Table,
-    /// Public half of the operator's key; empty until it is made.
-    pub admin_key: String,
 }
 
-/// Why a resource is invalid.
+/// A mistake in a resource.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
-    /// `extraConfig` is no TOML.
     #[error("spec.extraConfig is not valid TOML: {0}")]
     Toml(String),
-    /// `extraConfig` sets what the operator sets.
     #[error("spec.extraConfig must not set {0}: the operator sets it")]
     Owned(&'static str),
-    /// `env` sets what the operator sets.
     #[error("spec.env must not set {0}: the operator sets it")]
     Variable(String),
     /// `podTemplate` is invalid, or changes a field that the operator needs.
     #[error("spec.podTemplate: {0}")]
     PodTemplate(String),
-    /// `podTemplate` reaches out of the pods, and the operator was not told to allow that.
     #[error(
-        "spec.podTemplate: {0} reaches out of the pod and is not allowed: take it out, or set \
+        "spec.podTemplate: {0} gives access to the node and is not allowed: remove it, or set \
          allowUnsafePods in the values of the operator's chart"
     )]
     Unsafe(String),
 }
 
 impl Desired {
-    /// Checks `resource`. `image` is for a resource that names none.
+    /// Validates `resource`. `image` is the default image.
     pub fn of(
         resource: &KapacitorCluster,
         image: &str,
-        admin_key: Option<String>,
+        allow_unsafe_pods: bool,
     ) -> Result<Self, Invalid> {
         let extra: Table = resource
             .spec
@@ -120,7 +112,7 @@ impl Desired {
         }
         let names = Names::of(resource);
         let mut spec = resource.spec.clone();
-        spec.tls = spec.tls.with_made(&names.certificate());
+        spec.tls = spec.tls.with_issued(&names.certificate());
         spec.cluster.keys_secret_ref.get_or_insert_with(|| SecretKeyRef {
             name: names.cluster_keys(),
             key: build::KEYS.to_owned(),
@@ -131,24 +123,18 @@ impl Desired {
             spec,
             image: image_of(&resource.spec, image),
             extra,
-            admin_key: admin_key.unwrap_or_default(),
         };
-        match build::pod_problem(&desired) {
-            Some(why) => Err(Invalid::PodTemplate(why)),
-            None => Ok(desired),
+        if let Some(why) = build::pod_problem(&desired) {
+            return Err(Invalid::PodTemplate(why));
         }
-    }
-
-    /// Refuses what reaches out of the pods.
-    pub fn within_pods(self) -> Result<Self, Invalid> {
-        match build::unsafe_field(&self) {
-            Some(field) => Err(Invalid::Unsafe(field)),
-            None => Ok(self),
+        match build::unsafe_field(&desired) {
+            Some(field) if !allow_unsafe_pods => Err(Invalid::Unsafe(field)),
+            _ => Ok(desired),
         }
     }
 }
 
-/// Whether a variable of the members is the operator's.
+/// True if the operator sets this variable.
 fn is_owned_variable(name: &str) -> bool {
     if OWN_VARIABLES.contains(&name) {
         return true;
@@ -160,7 +146,7 @@ fn is_owned_variable(name: &str) -> bool {
     }
     OWNED.iter().any(|owned| {
         let variable = owned.to_ascii_uppercase().replace(['.', '-'], "_");
-        // A section is all of its options, a list all of its places.
+        // A prefix covers all options of a section, and all elements of a list.
         option.strip_prefix(&variable).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
     })
 }
@@ -188,7 +174,7 @@ mod tests {
     use super::*;
 
     fn of(spec: KapacitorClusterSpec) -> Result<Desired, Invalid> {
-        Desired::of(&KapacitorCluster::new("demo", spec), "kapacitor:1", None)
+        Desired::of(&KapacitorCluster::new("demo", spec), "kapacitor:1", true)
     }
 
     #[test]

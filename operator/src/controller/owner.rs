@@ -8,8 +8,8 @@ use crate::name::Names;
 /// Owner of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
-    /// The resource owns it, or an operator made it for the resource and it lost its owner, as
-    /// `kubectl delete --cascade=orphan` leaves things.
+    /// The resource owns it, or it has the operator's labels and no owner, as after `kubectl delete
+    /// --cascade=orphan`.
     Ours,
     /// A deleted resource of the same name owned it: Kubernetes is about to delete it, too.
     Former,
@@ -18,7 +18,7 @@ pub(super) enum Owner {
 }
 
 impl Owner {
-    /// Of an object in the namespace of the resource with these names and this UID.
+    /// The owner of an object, relative to the resource with these names and this UID.
     pub(super) fn of<K: ResourceExt>(live: &K, names: &Names, uid: &str) -> Self {
         let owners = live.owner_references();
         let is_former = || {

@@ -1,6 +1,6 @@
-//! How members share the work: gossip, de-duplication of alerts, the HTTP API.
+//! Gossip, de-duplication of alerts, and the HTTP API.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use super::reference::{SecretKeyRef, SecretRef, UsersSecretRef};
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
-    /// Members that each gossip message goes to; 0 means 3. More converges faster and costs bandwidth.
+    /// Number of members that receive each gossip message; 0 means 3. More converge faster and use more bandwidth.
     #[serde(default)]
     #[schemars(range(min = 0, max = 100))]
     pub gossip_members: i32,
@@ -30,9 +30,9 @@ pub struct Cluster {
             .message("cluster.gossipSyncInterval must be 0s, or from 1s to 1h")
     )]
     pub gossip_sync_interval: Duration,
-    /// Keys that encrypt gossip and the calls between members: a key of a Secret that holds one key per
-    /// line, each base64 of 32 bytes (`kapacitorctl keys generate`). The first encrypts, all decrypt; a
-    /// changed Secret is followed without a restart. By default the operator makes one key.
+    /// Key of a Secret with the keys that encrypt traffic between members: one per line, each 32 bytes in base64
+    /// (`kapacitorctl keys generate`). The first encrypts, all decrypt. Changes need no restart. By default the
+    /// operator generates one key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys_secret_ref: Option<SecretKeyRef>,
 }
@@ -41,7 +41,7 @@ pub struct Cluster {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Alert {
-    /// Members to which an event is offered that they have not raised themselves; 0 = every member.
+    /// Number of members that receive an event which they have not raised themselves; 0 means all.
     #[serde(default)]
     #[schemars(range(min = 0, max = 100))]
     pub redundancy: i32,
@@ -69,15 +69,14 @@ pub struct Alert {
         .message("http.authEnabled and http.usersSecretRef need each other")
 )]
 pub struct Http {
-    /// Ask for a login: each user of `usersSecretRef` has the permissions given there, all others
-    /// have none. InfluxDB sends points with a token that its subscription holds.
+    /// Requires a login from `usersSecretRef`. InfluxDB logs in with a token in its subscription.
     #[serde(default)]
     pub auth_enabled: bool,
-    /// Secret with the users of all members. A changed Secret is followed without a restart.
+    /// Secret with the users of all members. Changes need no restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users_secret_ref: Option<UsersSecretRef>,
-    /// Secret with the Ed25519 key that signs changes of membership, PEM in its key
-    /// `private-key.pem`. By default the operator makes one.
+    /// Secret with the Ed25519 key that signs changes of membership, as PEM in `private-key.pem`. By default the
+    /// operator generates one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin_key_secret_ref: Option<SecretRef>,
 }

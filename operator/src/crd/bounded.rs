@@ -1,15 +1,15 @@
-//! JSON without a schema of its own, bounded while it is read: a small list of small things takes hundreds of
-//! times its bytes in memory, and the operator holds every resource.
+//! Parses schemaless JSON with a limit on its size. A list of small values takes hundreds of times its bytes in
+//! memory, and the operator caches every resource.
 
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Values that are kept at most, those within others included. A pod with ten more containers has some hundreds.
+/// Maximum number of values, including nested ones. A pod with ten extra containers has a few hundred.
 pub const MAX_VALUES: usize = 5000;
 
-/// What stands in the place of everything if there is more: no object, so that it is told from one.
+/// Replaces JSON that is too large. The schema allows only objects, so this value is unambiguous.
 pub const TOO_LARGE: Value = Value::Bool(false);
 
 /// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.
@@ -19,7 +19,7 @@ pub(super) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Erro
     Ok(if left == 0 { TOO_LARGE } else { read })
 }
 
-/// Takes what it keeps from what is left.
+/// Holds the number of values that may still be read.
 struct Bounded<'a>(&'a mut usize);
 
 impl<'de> DeserializeSeed<'de> for Bounded<'_> {

@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-/// What the schema lets through; the daemon and CEL's `duration()` read it alike.
+/// Valid durations; the daemon and CEL's `duration()` parse them alike.
 const PATTERN: &str = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$";
 
 /// A duration, as it was written.
@@ -14,17 +14,15 @@ const PATTERN: &str = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$";
 pub struct Duration(String);
 
 impl Duration {
-    /// From its text.
     pub fn new(text: &str) -> Self {
         Self(text.to_owned())
     }
 
-    /// As it was written.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// As time; `None` when the text is no duration, which the schema has refused before.
+    /// Parses the duration; `None` for text that the schema rejects.
     pub fn time(&self) -> Option<std::time::Duration> {
         let mut rest = self.0.as_str();
         let mut seconds = 0.0;

@@ -1,4 +1,4 @@
-//! What users are shown to write is followed as it stands: `examples/`, and what the chart renders.
+//! Checks that `examples/` and the output of the chart are valid.
 
 use std::path::{Path, PathBuf};
 
@@ -47,7 +47,7 @@ fn examples_and_renders_of_the_chart_are_followed() {
             assert_eq!(refusal(name, &cluster["spec"], None), None, "{shown}");
             assert_eq!(unknown(schema, &cluster["spec"], "spec"), None, "{shown}");
             let resource = serde_json::from_value(cluster.clone()).expect("checked before");
-            if let Err(why) = Desired::of(&resource, "kapacitord:1", None) {
+            if let Err(why) = Desired::of(&resource, "kapacitord:1", true) {
                 panic!("{shown}: {why}");
             }
         }

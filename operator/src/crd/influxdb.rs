@@ -1,6 +1,6 @@
 //! The InfluxDBs of a cluster.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use std::collections::BTreeMap;
 
@@ -20,13 +20,13 @@ pub struct Influxdb {
     /// Name used in scripts.
     #[schemars(length(max = 100), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
     pub name: String,
-    /// Addresses, used in turn; each starts with http:// or https://. Put no user or password here.
+    /// URLs, used in turn; each starts with http:// or https://. Do not include a user or password.
     #[schemars(
         length(min = 1, max = 16),
         inner(length(max = 500), regex(pattern = r"^https?://[!#-\[\]-~]+$"))
     )]
     pub urls: Vec<String>,
-    /// The one that scripts mean when they name none. A single one is it anyway.
+    /// Makes this the InfluxDB of scripts that do not name one. Not needed if there is only one.
     #[serde(default)]
     pub default: bool,
     /// Secret in the same namespace with the keys `influxdb-user` and `influxdb-password`, or
@@ -36,10 +36,9 @@ pub struct Influxdb {
     /// CA and client certificate for https.
     #[serde(default)]
     pub tls: InfluxdbTls,
-    /// How it sends points to the members: http, https or udp. By default as their HTTP API speaks: https
-    /// with TLS there. Another one of the two is for something between InfluxDB and the members. udp costs
-    /// InfluxDB least, loses points without a word when a member is busy or away, and needs pods that it
-    /// reaches at any port: each database has its own.
+    /// Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
+    /// udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
+    /// reach the pods on any port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription_protocol: Option<SubscriptionProtocol>,
     /// Databases to subscribe to, each with its retention policies. Empty: all.
@@ -58,8 +57,7 @@ pub struct Influxdb {
             .message("names of databases must not be empty or hold control characters")
     )]
     pub excluded_subscriptions: BTreeMap<String, Vec<String>>,
-    /// Time between comparisons of the subscriptions with the databases that there are; 0s means 1m.
-    /// Shorter sees new databases sooner and costs queries.
+    /// Time between checks for new databases and missing subscriptions; 0s means 1m.
     #[serde(default = "one_minute")]
     #[x_kube(
         validation = Rule::new("duration(self) == duration('0s') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))")
@@ -71,17 +69,17 @@ pub struct Influxdb {
     pub cleanup: Cleanup,
 }
 
-/// TLS towards an InfluxDB.
+/// TLS settings for an InfluxDB.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InfluxdbTls {
-    /// Secret whose key `ca.crt` is the authority to trust. None: those of the image, which has none.
+    /// Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretRef>,
-    /// Secret whose keys `tls.crt` and `tls.key` are the certificate to show.
+    /// Secret with a client certificate, in `tls.crt` and `tls.key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_ref: Option<SecretRef>,
-    /// Do not verify its certificate. Anyone in between can read and change what is sent.
+    /// Skips verification of the server's certificate. Anyone on the path can then read and change the traffic.
     #[serde(default)]
     pub insecure_skip_verify: bool,
 }
@@ -94,12 +92,12 @@ pub enum SubscriptionProtocol {
     Http,
     /// With TLS.
     Https,
-    /// Packets, unsealed, without a login.
+    /// Unencrypted packets, without a login.
     Udp,
 }
 
 impl SubscriptionProtocol {
-    /// What members speak.
+    /// The protocol of the members' HTTP API.
     pub fn of(tls: &Tls) -> Self {
         if tls.api.is_some() { Self::Https } else { Self::Http }
     }
@@ -114,7 +112,7 @@ impl SubscriptionProtocol {
     }
 }
 
-/// Names go to InfluxQL and TOML, quoted; what no quoting makes harmless is refused.
+/// Names end up quoted in InfluxQL and TOML; control characters are rejected.
 fn subscriptions_schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",

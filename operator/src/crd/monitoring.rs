@@ -1,6 +1,6 @@
 //! Monitoring of the members.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use std::collections::BTreeMap;
 
@@ -14,19 +14,19 @@ use super::reference::SecretRef;
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Monitoring {
-    /// A PodMonitor, for Prometheus' operator.
+    /// A PodMonitor for Prometheus Operator.
     #[serde(default)]
     pub pod_monitor: PodMonitoring,
 }
 
-/// Has Prometheus' operator scrape the members.
+/// Lets Prometheus Operator scrape the members.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodMonitoring {
-    /// Keep one. It is written to suit `tls.api`.
+    /// Creates a PodMonitor that matches the TLS settings.
     #[serde(default)]
     pub enabled: bool,
-    /// Labels that make Prometheus choose it.
+    /// Labels by which Prometheus selects it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 50))]
     pub labels: BTreeMap<String, String>,

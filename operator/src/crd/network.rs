@@ -1,6 +1,6 @@
 //! Access to the members: addresses, PodDisruptionBudget, NetworkPolicy.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use kube::KubeSchema;
@@ -12,9 +12,9 @@ use crate::name::HTTP_PORT;
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct External {
-    /// Address that subscriptions name in place of the pod's own, `host` or `host:port`, e.g.
-    /// `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, {port}
-    /// 9092. It must be another address for each member.
+    /// Address to use in subscriptions instead of the pod's host name: `host` or `host:port`, such as
+    /// `kap-{ordinal}.example.com:{port}`. {ordinal} is the number of the pod, {name} its name, and {port} 9092. It
+    /// must differ between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 253),
@@ -30,8 +30,7 @@ pub struct External {
 }
 
 impl External {
-    /// The host, and the port unless it is the API's own, of the member with this number and name; what
-    /// stands for them may itself be a placeholder. `None` without a template.
+    /// Fills in the template, and returns host and port. The arguments may be references to environment variables.
     pub fn address(&self, ordinal: &str, name: &str) -> Option<(String, Option<String>)> {
         let address = self
             .address_template
@@ -48,7 +47,7 @@ impl External {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct DisruptionBudget {
-    /// Keep one. A single member never has one: it would block the drain of its node.
+    /// Creates a budget, except for a single member, where it would block draining the node.
     #[serde(default = "yes")]
     pub enabled: bool,
 }

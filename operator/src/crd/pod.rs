@@ -1,6 +1,6 @@
-//! The pods of a cluster: image, content, volume, and what a user adds to them.
+//! The pods of a cluster: image, load directory, volume and template.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::bounded;
 use super::reference::ConfigMapRef;
 
-/// Which image the members run.
+/// The image of the members.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
@@ -39,7 +39,6 @@ pub struct Image {
 
 /// When an image is pulled.
 #[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "Kubernetes' own words")]
 pub enum PullPolicy {
     Always,
     #[default]
@@ -51,15 +50,14 @@ pub enum PullPolicy {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Load {
-    /// ConfigMap whose keys are the file names, such as `cpu.tick` or `pager.yaml`. Changes reach all
-    /// members without a restart, as soon as Kubernetes has brought them to the pods. Names that several
-    /// ConfigMaps of one kind hold are taken from the last of them.
+    /// ConfigMap whose keys are file names, such as `cpu.tick` or `pager.yaml`. Changes reach all members without a
+    /// restart. If several ConfigMaps of one kind have the same key, the last one wins.
     pub config_map_ref: ConfigMapRef,
-    /// What is in it: tasks, templates or handlers.
+    /// Its content: tasks, templates or handlers.
     pub kind: LoadKind,
 }
 
-/// What a ConfigMap of `load` holds: the name of the folder that it becomes.
+/// The content of a ConfigMap in `load`, and the name of its directory.
 #[derive(
     JsonSchema, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize,
 )]
@@ -97,8 +95,7 @@ impl LoadKind {
         .message("storage.storageClassName is immutable")
 )]
 pub struct Storage {
-    /// Size of each member's volume. It may grow, where the storage class lets volumes grow
-    /// (allowVolumeExpansion); it never shrinks.
+    /// Size of each member's volume. It can grow if the storage class has allowVolumeExpansion, but never shrink.
     #[serde(default = "eight_gibibytes")]
     #[schemars(
         length(max = 20),
@@ -109,18 +106,17 @@ pub struct Storage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub storage_class_name: Option<String>,
-    /// What to do with the volume of a member that is removed because `replicas` is lowered: Delete or Retain.
-    /// The volume of a member that did not answer is always deleted, unless the claim has the annotation
-    /// `kapacitor.dev/keep`. A stop (`replicas: 0`) removes no member.
+    /// Policy for the volume of a member that is removed because `replicas` is lowered: Delete or Retain. Stopping
+    /// (`replicas: 0`) removes no member.
     #[serde(default)]
     pub when_scaled: ClaimPolicy,
-    /// What to do with all volumes when the resource is deleted: Retain, so that a new resource with the same
-    /// name gets the same members, or Delete.
+    /// Policy for all volumes when the resource is deleted: Delete, or Retain, so that a new resource with the same
+    /// name gets the same members.
     #[serde(default = "retain")]
     pub when_deleted: ClaimPolicy,
 }
 
-/// What to do with a volume.
+/// Retention policy for volumes.
 #[derive(JsonSchema, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClaimPolicy {
     /// Delete it.
@@ -136,11 +132,10 @@ pub struct PodTemplate {
     /// Labels and annotations to add.
     #[serde(default)]
     pub metadata: PodTemplateMetadata,
-    /// A PodSpec. Lists whose entries have names (containers, volumes, env) are merged entry by entry,
-    /// other lists are replaced. The member's container is called `kapacitord`. What holds the
-    /// operator's design together (command, host name, its volumes and variables) is refused, and so is what
-    /// reaches out of the pods (privileges, paths and namespaces of the node, `nodeName`, other
-    /// ServiceAccounts), unless the operator's chart allows it.
+    /// A PodSpec to merge. Lists whose entries have names (containers, volumes) are merged by name; other lists are
+    /// replaced. The member's container is `kapacitord`. Fields that the operator depends on (command, host name, its
+    /// volumes and variables) are rejected. So is access to the node (privileges, host paths and namespaces,
+    /// `nodeName`, other ServiceAccounts), unless the operator's chart allows it.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     #[serde(deserialize_with = "bounded::value")]
     #[schemars(schema_with = "pod_spec_schema")]
@@ -160,18 +155,24 @@ pub struct PodTemplateMetadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Rolling updates: one pod after another, the highest first, each in sync before the next one is updated. If
-/// a pod does not become ready, the update stops.
+/// Rolling updates go from the highest pod to the lowest, and stop at a pod that does not become ready.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdateStrategy {
-    /// Update no further pod.
+    /// Updates no more pods.
     #[serde(default)]
     pub paused: bool,
     /// Update only pods with this number or a higher one, to test a change on a few.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 100))]
     pub partition: Option<i32>,
+}
+
+impl UpdateStrategy {
+    /// The lowest ordinal that is updated: the partition of the StatefulSet.
+    pub fn lowest_updated(&self) -> i32 {
+        if self.paused { super::MAX_REPLICAS } else { self.partition.unwrap_or(0) }
+    }
 }
 
 impl Default for Storage {
@@ -185,8 +186,7 @@ impl Default for Storage {
     }
 }
 
-/// The API server would have to repeat all of Kubernetes' own schema here; what is wrong in it shows
-/// as reason `InvalidSpec`.
+/// Avoids repeating the whole schema of a pod. Mistakes show as the reason `InvalidSpec`.
 fn pod_spec_schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
 }

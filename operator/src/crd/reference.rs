@@ -1,6 +1,6 @@
 //! References to other objects of the same namespace, by name.
 
-#![expect(unreachable_pub, reason = "KubeSchema writes a second type inside of a function")]
+#![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};

@@ -25,7 +25,7 @@ pub(super) fn refusal(name: &str, spec: &Value, old: Option<&Value>) -> Option<S
     checked.err().map(|errors| errors.to_string())
 }
 
-/// What of the schema itself a value breaks. Only the words that our schema uses.
+/// The constraint of the schema that a value violates. Covers only the keywords that our schema uses.
 fn breach(schema: &Value, value: &Value, path: &str) -> Option<String> {
     let bad = |what: &str| Some(format!("{path}: {what} of {value}"));
     let bound = |word: &str| schema[word].as_f64();
@@ -194,15 +194,8 @@ fn rule_6_a_cleanup_has_time_and_keeps_to_its_policy() {
     check(cleanup(json!({})), None);
     check(cleanup(json!({"deadline": "1s"})), None);
     check(cleanup(json!({"deadline": "0s"})), Some("cleanup.deadline must be more than 0s"));
-    check(cleanup(json!({"sweepInterval": "1s"})), Some("sweepInterval must be from 10s"));
-    check(cleanup(json!({"policy": "Required", "sweep": "Drop"})), None);
     check(cleanup(json!({"policy": "Skip"})), None);
-    check(cleanup(json!({"policy": "Skip", "sweep": "Report"})), None);
-    check(cleanup(json!({"policy": "Skip", "sweep": "Drop"})), Some("nothing may be dropped"));
     check(cleanup(json!({"policy": "Sometimes"})), Some("enum"));
-    let swept = |policy| Cleanup { policy, ..Cleanup::default() }.sweep();
-    assert_eq!(swept(CleanupPolicy::Skip), Sweep::Report);
-    assert_eq!(swept(CleanupPolicy::BestEffort), Sweep::Drop);
 }
 
 #[test]
@@ -222,20 +215,19 @@ fn rule_8_no_control_characters_reach_toml_or_influxql() {
 
 #[test]
 fn rule_9_a_certificate_is_made_or_named() {
-    let tls = |endpoints: Value, more: Value| {
-        let issuer = json!({"issuerRef": {"name": "ca"}, "endpoints": endpoints});
-        let mut tls = json!({"certManager": issuer});
-        tls.as_object_mut().expect("a map").extend(more.as_object().cloned().unwrap_or_default());
-        json!({ "tls": tls })
-    };
-    let (api, peer) = (json!({"api": {"secretName": "a"}}), json!({"peer": {"secretName": "b"}}));
-    check(json!({"tls": {"certManager": {"issuerRef": {"name": "ca"}}}}), None);
-    check(tls(json!(["peer"]), api.clone()), None);
-    check(tls(json!(["api"]), peer.clone()), None);
-    check(tls(json!(["api", "peer"]), api), Some("leave api out"));
-    check(tls(json!(["peer"]), peer), None);
-    check(tls(json!([]), json!({})), Some("length"));
-    check(tls(json!(["gossip"]), json!({})), Some("enum"));
+    let (issuer, api) = (json!({"issuerRef": {"name": "ca"}}), json!({"secretName": "a"}));
+    check(json!({"tls": {"certManager": issuer}}), None);
+    check(json!({"tls": {"api": api}}), None);
+    check(json!({"tls": {"certManager": issuer, "api": api}}), Some("exclude each other"));
+}
+
+#[test]
+fn resources_are_quantities() {
+    let memory = |size: Value| json!({"resources": {"limits": {"memory": size}}});
+    for size in [json!("1Gi"), json!("0.5G"), json!("129e6"), json!("50m"), json!(1024)] {
+        check(memory(size), None);
+    }
+    check(memory(json!("1Gib")), Some("pattern"));
 }
 
 #[test]

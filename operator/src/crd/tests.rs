@@ -1,4 +1,4 @@
-//! What is generated equals what is committed.
+//! Checks that the committed CRDs match the types.
 
 use std::path::Path;
 
@@ -16,11 +16,8 @@ fn generated_definitions_are_fresh() {
         if std::env::var_os("UPDATE").is_some() {
             std::fs::write(&path, yaml()).expect("the folder is there");
         }
-        let finish_removals = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(
-            finish_removals == yaml(),
-            "{copy} is not what the types say: run `make generated`"
-        );
+        let committed = std::fs::read_to_string(&path).unwrap_or_default();
+        assert!(committed == yaml(), "{copy} is not what the types say: run `make generated`");
     }
 }
 

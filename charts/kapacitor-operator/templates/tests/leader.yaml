@@ -1,4 +1,4 @@
-# `helm test`: the definition is there, and an operator leads and shows that it lives.
+# `helm test`: the CRD exists, and an operator holds the lease.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -59,7 +59,7 @@ async fn run(call: Call) -> CommandResult {
     let client = call.client()?;
     let cluster = client.cluster().await?;
     let mut findings = Vec::new();
-    for Problem { text, remedy, since, members } in client.problems().await? {
+    for Problem { text, remedy, since, members, .. } in client.problems().await? {
         findings.push(Finding::new(
             format!("{text} (on {}, since {since})", members.join(", ")),
             remedy,

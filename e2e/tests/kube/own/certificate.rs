@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing, text};
 use crate::operator::Operator;
 use crate::shared::day_two::{await_roll, uids};
-use crate::shared::tls::{await_destinations, await_told_sync, sign};
+use crate::shared::tls::{await_destinations, await_sync_by_exec, sign};
 use crate::space::{Space, define_foreign_kinds};
 
 #[test]
@@ -21,7 +21,7 @@ fn e52_cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
 
     let before = uids(&cluster);
     cluster.patch(&json!({"tls": {"certManager": {"issuerRef": {"name": "ca"}}}}));
-    cluster.await_condition("Degraded", "True", "ResourceKindUnavailable", SOON);
+    cluster.await_condition("Stalled", "True", "MissingDependency", SOON);
     assert_eq!(uids(&cluster), before, "nothing changes before it can be made");
     define_foreign_kinds();
     operator.upgrade(&["replicas=1", "rights.certificates=true"]);
@@ -33,7 +33,7 @@ fn e52_cert_manager_makes_the_certificate_and_influxdb_sends_over_udp() {
     let names: Vec<String> = names.iter().map(text).collect();
     sign(&space, "demo-tls", names.iter().map(String::as_str));
     await_roll(&cluster, &before);
-    await_told_sync(&cluster, 2);
+    await_sync_by_exec(&cluster, 2);
 
     // The InfluxDB does not trust the new authority: packets need none.
     let before = uids(&cluster);

@@ -63,7 +63,7 @@ fn f44_every_panel_of_the_dashboards_shows_something() {
             if empty.is_empty() { Ok(()) } else { Err(format!("nothing for {empty:#?}")) }
         });
     }
-    // What they show is what is.
+    // The values are right.
     let shows = |query: &str, expect: f64| {
         until(SOON, &format!("{query} is {expect}"), || match prometheus.query(query)?[..] {
             [(_, value)] if (value - expect).abs() < f64::EPSILON => Ok(()),
@@ -73,6 +73,4 @@ fn f44_every_panel_of_the_dashboards_shows_something() {
     shows("sum(kapacitor_member_ready)", 2.0);
     shows("sum(kapacitor_operator_leader)", 1.0);
     shows("max(kapacitor_operator_members{state=\"InSync\"})", 2.0);
-    shows("sum(kapacitor_operator_member_requests_total{op=\"unsubscribe\"})", 1.0);
-    shows("sum(kapacitor_operator_decommission_duration_seconds_count)", 1.0);
 }

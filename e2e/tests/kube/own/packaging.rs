@@ -27,7 +27,7 @@ fn f41_uninstalled_the_operator_leaves_everything_and_finds_it_again() {
     cluster.await_sync(2, LONG);
     assert_eq!(pods(), before, "an upgrade of the operator rolls no member");
     let deployment = format!("deployment/{}", operator.name());
-    assert_ne!(operator.holder(), "");
+    until(SOON, "a new operator leads", || operator.leader().ok_or("none"));
     space.kubectl(&["scale", &deployment, "--replicas=0"]);
     until(SOON, "the leader releases the lease", || match operator.holder() {
         holder if holder.is_empty() => Ok(()),

@@ -1,4 +1,4 @@
-//! D: subscriptions in InfluxDB when a resource is deleted, when they are orphaned, and when the login fails.
+//! D: subscriptions in InfluxDB when a resource is deleted, and when the login fails.
 
 use std::time::Duration;
 
@@ -39,9 +39,9 @@ fn d27_deleted_while_influxdb_is_away() {
     let id = cluster.member_ids(1)[&0].clone();
     space.stop_influxdb();
     cluster.delete(LONG);
-    let told = space.events();
-    let orphaned = told.iter().find(|(_, reason, _)| reason == "SubscriptionsOrphaned");
-    let (.., note) = orphaned.unwrap_or_else(|| panic!("a warning is left: {told:?}"));
+    let events = space.events();
+    let orphaned = events.iter().find(|(_, reason, _)| reason == "SubscriptionsOrphaned");
+    let (.., note) = orphaned.unwrap_or_else(|| panic!("a warning is left: {events:?}"));
     assert!(note.contains(&format!("DROP SUBSCRIPTION \"kapacitor-{id}\"")), "{note}");
 
     // Required keeps it, until an annotation says otherwise. The volume is still there.
@@ -53,7 +53,7 @@ fn d27_deleted_while_influxdb_is_away() {
     space.stop_influxdb();
     space.kubectl(&["delete", "kc", "demo", "--wait=false"]);
     cluster.await_pods(0, LONG);
-    cluster.await_condition("Ready", "False", "InfluxDBUnreachable", SOON);
+    cluster.await_condition("Ready", "False", "Deleting", SOON);
     cluster.await_condition("SubscriptionsClean", "False", "", SOON);
     holds(Duration::from_secs(12), "Required holds the resource", || {
         if cluster.resource().is_null() { Err("it is gone") } else { Ok(()) }
@@ -81,37 +81,7 @@ fn d28_a_namespace_is_deleted_and_its_secret_goes_first() {
 }
 
 #[test]
-fn d29_only_orphaned_subscriptions_of_this_cluster_are_dropped() {
-    let Some(space) = Space::new("d29") else { return };
-    let (cluster, influx) = subscribed(&space, 2);
-    // One of a member that was removed without the operator, and whose claim still has its ID; and one of an unknown member.
-    let ghost = "0f0f0f0f-1111-4222-8333-444444444444";
-    let unknown = "9a9a9a9a-1111-4222-8333-444444444444";
-    let named = |id: &str| format!("kapacitor-{id}");
-    let to = cluster.host(3);
-    for id in [ghost, unknown] {
-        influx.query(&format!(
-            "CREATE SUBSCRIPTION \"kapacitor-{id}\" ON \"smoke\".\"autogen\" DESTINATIONS ALL \
-             'http://{to}:9092'"
-        ));
-    }
-    cluster.left_claim(3, ghost);
-    let names = || influx.subscriptions("").into_keys().map(|(_, name)| name).collect::<Vec<_>>();
-    until(LONG, "the one that stands in a claim is dropped", || {
-        let names = names();
-        if names.contains(&named(ghost)) { Err(format!("{names:?}")) } else { Ok(()) }
-    });
-    cluster.await_event("OrphanedSubscriptions", SOON);
-    let names = names();
-    assert!(names.contains(&named(unknown)), "unknown ones are only told of: {names:?}");
-    assert!(names.contains(&"kapacitor-foreign".to_owned()), "foreign ones stay: {names:?}");
-    for id in cluster.member_ids(2).values() {
-        assert!(names.contains(&named(id)), "those of running members stay: {names:?}");
-    }
-}
-
-#[test]
-fn d31_a_refused_login_shows_as_a_condition_until_it_is_right() {
+fn d31_a_refused_login_shows_as_a_problem_until_it_is_right() {
     let Some(space) = Space::new("d31") else { return };
     space.influxdb();
     space.kubectl(&["set", "env", "deployment/influxdb", "INFLUXDB_HTTP_AUTH_ENABLED=true"]);
@@ -122,10 +92,8 @@ fn d31_a_refused_login_shows_as_a_condition_until_it_is_right() {
     influx.query_as("&u=root&p=right-word", "CREATE DATABASE smoke");
     login(&space, "root", "wrong-word");
     let cluster = Cluster::apply(&space, &signed_in());
-    cluster.await_condition("Degraded", "True", "InfluxDBLoginFailed", LONG);
-    cluster.await_condition("SubscriptionsClean", "Unknown", "InfluxDBLoginFailed", SOON);
-    cluster.await_condition("Ready", "False", "InfluxDBLoginFailed", SOON);
-    cluster.await_event("InfluxDBLoginFailed", SOON);
+    cluster.await_message("ProblemFree", "False", "(influxdb)");
+    cluster.await_sync(1, LONG);
     let seen = (cluster.resource().to_string(), format!("{:?}", space.events()));
     let said = must(kubectl(&[
         "-n",
@@ -141,14 +109,18 @@ fn d31_a_refused_login_shows_as_a_condition_until_it_is_right() {
     login(&space, "root", "right-word");
     // A member reads its login when it starts.
     space.kubectl(&["rollout", "restart", "sts/demo"]);
-    cluster.await_condition("Degraded", "False", "", LONG);
-    cluster.await_condition("SubscriptionsClean", "True", "", LONG);
+    cluster.await_condition("ProblemFree", "True", "", LONG);
     cluster.await_sync(1, LONG);
     until(LONG, "the member is subscribed", || {
         let all = influx.subscriptions("&u=root&p=right-word");
         if all.keys().any(|(db, _)| db == "smoke") { Ok(()) } else { Err(format!("{all:?}")) }
     });
-    // Passwords expire: the next look into InfluxDB shows it.
-    influx.query_as("&u=root&p=right-word", "SET PASSWORD FOR root = 'later-word'");
-    cluster.await_condition("Degraded", "True", "InfluxDBLoginFailed", LONG);
+}
+
+#[test]
+fn d32_a_missing_login_is_named_and_does_not_delay_the_deletion() {
+    let Some(space) = Space::new("d32") else { return };
+    let cluster = Cluster::apply(&space, &signed_in().replace("deadline: 10s", "deadline: 1h"));
+    cluster.await_message("Stalled", "True", "Secret login does not exist");
+    cluster.delete(SOON);
 }

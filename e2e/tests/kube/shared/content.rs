@@ -69,6 +69,10 @@ fn e45_content_reaches_members_old_and_new_without_a_restart() {
     tasks(&space, 8);
     handlers(&space, "second");
     await_content(3, 8, "/second");
+    // A mistake is a problem, but the cluster stays ready.
+    config(&space, "tasks", "hot.tick", "stream|nonsense()");
+    cluster.await_message("ProblemFree", "False", "hot.tick");
+    assert_eq!(cluster.condition("Ready"), ("True".into(), "InSync".into()));
     assert_eq!(pods(&cluster), before, "no pod was replaced");
     for pod in cluster.pods() {
         let restarts = &space.get("pod", &pod)["status"]["containerStatuses"][0]["restartCount"];

@@ -6,6 +6,7 @@ use std::time::Duration;
 use e2e::{holds, until};
 use serde_json::json;
 
+use super::influx::{await_subscriptions, subscribed};
 use super::lifecycle::THREE;
 use crate::cluster::{Cluster, LONG, SOON, text};
 use crate::kubectl::kubectl_with;
@@ -36,7 +37,7 @@ pub(crate) fn await_roll(cluster: &Cluster<'_>, before: &BTreeMap<String, String
 }
 
 #[test]
-fn e32_a_configuration_change_rolls_one_at_a_time() {
+fn e32_changes_of_configuration_and_image_roll_one_at_a_time() {
     let Some(space) = Space::new("e32") else { return };
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
@@ -45,28 +46,14 @@ fn e32_a_configuration_change_rolls_one_at_a_time() {
     await_roll(&cluster, &before);
     cluster.await_sync(3, SOON);
     assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids, "membership is unchanged");
-    let told = space.events().into_iter().filter(|(_, reason, _)| reason == "RollingUpdate");
-    let told: Vec<String> = told.map(|(_, _, note)| note).collect();
-    let of = |n: usize| told.iter().position(|note| note.starts_with(&format!("pod {n} ")));
-    let order: Vec<Option<usize>> = [2, 1, 0].map(of).to_vec();
-    assert!(order.is_sorted() && order[0].is_some(), "the highest first: {told:?}");
-}
 
-#[test]
-fn e33_an_image_change_rolls_one_at_a_time() {
-    let Some(space) = Space::new("e33") else { return };
-    let cluster = Cluster::apply(&space, THREE);
-    cluster.await_sync(3, SOON);
-    let (before, ids) = (uids(&cluster), (cluster.cluster_id(3), cluster.member_ids(3)));
-    // The same programs under another name.
+    // The same programs under another name. `Ready` means that the change is rolled out.
     cluster.patch(&json!({"image": {"tag": "other"}}));
-    await_roll(&cluster, &before);
-    cluster.await_sync(3, SOON);
-    for pod in cluster.pods() {
-        let image = text(&space.get("pod", &pod)["spec"]["containers"][0]["image"]);
-        assert_eq!(image, "localhost/kapacitord:other", "{pod}");
+    cluster.wait_ready();
+    for pod in space.list("pods") {
+        assert_eq!(pod["spec"]["containers"][0]["image"], "localhost/kapacitord:other");
+        assert_eq!(pod["status"]["containerStatuses"][0]["ready"], true);
     }
-    assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids, "membership is unchanged");
 }
 
 #[test]
@@ -81,7 +68,8 @@ fn e34_an_image_that_never_starts_stops_at_the_first_pod_and_can_be_taken_back()
         let waits = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"];
         if waits == "ErrImageNeverPull" { Ok(()) } else { Err(waits.to_string()) }
     });
-    cluster.await_condition("Degraded", "True", "RollingUpdateStuck", SOON);
+    cluster.await_condition("Stalled", "True", "PodStuck", SOON);
+    cluster.await_condition("Ready", "False", "PodStuck", SOON);
     before.remove("demo-2").expect("there were three");
     let others_stay = || {
         let mut now = uids(&cluster);
@@ -108,7 +96,7 @@ fn e35_an_eviction_respects_the_budget() {
         });
     };
     await_budget();
-    // What `kubectl drain` does, for pods of this test only: the node has others.
+    // Like `kubectl drain`, for pods of this test only: the node has others.
     let evict = |ordinal: usize| {
         let pod = cluster.pod(ordinal);
         let body = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod, "namespace": space.name}});
@@ -131,32 +119,30 @@ fn e38_paused_nothing_happens_but_a_deletion() {
     let cluster = Cluster::apply(&space, "{replicas: 2, storage: {size: 64Mi}}");
     cluster.await_sync(2, SOON);
     cluster.patch(&json!({"paused": true, "replicas": 3}));
-    cluster.await_condition("Paused", "True", "", SOON);
+    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
     holds(Duration::from_secs(5), "no member is added while paused", || {
         let pods = cluster.pods();
         if pods.len() == 2 { Ok(()) } else { Err(format!("{pods:?}")) }
     });
     cluster.patch(&json!({"paused": false}));
     cluster.await_sync(3, SOON);
-    cluster.await_condition("Paused", "False", "", SOON);
     cluster.patch(&json!({"paused": true}));
-    cluster.await_condition("Paused", "True", "", SOON);
+    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
     cluster.delete(SOON);
 }
 
 #[test]
 fn e39_stopped_and_started_nothing_is_lost() {
     let Some(space) = Space::new("e39") else { return };
-    let cluster = Cluster::apply(&space, THREE);
-    cluster.await_sync(3, SOON);
+    let (cluster, influx) = subscribed(&space, 3);
     let ids = (cluster.cluster_id(3), cluster.member_ids(3));
-    for _ in 0..2 {
-        cluster.scale(0);
-        cluster.await_pods(0, SOON);
-        cluster.await_stopped(SOON);
-        assert_eq!(space.names("pvc").len(), 3, "claims are kept");
-        cluster.scale(3);
-        cluster.await_sync(3, SOON);
-        assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids);
-    }
+    cluster.scale(0);
+    cluster.await_stopped(SOON);
+    assert!(cluster.pods().is_empty());
+    await_subscriptions(&cluster, &influx, 0);
+    cluster.await_claims(3);
+    cluster.scale(3);
+    cluster.await_sync(3, SOON);
+    await_subscriptions(&cluster, &influx, 3);
+    assert_eq!((cluster.cluster_id(3), cluster.member_ids(3)), ids);
 }

@@ -47,7 +47,7 @@ fn d48_an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
         "{{replicas: 2, alert: {{delayPerMember: 2s}}, storage: {{size: 64Mi}}, \
          external: {{addressTemplate: '{}:{PORTS}{{ordinal}}'}}, \
          influxdb: [{{name: main, default: true, urls: ['{}'], \
-         subscriptionsSyncInterval: 2s, cleanup: {{sweepInterval: 10s}}}}]}}",
+         subscriptionsSyncInterval: 2s}}]}}",
         node(),
         influxd.url()
     );
@@ -55,7 +55,7 @@ fn d48_an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
     cluster.await_sync(2, LONG);
     await_subscribed(*influxd, &[0, 1]);
 
-    // What is written there is seen by both, and told once.
+    // Both members receive a point, and one alert is sent.
     cluster.define_hot(2);
     cluster.define_handler(0, &receiver.url("/"));
     influxd.write("smoke", "m,host=a v=10 1000000000");
@@ -71,18 +71,9 @@ fn d48_an_influxdb_outside_reaches_each_member_at_an_address_of_its_own() {
         assert!(metrics.contains(received), "member {ordinal} took the point itself: {metrics}");
     }
 
-    // A removed member is unsubscribed; orphaned subscriptions are dropped later.
+    // A removed member is unsubscribed.
     cluster.scale(1);
     cluster.await_sync(1, LONG);
     cluster.await_recorded(1, LONG);
     await_subscribed(*influxd, &[0]);
-    let ghost = "0f0f0f0f-1111-4222-8333-444444444444";
-    influxd.query(&format!(
-        "CREATE SUBSCRIPTION \"kapacitor-{ghost}\" ON \"smoke\".\"autogen\" DESTINATIONS ALL \
-         'http://{}:{PORTS}3'",
-        node()
-    ));
-    cluster.left_claim(3, ghost);
-    await_subscribed(*influxd, &[0]);
-    cluster.await_event("OrphanedSubscriptions", SOON);
 }

@@ -2,25 +2,20 @@
 
 use std::time::Duration;
 
-use e2e::{Influx, Receiver, holds, until};
+use e2e::{Influx, Receiver, until};
 
 use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, node, subscribing};
 use crate::space::Space;
 
 /// A space with an InfluxDB that has a database, and `n` members that subscribed to it.
 pub(super) fn subscribed(space: &Space, n: usize) -> (Cluster<'_>, Influx) {
-    subscribed_with(space, n, "")
-}
-
-/// The same, with more in the resource.
-fn subscribed_with<'a>(space: &'a Space, n: usize, more: &str) -> (Cluster<'a>, Influx) {
     let influx = space.influxdb();
     influx.query("CREATE DATABASE smoke");
     influx.query(
         "CREATE SUBSCRIPTION \"kapacitor-foreign\" ON \"smoke\".\"autogen\" DESTINATIONS ALL \
          'http://elsewhere.example:9092'",
     );
-    let cluster = Cluster::apply(space, &subscribing(n, BEST_EFFORT, more));
+    let cluster = Cluster::apply(space, &subscribing(n, BEST_EFFORT, ""));
     cluster.await_sync(n, LONG);
     await_subscriptions(&cluster, &influx, n);
     (cluster, influx)
@@ -45,17 +40,6 @@ pub(super) fn await_subscriptions(cluster: &Cluster<'_>, influx: &Influx, n: usi
 }
 
 #[test]
-fn d23_subscriptions_of_members_that_leave_are_dropped() {
-    let Some(space) = Space::new("d23") else { return };
-    let (cluster, influx) = subscribed(&space, 3);
-    cluster.scale(1);
-    cluster.await_sync(1, LONG);
-    await_subscriptions(&cluster, &influx, 1);
-    cluster.await_recorded(1, SOON);
-    cluster.await_condition("SubscriptionsClean", "True", "", SOON);
-}
-
-#[test]
 fn d24_influxdb_is_away_while_a_member_leaves_and_comes_back() {
     let Some(space) = Space::new("d24") else { return };
     let (cluster, _) = subscribed(&space, 2);
@@ -63,7 +47,10 @@ fn d24_influxdb_is_away_while_a_member_leaves_and_comes_back() {
     cluster.scale(1);
     cluster.await_pods(1, LONG);
     cluster.await_condition("SubscriptionsClean", "False", "", SOON);
-    // It comes back with empty hands; what the leaving member left is planted again.
+    cluster.await_sync(1, SOON);
+    // The new InfluxDB is empty. The operator is paused until the member's subscription is restored.
+    cluster.patch(&serde_json::json!({"paused": true}));
+    cluster.await_condition("Ready", "Unknown", "Paused", SOON);
     let influx = space.influxdb();
     influx.query("CREATE DATABASE smoke");
     let (_, id) = cluster.recorded()["demo-1"].clone();
@@ -72,29 +59,10 @@ fn d24_influxdb_is_away_while_a_member_leaves_and_comes_back() {
          'http://{}:9092'",
         cluster.host(1)
     ));
+    cluster.patch(&serde_json::json!({"paused": false}));
     cluster.await_subscriptions(&influx, 1, LONG);
     cluster.await_recorded(1, LONG);
     cluster.await_condition("SubscriptionsClean", "True", "", SOON);
-}
-
-/// Members make a subscription that they miss again every 2 s while they live, and these cannot be told not
-/// to while they leave.
-#[test]
-fn d25_a_drop_races_with_the_member_that_links_itself_again() {
-    let Some(space) = Space::new("d25") else { return };
-    let deaf = "extraConfig: \"[config-override]\\nenabled = false\"";
-    let (cluster, influx) = subscribed_with(&space, 2, deaf);
-    for n in [1, 2, 1] {
-        cluster.scale(n);
-        cluster.await_sync(n, LONG);
-        cluster.await_recorded(n, LONG);
-        await_subscriptions(&cluster, &influx, n);
-    }
-    holds(Duration::from_secs(5), "no subscription comes back", || {
-        let all = influx.subscriptions("");
-        let n = all.keys().filter(|(db, _)| db == "smoke").count();
-        if n == 2 { Ok(()) } else { Err(format!("{all:?}")) }
-    });
 }
 
 #[test]
@@ -106,13 +74,20 @@ fn d26_the_resource_is_deleted_and_all_its_subscriptions_with_it() {
 }
 
 #[test]
-fn d30_a_lost_volume_makes_a_new_member_and_no_second_cluster() {
+fn d30_a_lost_volume_or_a_replacement_makes_a_new_member_and_no_second_cluster() {
     let Some(space) = Space::new("d30") else { return };
     let (cluster, influx) = subscribed(&space, 3);
     let (id, lost) = (cluster.cluster_id(3), cluster.member_ids(3)[&0].clone());
     space.kubectl(&["delete", "pvc", "data-demo-0", "--wait=false"]);
     space.kubectl(&["delete", "pod", "demo-0"]);
     cluster.await_other_id(0, &lost);
+    cluster.await_sync(3, LONG);
+    assert_eq!(cluster.cluster_id(3), id);
+    await_subscriptions(&cluster, &influx, 3);
+
+    let old = cluster.member_ids(3)[&1].clone();
+    space.kubectl(&["annotate", "pod", "demo-1", "kapacitor.dev/replace=true"]);
+    cluster.await_other_id(1, &old);
     cluster.await_sync(3, LONG);
     assert_eq!(cluster.cluster_id(3), id);
     await_subscriptions(&cluster, &influx, 3);

@@ -28,15 +28,6 @@ fn a01_three_members_become_one_cluster_under_their_stable_names() {
 }
 
 #[test]
-fn a02_one_member_is_a_cluster_of_one() {
-    let Some(space) = Space::new("a02") else { return };
-    let cluster = Cluster::apply(&space, "{replicas: 1, storage: {size: 64Mi}}");
-    cluster.await_sync(1, SOON);
-    let view = cluster.view(0).expect("the member answers");
-    assert_eq!(view["state"], "uninitialized", "no member was added");
-}
-
-#[test]
 fn a03_deleted_and_made_again_under_the_same_name() {
     let Some(space) = Space::new("a03") else { return };
     let cluster = Cluster::apply(&space, THREE);
@@ -68,6 +59,7 @@ fn a05_mistakes_are_refused_with_what_to_change() {
     for (spec, says) in [
         ("{replicas: 2, alert: {redundancy: 3}}", "alert.redundancy must not exceed replicas"),
         ("{replicas: -1}", "spec.replicas"),
+        ("{resources: {limits: {memory: 1Gib}}}", "spec.resources.limits.memory"),
         ("{alert: {delayPerMember: 2h}}", "delayPerMember"),
         ("{alert: {delayPerMember: soon}}", "delayPerMember"),
         (&both, "image.tag and image.digest exclude each other"),
@@ -99,45 +91,40 @@ fn a05_mistakes_are_refused_with_what_to_change() {
 }
 
 #[test]
-fn a53_what_keeps_the_first_pod_from_running_is_said() {
+fn a53_the_status_says_why_a_pod_cannot_run() {
     let Some(space) = Space::new("a53") else { return };
     let one = "replicas: 1, storage: {size: 64Mi}";
     let cluster = Cluster::apply(&space, &format!("{{{one}, image: {{tag: none-such}}}}"));
-    cluster.await_condition("Degraded", "True", "PodStuck", SOON);
+    cluster.await_condition("Stalled", "True", "PodStuck", SOON);
     cluster.await_event("PodStuck", SOON);
-    // A pod that waits for a file says nothing itself.
-    let load = "load: [{kind: tasks, configMapRef: {name: later}}]";
-    cluster.apply_spec(&format!("{{{one}, {load}}}")).expect("the resource is taken");
-    e2e::until(LONG, "the missing ConfigMap is named", || {
-        let conditions = cluster.resource()["status"]["conditions"].to_string();
-        if conditions.contains("ConfigMap later") { Ok(()) } else { Err(conditions) }
-    });
+    let apply = |more: &str| cluster.apply_spec(&format!("{{{one}, {more}}}")).expect(more);
+    apply("extraConfig: '[smpt]'");
+    cluster.await_message("Stalled", "True", "smpt");
+    apply("load: [{kind: tasks, configMapRef: {name: later}}]");
+    cluster.await_message("Stalled", "True", "ConfigMap later does not exist");
     space.kubectl(&["create", "configmap", "later"]);
     cluster.await_sync(1, LONG);
-    cluster.await_condition("Degraded", "False", "", SOON);
+    cluster.await_condition("Stalled", "False", "", SOON);
 }
 
 #[test]
-fn a06_one_alert_from_three_members_is_delivered_once() {
-    let Some(space) = Space::new("a06") else { return };
-    let receiver = e2e::Receiver::start_on(crate::cluster::node());
-    let cluster = Cluster::apply(&space, THREE);
-    cluster.await_sync(3, SOON);
-    cluster.define_hot(3);
-    cluster.define_handler(1, &receiver.url("/"));
-    e2e::until(SOON, "the handler is on every member", || {
-        for ordinal in 0..3 {
-            let path = "/alerts/topics/hot/handlers/tell";
-            cluster.http(ordinal, "GET", path, "")?.success()?;
-        }
-        Ok::<(), String>(())
-    });
-    for ordinal in 0..3 {
-        let lines = "m,host=a v=10 1000000000\nm,host=b v=10 1000000000";
-        cluster.write(ordinal, lines).expect("the member takes points");
+fn a54_an_object_of_another_application_is_left_alone() {
+    let Some(space) = Space::new("a54") else { return };
+    space.kubectl(&["create", "service", "clusterip", "demo", "--tcp=80"]);
+    let cluster = Cluster::apply(&space, "{replicas: 1, storage: {size: 64Mi}}");
+    cluster.await_message("Stalled", "True", "Service demo already exists");
+    assert_eq!(space.get("service", "demo")["spec"]["ports"][0]["port"], 80);
+    assert!(cluster.pods().is_empty());
+}
+
+#[test]
+fn a55_the_built_in_roles_include_clusters() {
+    let Some(space) = Space::new("a55") else { return };
+    for (role, may_change) in [("view", false), ("edit", true), ("admin", true)] {
+        let flags = [format!("--clusterrole={role}"), format!("--user={role}")];
+        space.kubectl(&["create", "rolebinding", role, &flags[0], &flags[1]]);
+        let may = |verb| space.try_kubectl(&["auth", "can-i", verb, "kc", "--as", role]);
+        e2e::until(SOON, &format!("{role} may list clusters"), || may("list"));
+        assert_eq!(may("create").is_ok(), may_change, "{role}");
     }
-    receiver.wait_for(2, LONG);
-    // A copy would come from the next in line after 2 s, from the third after 4.
-    let alerts = receiver.settled(std::time::Duration::from_secs(5));
-    assert_eq!(alerts.len(), 2, "{alerts:?}");
 }

@@ -7,7 +7,7 @@ use e2e::{Influx, http, until};
 use serde_json::json;
 
 use super::day_two::{await_roll, uids};
-use super::tls::await_told_sync;
+use super::tls::await_sync_by_exec;
 use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, subscribing, text};
 use crate::space::{Space, must};
 
@@ -67,11 +67,11 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
 
     let locked = json!({"http": {"authEnabled": true, "usersSecretRef": {"name": "people"}}});
     cluster.patch(&locked);
-    cluster.await_condition("Degraded", "True", "UsersMissing", SOON);
+    cluster.await_condition("Stalled", "True", "MissingDependency", SOON);
     assert_eq!(uids(&cluster), before, "nothing changes before the users are there");
     users(&space, &["ann"]);
     await_roll(&cluster, &before);
-    await_told_sync(&cluster, 2);
+    await_sync_by_exec(&cluster, 2);
     for (path, login, expect) in [
         ("/tasks", "", 401),
         ("/tasks", NOT_ANN, 401),
@@ -102,11 +102,11 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     });
     cluster.scale(3);
     cluster.await_recorded(3, LONG);
-    await_told_sync(&cluster, 3);
+    await_sync_by_exec(&cluster, 3);
     await_subscribers(&cluster, influx, 3, true);
     cluster.scale(2);
     cluster.await_recorded(2, LONG);
-    await_told_sync(&cluster, 2);
+    await_sync_by_exec(&cluster, 2);
     await_subscribers(&cluster, influx, 2, true);
 
     users(&space, &["ann", "bob"]);

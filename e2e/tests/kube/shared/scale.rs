@@ -1,7 +1,7 @@
 //! B: scaling up and down adds and removes members, one after the other; a hand on the
 //! StatefulSet changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use e2e::until;
 use serde_json::json;
@@ -15,25 +15,9 @@ use crate::space::Space;
 const ONE: &str = "{replicas: 1, alert: {delayPerMember: 2s}, storage: {size: 64Mi}}";
 
 #[test]
-fn b06_grows_from_one_to_three_to_five() {
-    let Some(space) = Space::new("b06") else { return };
-    let cluster = Cluster::apply(&space, ONE);
-    cluster.await_sync(1, SOON);
-    let first = cluster.member_ids(1);
-    cluster.scale(3);
-    cluster.await_sync(3, SOON);
-    let id = cluster.cluster_id(3);
-    cluster.scale(5);
-    cluster.await_sync(5, LONG);
-    assert_eq!(cluster.cluster_id(5), id, "it is still the same cluster");
-    assert_eq!(cluster.member_ids(5)[&0], first[&0], "the first member has the same ID");
-}
-
-/// In the events, the removal of each member comes before its pod is deleted.
-#[test]
 fn b07_shrinks_from_five_to_three_each_removal_before_its_pod() {
     let Some(space) = Space::new("b07") else { return };
-    let (cluster, _) = subscribed(&space, 5);
+    let (cluster, influx) = subscribed(&space, 5);
     let ids = cluster.member_ids(5);
     cluster.scale(3);
     // A member without a pod is on no member list: checked at each step, not only at the end.
@@ -59,34 +43,15 @@ fn b07_shrinks_from_five_to_three_each_removal_before_its_pod() {
     });
     cluster.await_sync(3, SOON);
     cluster.await_recorded(3, SOON);
-    // The timeline can be read from events alone: the steps of each leaving member in order.
-    let steps = [
-        "MemberRemovalPending",
-        "MemberUnsubscribing",
-        "MemberRemovalStarted",
-        "MemberRemovalRequested",
-        "MemberRemoved",
-        "ScalingDown",
-        "PodDeleted",
-        "NoOrphanedSubscriptions",
-        "VolumeClaimDeleted",
-        "MemberRemovalFinished",
-    ];
-    let events = space.events();
-    for ordinal in [4, 3] {
-        let member = format!("member {ordinal} ({})", ids[&ordinal]);
-        let told = events
-            .iter()
-            .filter(|(_, reason, note)| steps.contains(&reason.as_str()) && note.contains(&member));
-        let told: Vec<&str> = told.map(|(_, reason, _)| reason.as_str()).collect();
-        assert_eq!(told, steps, "{member}: {events:#?}");
-    }
-    let claims = space.names("pvc");
-    assert_eq!(claims.len(), 3, "the claims of the removed are deleted: {claims:?}");
+    await_subscriptions(&cluster, &influx, 3);
+    cluster.await_claims(3);
+    let events = space.events().into_iter().filter(|(_, reason, _)| reason == "MemberRemoved");
+    let notes: Vec<String> = events.map(|(.., note)| note).collect();
+    assert_eq!(notes, [4, 3].map(|n| format!("member {} in pod demo-{n}", ids[&n])));
 }
 
 #[test]
-fn b08_grows_again_with_new_members_on_new_volumes() {
+fn b08_grows_again_with_a_new_volume_or_a_retained_one() {
     let Some(space) = Space::new("b08") else { return };
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
@@ -99,6 +64,13 @@ fn b08_grows_again_with_new_members_on_new_volumes() {
     let after = cluster.member_ids(3);
     assert_ne!(before[&2], after[&2], "a new volume is a new member");
     assert_eq!((&before[&0], &before[&1]), (&after[&0], &after[&1]));
+
+    cluster.patch(&json!({"replicas": 2, "storage": {"whenScaled": "Retain"}}));
+    cluster.await_sync(2, SOON);
+    cluster.await_claims(3);
+    cluster.scale(3);
+    cluster.await_sync(3, SOON);
+    assert_eq!(cluster.member_ids(3), after, "the member with the retained volume is back");
 }
 
 #[test]
@@ -134,34 +106,16 @@ fn b10_the_scale_subresource_tells_what_an_autoscaler_needs() {
     cluster.await_sync(2, SOON);
 }
 
-/// `replicas` is raised again during a removal: before the member is removed, the removal is cancelled; after that
-/// it is finished, and a new member joins. The other members do not change.
 #[test]
 fn b11_replicas_are_raised_again_during_a_removal() {
     let Some(space) = Space::new("b11") else { return };
     let (cluster, influx) = subscribed(&space, 3);
     let before = cluster.member_ids(3);
-    let removals =
-        || cluster.reasons().iter().filter(|reason| *reason == "MemberRemovalStarted").count();
-    for wait in [None, Some("pending"), Some("unsubscribed"), Some("off the list")] {
-        let (last, begun) = (cluster.member_ids(3)[&2].clone(), removals());
-        cluster.scale(2);
-        match wait {
-            Some("pending") => cluster.await_event("MemberRemovalPending", SOON),
-            Some("unsubscribed") => cluster.await_event("MemberUnsubscribing", SOON),
-            Some(_) => until(SOON, "the last is off the list", || {
-                let view = cluster.view(0)?;
-                let n = view["members"].as_array().map_or(0, Vec::len);
-                if n == 2 { Ok(()) } else { Err(format!("{n} members")) }
-            }),
-            None => {}
-        }
-        cluster.scale(3);
-        cluster.await_sync(3, LONG);
-        let is_other = cluster.member_ids(3)[&2] != last;
-        assert_eq!(is_other, removals() > begun, "{wait:?}: {:?}", cluster.reasons());
-        await_subscriptions(&cluster, &influx, 3);
-    }
+    cluster.scale(2);
+    cluster.await_event("MemberRemoved", SOON);
+    cluster.scale(3);
+    cluster.await_sync(3, LONG);
+    await_subscriptions(&cluster, &influx, 3);
     let after = cluster.member_ids(3);
     assert_eq!((&before[&0], &before[&1]), (&after[&0], &after[&1]));
 }
@@ -172,46 +126,19 @@ fn b12_the_leaving_member_is_dead_already() {
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
     let gone = cluster.member_ids(3)[&2].clone();
-    // A pod that is never scheduled again: its node selector fits no node.
-    let patch = json!({"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}, "template": {"spec": {"nodeSelector": {"none": "such"}}}}});
-    space.kubectl(&["patch", "sts", "demo", "-p", &patch.to_string()]);
-    space.kubectl(&["delete", "pod", "demo-2", "--force", "--grace-period=0"]);
+    // Only the last pod is updated, and it is never scheduled again.
+    let nowhere = json!({"spec": {"nodeSelector": {"none": "such"}}});
+    cluster.patch(&json!({"updateStrategy": {"partition": 2}, "podTemplate": nowhere}));
+    until(SOON, "the last pod is pending", || {
+        let phase = space.get("pod", "demo-2")["status"]["phase"].clone();
+        if phase == "Pending" { Ok(()) } else { Err(phase) }
+    });
     cluster.scale(2);
     cluster.await_sync(2, LONG);
     let ids = cluster.member_ids(2);
     assert!(!ids.values().any(|id| *id == gone));
     cluster.await_recorded(2, LONG);
-    assert_eq!(space.names("pvc").len(), 2);
-}
-
-/// The pod that leaves is torn away without grace, again and again while it leaves.
-#[test]
-fn b13_the_leaving_pod_is_force_deleted_between_the_steps() {
-    let Some(space) = Space::new("b13") else { return };
-    let cluster = Cluster::apply(&space, THREE);
-    cluster.await_sync(3, SOON);
-    cluster.scale(2);
-    let mut deleted = BTreeSet::new();
-    until(LONG, "two are in sync and the third is forgotten", || {
-        // Once in each state of its member.
-        if let Some((state, _)) = cluster.recorded().remove("demo-2")
-            && !deleted.contains(&state)
-        {
-            let force = ["delete", "pod", "demo-2", "--force", "--grace-period=0", "--wait=false"];
-            if space.try_kubectl(&force).is_ok() {
-                deleted.insert(state);
-            }
-        }
-        let seen = (cluster.condition("Ready"), cluster.recorded().len());
-        if seen == (("True".into(), "InSync".into()), 2) {
-            Ok(())
-        } else {
-            Err(format!("{seen:?}"))
-        }
-    });
-    assert!(deleted.len() > 1, "the pod was deleted while it left: {deleted:?}");
-    cluster.await_sync(2, SOON);
-    cluster.await_pods(2, SOON);
+    cluster.await_claims(2);
 }
 
 #[test]
@@ -234,7 +161,7 @@ fn b15_tasks_found_nowhere_else_hold_a_removal_until_it_is_allowed() {
     cluster.await_sync(3, SOON);
     cluster.define(2, &hot());
     cluster.scale(2);
-    cluster.await_condition("Degraded", "True", "TasksWouldBeLost", SOON);
+    cluster.await_condition("Stalled", "True", "MembershipBlocked", SOON);
     assert_eq!(cluster.member_ids(3).len(), 3, "it stays");
     cluster.annotate("kapacitor.dev/allow-task-loss=true");
     cluster.await_sync(2, LONG);

@@ -52,7 +52,7 @@ fn trusting_influxdb(space: &Space) -> Influx {
 }
 
 /// All are in sync, and list one another, asked as the programs in their pods ask.
-pub(crate) fn await_told_sync(cluster: &Cluster<'_>, n: usize) {
+pub(crate) fn await_sync_by_exec(cluster: &Cluster<'_>, n: usize) {
     cluster.await_condition("Ready", "True", "InSync", LONG);
     until(SOON, &format!("each of {n} members lists all"), || {
         (0..n).try_for_each(|ordinal| {
@@ -87,7 +87,7 @@ fn e49_tls_comes_to_the_api_and_goes_again_while_members_come_and_go() {
     let before = uids(&cluster);
     cluster.patch(&json!({"tls": {"api": {"secretName": "api"}}}));
     await_roll(&cluster, &before);
-    await_told_sync(&cluster, 2);
+    await_sync_by_exec(&cluster, 2);
     await_destinations(&cluster, influx, "https", 2);
     for ordinal in 0..2 {
         until(SOON, &format!("points reach member {ordinal}"), || {
@@ -100,11 +100,11 @@ fn e49_tls_comes_to_the_api_and_goes_again_while_members_come_and_go() {
 
     cluster.scale(3);
     cluster.await_recorded(3, LONG);
-    await_told_sync(&cluster, 3);
+    await_sync_by_exec(&cluster, 3);
     await_destinations(&cluster, influx, "https", 3);
     cluster.scale(2);
     cluster.await_recorded(2, LONG);
-    await_told_sync(&cluster, 2);
+    await_sync_by_exec(&cluster, 2);
     await_destinations(&cluster, influx, "https", 2);
 
     let before = uids(&cluster);

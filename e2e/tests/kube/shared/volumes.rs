@@ -14,9 +14,9 @@ use crate::kubectl::{kubectl, kubectl_with, list};
 use crate::space::{Space, must};
 
 /// A class like the default one whose volumes may grow.
-pub(crate) const CLASS: &str = "e2e-growing";
+const CLASS: &str = "e2e-growing";
 
-pub(crate) fn growing_class() {
+fn growing_class() {
     let default = "storageclass.kubernetes.io/is-default-class";
     let mut classes = list(&["storageclass"]).into_iter();
     let mut class = classes
@@ -27,7 +27,7 @@ pub(crate) fn growing_class() {
     must(kubectl_with(&["apply", "-f", "-"], &class.to_string()));
 }
 
-/// What the claims ask for.
+/// The sizes that the claims request.
 fn requested(cluster: &Cluster<'_>) -> BTreeSet<String> {
     let claims = cluster.space.list("pvc");
     claims.iter().map(|it| text(&it["spec"]["resources"]["requests"]["storage"])).collect()
@@ -54,8 +54,7 @@ fn e36_volumes_grow_and_no_pod_notices() {
         let grown = asked == BTreeSet::from(["96Mi".to_owned()]) && size == "96Mi";
         if grown && uid != old { Ok(()) } else { Err(format!("{asked:?}, set {uid} {size}")) }
     });
-    cluster.await_condition("Ready", "True", "VolumesExpanding", SOON);
-    cluster.await_condition("MembersInSync", "True", "", SOON);
+    cluster.await_message("Ready", "False", "expanding volume claim");
     holds(Duration::from_secs(8), "no pod was replaced", || {
         let now = uids(&cluster);
         if now == pods { Ok(()) } else { Err(format!("{now:?}, before {pods:?}")) }
@@ -69,8 +68,12 @@ fn e36_volumes_grow_and_no_pod_notices() {
     // A member to come has as much, and the highest leaves as ever.
     cluster.scale(4);
     until(SOON, "a fourth member is in sync", || {
-        let seen = (cluster.condition("MembersInSync").0, cluster.member_ids(4).len());
-        if seen == ("True".to_owned(), 4) { Ok(()) } else { Err(format!("{seen:?}")) }
+        let seen = cluster.recorded();
+        if seen.values().filter(|(state, _)| state == "InSync").count() == 4 {
+            Ok(())
+        } else {
+            Err(format!("{seen:?}"))
+        }
     });
     assert_eq!(requested(&cluster), BTreeSet::from(["96Mi".to_owned()]));
     cluster.scale(3);
@@ -83,21 +86,13 @@ fn e36_volumes_grow_and_no_pod_notices() {
 }
 
 #[test]
-fn e36_where_volumes_may_not_grow_nothing_changes() {
+fn e36_where_volumes_cannot_grow_the_status_says_so() {
     let Some(space) = Space::new("e36-fixed") else { return };
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
-    let (pods, before) = (uids(&cluster), set(&cluster));
+    let pods = uids(&cluster);
     cluster.patch(&json!({"storage": {"size": "96Mi"}}));
-    cluster.await_condition("Degraded", "True", "VolumeExpansionNotAllowed", SOON);
-    cluster.await_condition("MembersInSync", "True", "", SOON);
-    holds(Duration::from_secs(5), "nothing is half done", || {
-        let seen = (requested(&cluster), set(&cluster), uids(&cluster));
-        let same = (BTreeSet::from(["64Mi".to_owned()]), before.clone(), pods.clone());
-        if seen == same { Ok(()) } else { Err(format!("{seen:?}")) }
-    });
-    let told = space.events().iter().any(|(_, reason, note)| {
-        reason == "VolumeExpansionNotAllowed" && note.contains("allowVolumeExpansion")
-    });
-    assert!(told, "an event says what to do");
+    cluster.await_message("Stalled", "True", "allowVolumeExpansion");
+    assert_eq!(requested(&cluster), BTreeSet::from(["64Mi".to_owned()]));
+    assert_eq!(uids(&cluster), pods);
 }

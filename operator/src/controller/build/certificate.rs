@@ -1,4 +1,4 @@
-//! The certificate of the members, for cert-manager to make: one for all of them.
+//! The cert-manager Certificate, one for all members.
 
 use std::net::IpAddr;
 

@@ -10,7 +10,7 @@ use super::super::desired::Desired;
 /// Key of the Secret with all keys, one a line.
 pub(in super::super) const KEYS: &str = "keys";
 
-/// The Secret, with one key. It is created once and never applied again; people may put further keys into it.
+/// Created once with one key, and never applied again; users may add keys.
 pub fn cluster_keys(desired: &Desired, key: [u8; 32]) -> Secret {
     let keys = k8s_openapi::ByteString(format!("{}\n", STANDARD.encode(key)).into_bytes());
     super::typed(json!({

@@ -1,6 +1,5 @@
-//! The ConfigMap with kapacitor.conf, the same for all members; what differs is in environment variables. The
-//! operator's key is in a separate file, which members read again when it changes: a rolling update could not
-//! distribute a new key, since the operator needs it to ask members for their state.
+//! The ConfigMap with kapacitor.conf. It is the same for all members; differences are in environment variables. The
+//! operator's public key is a separate file, which members reload without a restart.
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
@@ -17,16 +16,15 @@ use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 pub(super) const FILE: &str = "kapacitor.conf";
 /// The file with the public half of the operator's key.
 const ADMIN_KEYS: &str = "admin-keys";
-/// The first pods, which new members ask to add them; the same with any number of replicas, since another
-/// configuration restarts all pods.
+/// Number of seeds. It does not depend on `replicas`, since a changed configuration restarts all pods.
 const SEEDS: i32 = 3;
 
-pub(super) fn config_map(desired: &Desired) -> ConfigMap {
+pub(super) fn config_map(desired: &Desired, admin_key: &str) -> ConfigMap {
     super::typed(json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": super::metadata(desired, &desired.names.config()),
-        "data": {FILE: render(desired), ADMIN_KEYS: format!("{}\n", desired.admin_key)},
+        "data": {FILE: render(desired), ADMIN_KEYS: format!("{admin_key}\n")},
     }))
 }
 
@@ -45,7 +43,7 @@ fn render(desired: &Desired) -> String {
     format!("# Written by kapacitor-operator; spec.extraConfig of the resource adds to it.\n{text}")
 }
 
-/// What the operator sets itself.
+/// The options that the operator sets.
 fn owned(desired: &Desired) -> Table {
     let spec = &desired.spec;
     let influxdb = spec.influxdb.iter().enumerate();
@@ -104,7 +102,7 @@ fn http(desired: &Desired) -> Table {
     http
 }
 
-/// What is left at its default is not written, so that `extraConfig` may say it.
+/// Options at their default are omitted, so that `extraConfig` can set them.
 fn cluster(desired: &Desired) -> Table {
     let spec = &desired.spec.cluster;
     let seeds: Vec<String> = (0..SEEDS).map(|n| desired.names.rpc_address(n)).collect();

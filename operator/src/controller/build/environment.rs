@@ -1,4 +1,4 @@
-//! Variables of the members: what differs between them, what is secret, and what the user adds.
+//! Environment variables of the members: per-member values, secrets, and the user's variables.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use crate::name::HTTP_PORT;
 /// Label that Kubernetes gives each pod of a set.
 const INDEX_LABEL: &str = "metadata.labels['apps.kubernetes.io/pod-index']";
 
-/// All variables. Later ones may name earlier ones; the user's come last and are other ones.
+/// Later variables can refer to earlier ones.
 pub(super) fn environment(desired: &Desired) -> Vec<Value> {
     let host = desired.names.host("$(POD_NAME)");
     let mut all = vec![
@@ -20,7 +20,7 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
         json!({"name": "KAPACITOR_CONFIG_PATH", "value": format!("{CONFIG_DIR}/{FILE}")}),
     ];
     if desired.spec.tls.api.is_some() {
-        // What `kapacitorctl` and `kapacitor` in the pod ask and trust.
+        // For `kapacitorctl` and `kapacitor` in the pod.
         let url = format!("https://$(KAPACITOR_HOSTNAME):{HTTP_PORT}");
         all.push(json!({"name": "KAPACITOR_URL", "value": url}));
         all.push(json!({"name": "KAPACITOR_CA_CERT", "value": tls_file("ca.crt")}));
@@ -41,14 +41,14 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
     all
 }
 
-/// The address that subscriptions name in place of the pod's own.
+/// The external address for subscriptions.
 fn env(index: usize, host: &str, port: Option<&str>) -> Vec<Value> {
     let variable = |option: &str, value: &str| json!({"name": format!("KAPACITOR_INFLUXDB_{index}_{option}"), "value": value});
     let port = port.map(|port| variable("HTTP_PORT", port));
     std::iter::once(variable("KAPACITOR_HOSTNAME", host)).chain(port).collect()
 }
 
-/// The login at an InfluxDB, from its Secret; which of the keys there are is the Secret's choice.
+/// The login for an InfluxDB. Each key of the Secret is optional.
 fn credentials(index: usize, influxdb: &Influxdb) -> Vec<Value> {
     let Some(secret) = &influxdb.credentials_secret_ref else { return Vec::new() };
     [("USERNAME", "influxdb-user"), ("PASSWORD", "influxdb-password"), ("TOKEN", "influxdb-token")]

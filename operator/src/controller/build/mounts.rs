@@ -1,4 +1,4 @@
-//! What is mounted into a member, and where: its volume, kapacitor.conf, Secrets, the load directory.
+//! The volumes of a member: data, kapacitor.conf, Secrets and the load directory.
 //!
 //! Secrets share one volume, so that the configuration can name each file by a path that follows from
 //! the resource alone.
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::super::desired::Desired;
 use crate::crd::LoadKind;
 
-/// Where members keep what must survive.
+/// The data directory.
 pub(super) const DATA_DIR: &str = "/var/lib/kapacitor";
 /// Where kapacitor.conf is.
 pub(super) const CONFIG_DIR: &str = "/etc/kapacitor";
@@ -18,11 +18,11 @@ pub(super) const SECRETS_DIR: &str = "/etc/kapacitor-secrets";
 /// The load directory.
 pub(super) const LOAD_DIR: &str = "/etc/kapacitor-load";
 
-/// Volumes that nothing may be laid over; those of the load directory begin with [`LOAD`].
+/// Volumes that `podTemplate` must not change, besides those that begin with [`LOAD`].
 pub(super) const RESERVED: [&str; 3] = ["data", "config", SECRETS];
 /// The volume with all files from Secrets.
 const SECRETS: &str = "secrets";
-/// What the names of the load directory's volumes begin with.
+/// Prefix of the volumes of the load directory.
 pub(super) const LOAD: &str = "load-";
 
 /// Readable for the user and group of the image only.
@@ -43,7 +43,7 @@ pub(super) fn tls_file(key: &str) -> String {
     format!("{SECRETS_DIR}/api/{key}")
 }
 
-/// The same of an InfluxDB, told apart by its place in the list: its name is no safe path.
+/// A file for an InfluxDB. The path has its index, since its name may not be a safe path.
 pub(super) fn influxdb_file(index: usize, key: &str) -> String {
     format!("{SECRETS_DIR}/influxdb-{index}/{key}")
 }
@@ -78,18 +78,17 @@ fn within(path: &str) -> &str {
 }
 
 /// Name and key of each file from a Secret.
-pub(in super::super) fn files(desired: &Desired) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn secret_keys(desired: &Desired) -> impl Iterator<Item = (&str, &str)> {
     secrets(desired).into_iter().map(|(name, key, _)| (name, key))
 }
 
-/// The Secret with the authority of the certificate that the API of this pod shows; `None`: the API is
-/// plain.
-pub(in super::super) fn authority(pod: &Pod) -> Option<String> {
+/// The Secret with the CA of this pod's API; `None` without TLS.
+pub(crate) fn authority(pod: &Pod) -> Option<String> {
     Some(source(pod, &tls_file("ca.crt"))?.name.clone())
 }
 
-/// Whether the API of this pod asks for a login.
-pub(in super::super) fn asks_login(pod: &Pod) -> bool {
+/// True if the API of this pod requires a login.
+pub(crate) fn requires_login(pod: &Pod) -> bool {
     source(pod, &users_file()).is_some()
 }
 
@@ -101,7 +100,7 @@ fn source<'a>(pod: &'a Pod, path: &str) -> Option<&'a SecretProjection> {
     sources.find(|secret| secret.items.iter().flatten().any(|item| item.path == within(path)))
 }
 
-/// Where they are mounted in the member's container.
+/// The mounts of the member's container.
 pub(super) fn mounts(desired: &Desired) -> Vec<Value> {
     let read_only =
         |name: &str, path: &str| json!({"name": name, "mountPath": path, "readOnly": true});

@@ -7,7 +7,7 @@ use super::super::desired::Desired;
 use crate::crd::SubscriptionProtocol;
 use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 
-/// Ports that Linux chooses from if a program asks for any, as subscriptions over UDP do.
+/// The ephemeral ports of Linux, which subscriptions over UDP use.
 const ANY_PORT: (i32, i32) = (32_768, 60_999);
 
 /// The label that the operator's own pods have, wherever they are.

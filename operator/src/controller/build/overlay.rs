@@ -1,7 +1,7 @@
-//! `spec.podTemplate`, laid over the pods that the operator writes.
+//! Merges `spec.podTemplate` into the operator's pod template.
 //!
-//! Maps are merged, null takes a field away, lists whose entries have names are merged entry by entry,
-//! other lists are replaced. What holds the design together is refused, not silently kept.
+//! Maps are merged, null removes a field, lists with named entries are merged by name, and other lists are replaced.
+//! Changes to fields that the operator depends on are rejected.
 
 use serde_json::{Map, Value};
 
@@ -14,7 +14,7 @@ use crate::name::OWN_LABELS;
 const OWN_ANNOTATIONS: &str = "kapacitor.dev/";
 /// Fields of the pod that decide how members find each other and themselves again.
 const POD: [&str; 4] = ["hostname", "subdomain", "restartPolicy", "setHostnameAsFQDN"];
-/// Fields of the member's container, and what to use in their place.
+/// Fields of the member's container, and their alternatives.
 const OWN_CONTAINER: [(&str, &str); 7] = [
     ("image", "spec.image"),
     ("imagePullPolicy", "spec.image.pullPolicy"),
@@ -22,10 +22,10 @@ const OWN_CONTAINER: [(&str, &str); 7] = [
     ("envFrom", "spec.envFrom"),
     ("command", "spec.extraConfig"),
     ("args", "spec.extraConfig"),
-    ("ports", "the ports that there are"),
+    ("ports", "the existing ports"),
 ];
 
-/// What a template may not do, in words.
+/// Rejects changes to fields that the operator depends on.
 pub(in super::super) fn refuse(template: &PodTemplate) -> Result<(), String> {
     if template.spec == TOO_LARGE {
         return Err(format!("spec holds more than {MAX_VALUES} values"));
@@ -73,7 +73,7 @@ fn entries(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// Lays a template over `base`, `metadata` and `spec` of a pod.
+/// Merges a template into `base`, the `metadata` and `spec` of a pod.
 pub(super) fn lay(base: &mut Value, template: &PodTemplate) {
     let mut over = template.spec.clone();
     quantities_as_text(&mut over);
@@ -113,7 +113,7 @@ fn merge(base: &mut Value, over: Value, field: &str) {
     }
 }
 
-/// What tells the entries of a list apart.
+/// The field that identifies the entries of a list.
 fn key(field: &str) -> &'static str {
     if field == "volumeMounts" { "mountPath" } else { "name" }
 }
@@ -122,7 +122,7 @@ fn has_keys(base: &[Value], over: &[Value], key: &str) -> bool {
     base.iter().chain(over).all(|entry| entry[key].is_string())
 }
 
-/// `cpu: 1` is a quantity, too, but the type knows text only.
+/// `cpu: 1` is a valid quantity, but the Rust type accepts only text.
 fn quantities_as_text(value: &mut Value) {
     match value {
         Value::Object(fields) => {

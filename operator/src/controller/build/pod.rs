@@ -1,4 +1,4 @@
-//! The pod of a member, under Pod Security `restricted`, with what the user lays over it.
+//! The pod of a member. Without `spec.podTemplate` it passes Pod Security `restricted`.
 
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 pub(in super::super) const CONTAINER: &str = "kapacitord";
 /// User and group of the image.
 const USER: i64 = 65532;
-/// From SIGTERM to the end: the daemon drains within its `[http] shutdown-timeout`.
+/// Time from SIGTERM to SIGKILL. The daemon drains within its `[http] shutdown-timeout`.
 const GRACE_SECONDS: i64 = 60;
 
 /// Metadata and spec of the pods. `content` is the hash of the configuration: another one rolls the
@@ -29,13 +29,13 @@ pub(super) fn template(desired: &Desired, content: &str) -> Value {
     template
 }
 
-/// Why `spec.podTemplate` makes no pod, in words.
+/// The mistake in `spec.podTemplate`, if there is one.
 pub(in super::super) fn problem(desired: &Desired) -> Option<String> {
     if let Err(why) = overlay::refuse(&desired.spec.pod_template) {
         return Some(why);
     }
     if desired.spec.pod_template.spec.is_null() {
-        // All else that a pod is made of has a type.
+        // All other inputs are typed.
         return None;
     }
     let given = template(desired, "");
@@ -44,14 +44,13 @@ pub(in super::super) fn problem(desired: &Desired) -> Option<String> {
         Ok(typed) => {
             let kept = serde_json::to_value(typed).expect("Kubernetes' objects are JSON");
             let field = overlay::lost(&given["spec"], &kept["spec"], "spec");
-            field.map(|field| format!("{field} is no field of a pod"))
+            field.map(|field| format!("{field} is not a field of a pod"))
         }
     }
 }
 
-/// The first field of the pods that reaches out of them, if `spec.podTemplate` asks for one.
+/// The first field of `spec.podTemplate` that gives access to the node.
 pub(in super::super) fn unsafe_field(desired: &Desired) -> Option<String> {
-    // What the operator writes reaches out of no pod.
     let is_laid_over = desired.spec.pod_template != PodTemplate::default();
     is_laid_over.then(|| pod_security::breach(&template(desired, ""), desired)).flatten()
 }
@@ -105,6 +104,8 @@ fn container(desired: &Desired) -> Value {
         "image": desired.image,
         "imagePullPolicy": policy,
         "args": args,
+        // Lets the status quote the error of a member that fails to start.
+        "terminationMessagePolicy": "FallbackToLogsOnError",
         "env": environment::environment(desired),
         "ports": [
             {"name": "http", "containerPort": HTTP_PORT, "protocol": "TCP"},

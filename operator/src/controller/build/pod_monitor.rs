@@ -1,4 +1,4 @@
-//! The PodMonitor, with which Prometheus' operator scrapes the members.
+//! The PodMonitor for Prometheus Operator.
 
 use serde_json::json;
 

@@ -1,12 +1,12 @@
-//! What `spec.podTemplate` may not ask for, unless the operator's chart sets `allowUnsafePods`: a pod passes
-//! Kubernetes' Pod Security `baseline`, brings no volume that `restricted` refuses, is placed by the scheduler,
-//! and runs as the account that the operator made for it. So the right to create a KapacitorCluster gives no access to nodes.
+//! Limits of `spec.podTemplate`, unless the chart sets `allowUnsafePods`. A pod must pass Pod Security `baseline`,
+//! use only volumes that `restricted` allows, be placed by the scheduler, and run as the operator's ServiceAccount
+//! for members. So the right to create a KapacitorCluster gives no access to nodes.
 
 use serde_json::Value;
 
 use super::super::desired::Desired;
 
-/// What every container runtime gives anyway.
+/// The default capabilities of container runtimes.
 const CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
     "CHOWN",
@@ -22,7 +22,7 @@ const CAPABILITIES: [&str; 13] = [
     "SETUID",
     "SYS_CHROOT",
 ];
-/// Settings of the kernel that are the pod's own.
+/// Sysctls that affect only the pod.
 const SYSCTLS: [&str; 14] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
@@ -78,7 +78,7 @@ pub(super) fn breach(template: &Value, desired: &Desired) -> Option<String> {
     unsafe_field("spec", "spec", spec)
 }
 
-/// Looks through all containers of all kinds, since a field is known by the one that it stands in.
+/// Searches all nested fields. A field is identified by its name and that of its parent.
 fn unsafe_field(path: &str, parent: &str, value: &Value) -> Option<String> {
     match value {
         Value::Object(fields) => fields.iter().find_map(|(field, value)| {

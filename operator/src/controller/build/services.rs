@@ -27,7 +27,7 @@ pub(super) fn headless(desired: &Desired) -> Service {
     }))
 }
 
-/// For people and tools. Subscriptions name the pods instead: each member must receive every point.
+/// For clients. Subscriptions use the pods' host names instead, since each member must receive every point.
 pub(super) fn service(desired: &Desired) -> Service {
     super::typed(json!({
         "apiVersion": "v1",

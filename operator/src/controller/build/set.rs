@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::{Value, json};
 
 use super::super::desired::Desired;
-use super::{Kept, pod};
+use super::pod;
 
 pub(super) fn service_account(desired: &Desired) -> ServiceAccount {
     super::typed(json!({
@@ -16,8 +16,9 @@ pub(super) fn service_account(desired: &Desired) -> ServiceAccount {
     }))
 }
 
-/// The set, without a number of pods. `content` is the hash of the configuration: another one rolls the pods.
-pub(super) fn stateful_set(desired: &Desired, kept: &Kept, content: &str) -> StatefulSet {
+/// `content` is the hash of the configuration; a new one rolls the pods.
+pub(super) fn stateful_set(desired: &Desired, size: i32, content: &str) -> StatefulSet {
+    let partition = desired.spec.update_strategy.lowest_updated();
     let names = &desired.names;
     super::typed(json!({
         "apiVersion": "apps/v1",
@@ -26,30 +27,25 @@ pub(super) fn stateful_set(desired: &Desired, kept: &Kept, content: &str) -> Sta
         "spec": {
             "serviceName": names.headless(),
             "podManagementPolicy": "Parallel",
-            "updateStrategy": {"type": "RollingUpdate"},
-            // An identity is given up on purpose only: claims outlive pods, sets and resources.
-            "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain", "whenDeleted": "Retain"},
+            "replicas": size,
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": partition}},
+            "persistentVolumeClaimRetentionPolicy": {
+                // The operator deletes the claims of removed members; those of stopped members must stay.
+                "whenScaled": "Retain",
+                "whenDeleted": desired.spec.storage.when_deleted,
+            },
             "selector": {"matchLabels": names.selector()},
             "template": pod::template(desired, content),
-            "volumeClaimTemplates": [claim(desired, kept)],
+            "volumeClaimTemplates": [claim(desired)],
         },
     }))
 }
 
-/// Pods with a lower number are not updated.
-pub(super) fn held_back(mut set: StatefulSet, partition: i32) -> StatefulSet {
-    let spec = set.spec.as_mut().expect("a set has a spec");
-    let strategy = spec.update_strategy.get_or_insert_default();
-    strategy.rolling_update.get_or_insert_default().partition = Some(partition);
-    set
-}
-
-fn claim(desired: &Desired, kept: &Kept) -> Value {
+fn claim(desired: &Desired) -> Value {
     let storage = &desired.spec.storage;
-    let size = kept.claim_size.as_ref().unwrap_or(&storage.size);
     let mut spec = json!({
         "accessModes": ["ReadWriteOnce"],
-        "resources": {"requests": {"storage": size}},
+        "resources": {"requests": {"storage": storage.size}},
     });
     if let Some(class) = &storage.storage_class_name {
         spec["storageClassName"] = json!(class);

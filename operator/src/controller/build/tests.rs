@@ -28,14 +28,14 @@ spec:
     shutdown-timeout = "20s"
 "#;
 
-fn desired(key: &str) -> Desired {
+fn desired() -> Desired {
     let resource: KapacitorCluster = serde_yaml::from_str(RESOURCE).expect("a resource");
-    Desired::of(&resource, "kapacitor/kapacitord:1", Some(key.to_owned())).expect("valid")
+    Desired::of(&resource, "kapacitor/kapacitord:1", true).expect("valid")
 }
 
 #[test]
 fn children_are_built_as_recorded() {
-    let children = children(&desired("cHVibGlj"), &Kept::default());
+    let children = children(&desired(), "cHVibGlj", 3);
     let yaml = |child: Value| serde_yaml::to_string(&child).expect("YAML");
     let all = [
         serde_json::to_value(&children.account),
@@ -51,21 +51,20 @@ fn children_are_built_as_recorded() {
 }
 
 #[test]
-fn a_mark_changes_with_the_content() {
-    let mark = |children: &Children| children.set.annotations()[MARK].clone();
-    let a = children(&desired("a"), &Kept::default());
-    assert_eq!(a.set.spec.as_ref().and_then(|spec| spec.replicas), None);
-    assert_eq!(mark(&a), mark(&children(&desired("a"), &Kept::default())));
-    let mut other = desired("a");
+fn the_hash_changes_with_the_content() {
+    let mark = |children: &Children| children.set.annotations()[HASH].clone();
+    let a = children(&desired(), "a", 3);
+    assert_eq!(mark(&a), mark(&children(&desired(), "a", 3)));
+    let mut other = desired();
     other.spec.alert.redundancy = 1;
-    assert_ne!(mark(&a), mark(&children(&other, &Kept::default())));
+    assert_ne!(mark(&a), mark(&children(&other, "a", 3)));
 }
 
 #[test]
 fn another_key_of_the_operator_reaches_the_members_without_a_restart() {
-    let [a, b] = ["a", "b"].map(|key| children(&desired(key), &Kept::default()));
+    let [a, b] = ["a", "b"].map(|key| children(&desired(), key, 3));
     assert_eq!(a.set, b.set);
-    assert_ne!(a.config.annotations()[MARK], b.config.annotations()[MARK]);
+    assert_ne!(a.config.annotations()[HASH], b.config.annotations()[HASH]);
 }
 
 /// The operator asks each pod as that pod speaks, which is not as the resource says while it rolls.
@@ -76,9 +75,9 @@ fn a_pod_says_by_its_volumes_whose_certificate_it_shows() {
         ("{api: {secretName: api}}", Some("api")),
         ("{api: {secretName: api, caSecretName: ca}}", Some("ca")),
     ] {
-        let mut desired = desired("a");
+        let mut desired = desired();
         desired.spec.tls = serde_yaml::from_str(tls).expect("TLS");
-        let set = children(&desired, &Kept::default()).set.spec.expect("a spec");
+        let set = children(&desired, "a", 3).set.spec.expect("a spec");
         let pod = Pod { spec: set.template.spec, ..Pod::default() };
         assert_eq!(authority(&pod).as_deref(), expect, "{tls}");
     }
@@ -90,18 +89,18 @@ fn a_pod_says_by_its_volumes_whether_it_asks_for_a_login() {
     for (http, expect) in
         [("{}", false), ("{authEnabled: true, usersSecretRef: {name: people}}", true)]
     {
-        let mut desired = desired("a");
+        let mut desired = desired();
         desired.spec.http = serde_yaml::from_str(http).expect("an API");
-        let set = children(&desired, &Kept::default()).set.spec.expect("a spec");
+        let set = children(&desired, "a", 3).set.spec.expect("a spec");
         let pod = Pod { spec: set.template.spec, ..Pod::default() };
-        assert_eq!(asks_login(&pod), expect, "{http}");
+        assert_eq!(requires_login(&pod), expect, "{http}");
     }
 }
 
 #[test]
 fn a_cluster_without_influxdb_looks_for_none() {
-    let mut desired = desired("a");
+    let mut desired = desired();
     desired.spec.influxdb.clear();
-    let config = children(&desired, &Kept::default()).config.data.expect("a file");
+    let config = children(&desired, "a", 3).config.data.expect("a file");
     assert!(config["kapacitor.conf"].contains("[[influxdb]]\nenabled = false"));
 }

@@ -105,11 +105,6 @@ data:
          "expr": "max(kapacitor_operator_managed_clusters)",
          "legendFormat": "clusters",
          "refId": "A"
-        },
-        {
-         "expr": "max(kapacitor_operator_paused_clusters)",
-         "legendFormat": "paused",
-         "refId": "B"
         }
        ]
       },
@@ -226,34 +221,6 @@ data:
        ]
       },
       {
-       "id": 7,
-       "title": "Failed reconciliations per second by reason",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 0,
-        "y": 16
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "cps"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "sum by (reason) (rate(kapacitor_operator_reconcile_errors_total[$__rate_interval]))",
-         "legendFormat": "{{reason}}",
-         "refId": "A"
-        }
-       ]
-      },
-      {
        "id": 8,
        "title": "Duration of reconciliations, 99th percentile",
        "type": "timeseries",
@@ -264,7 +231,7 @@ data:
        "gridPos": {
         "h": 8,
         "w": 8,
-        "x": 8,
+        "x": 0,
         "y": 16
        },
        "fieldConfig": {
@@ -282,118 +249,6 @@ data:
        ]
       },
       {
-       "id": 9,
-       "title": "Time to remove a member, median",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 16,
-        "y": 16
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "s"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "histogram_quantile(0.5, sum by (le) (increase(kapacitor_operator_decommission_duration_seconds_bucket[1h])))",
-         "legendFormat": "median",
-         "refId": "A"
-        }
-       ]
-      },
-      {
-       "id": 10,
-       "title": "Requests to Kubernetes per second",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 0,
-        "y": 24
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "cps"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "sum by (verb, code) (rate(kapacitor_operator_kube_requests_total[$__rate_interval]))",
-         "legendFormat": "{{verb}} {{code}}",
-         "refId": "A"
-        }
-       ]
-      },
-      {
-       "id": 11,
-       "title": "Requests to members per second",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 8,
-        "y": 24
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "cps"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "sum by (op, code) (rate(kapacitor_operator_member_requests_total[$__rate_interval]))",
-         "legendFormat": "{{op}} {{code}}",
-         "refId": "A"
-        }
-       ]
-      },
-      {
-       "id": 12,
-       "title": "Requests to InfluxDBs per second",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 16,
-        "y": 24
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "cps"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "sum by (op, code) (rate(kapacitor_operator_influx_requests_total[$__rate_interval]))",
-         "legendFormat": "{{op}} {{code}}",
-         "refId": "A"
-        }
-       ]
-      },
-      {
        "id": 13,
        "title": "Subscriptions dropped, and left behind",
        "type": "timeseries",
@@ -404,8 +259,8 @@ data:
        "gridPos": {
         "h": 8,
         "w": 8,
-        "x": 0,
-        "y": 32
+        "x": 8,
+        "y": 16
        },
        "fieldConfig": {
         "defaults": {
@@ -415,42 +270,14 @@ data:
        },
        "targets": [
         {
-         "expr": "sum by (path) (increase(kapacitor_operator_subscriptions_dropped_total[1h]))",
-         "legendFormat": "{{path}}",
+         "expr": "sum(increase(kapacitor_operator_subscriptions_dropped_total[1h]))",
+         "legendFormat": "dropped",
          "refId": "A"
         },
         {
          "expr": "sum(increase(kapacitor_operator_subscriptions_orphaned_total[1h]))",
          "legendFormat": "given up",
          "refId": "B"
-        }
-       ]
-      },
-      {
-       "id": 14,
-       "title": "Time since the last check for orphaned subscriptions",
-       "type": "timeseries",
-       "datasource": {
-        "type": "prometheus",
-        "uid": "${datasource}"
-       },
-       "gridPos": {
-        "h": 8,
-        "w": 8,
-        "x": 8,
-        "y": 32
-       },
-       "fieldConfig": {
-        "defaults": {
-         "unit": "s"
-        },
-        "overrides": []
-       },
-       "targets": [
-        {
-         "expr": "time() - max(kapacitor_operator_last_sweep_timestamp_seconds > 0)",
-         "legendFormat": "age",
-         "refId": "A"
         }
        ]
       },
@@ -466,7 +293,7 @@ data:
         "h": 8,
         "w": 8,
         "x": 16,
-        "y": 32
+        "y": 16
        },
        "fieldConfig": {
         "defaults": {
@@ -497,55 +324,88 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kapacitor-operator-0.1.0
 rules:
-  # Generated by `kapacitor-operator rights`; `make generated` rewrites it.
-  # the resources; the finalizer that keeps them until subscriptions are dropped
+  # The operator's rules. It cannot run commands in pods, change CRDs, or list Secrets.
+  # The clusters, and their finalizer.
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters]
     verbs: [get, list, watch, patch]
-  # what is
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters/status]
     verbs: [patch]
-  # the members; a StatefulSet is recreated to expand volumes
+  # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
-  # what the members need
   - apiGroups: [""]
     resources: [services, configmaps, serviceaccounts]
     verbs: [get, create, patch]
-  # one member at a time when nodes are drained
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, create, patch, delete]
-  # access to the members
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # the state of members; restarts and replacements of pods
+  # Pods are deleted to replace a member, or to restart one that is stuck.
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
-  # IDs of members, and sizes of volumes; claims of removed members are deleted
+  # Claims are expanded, and deleted when their member is removed.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, patch, delete]
-  # what was done, and why
+    verbs: [get, list, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # by name only: the keys of a cluster, and what a resource names
+  # By name only: the keys of a cluster, and the Secrets in its spec.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]
-  # certificates of the members, if a resource has spec.tls.certManager
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, create, patch, delete]
-  # metrics of the members, if a resource has spec.monitoring.podMonitor
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors]
     verbs: [get, create, patch, delete]
+---
+# Source: kapacitor-operator/templates/user-roles.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-view
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
+    verbs: [get, list, watch]
+---
+# Source: kapacitor-operator/templates/user-roles.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-edit
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitorclusters]
+    verbs: [create, update, patch, delete, deletecollection]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitorclusters/scale]
+    verbs: [update, patch]
 ---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -568,7 +428,7 @@ subjects:
     namespace: ns
 ---
 # Source: kapacitor-operator/templates/rbac.yaml
-# Which of several operators works stands in a lease beside them.
+# The lease for leader election.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -583,7 +443,7 @@ metadata:
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    verbs: [get, create, update]
+    verbs: [get, create, patch]
 ---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -692,6 +552,8 @@ spec:
               path: /healthz
               port: health
             periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
           readinessProbe:
             httpGet:
               path: /readyz
@@ -752,28 +614,15 @@ spec:
           labels:
             severity: critical
         -
-          alert: KapacitorMembersOutOfSync
+          alert: KapacitorClusterNotReady
           annotations:
-            description: Not all members of {{ $labels.namespace }}/{{ $labels.cluster }} are
-              in sync.
-            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitormembersoutofsync
-            summary: A cluster has fewer members in sync than it should
-          expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="MembersInSync"})
-            == 0 unless on (namespace, cluster) max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="Ready"})
-            == 1
+            description: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has not been
+              ready for 15 minutes.
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitorclusternotready
+            summary: A cluster does not match its spec
+          expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="Ready"})
+            == 0
           for: 15m
-          labels:
-            severity: warning
-        -
-          alert: KapacitorDecommissionStuck
-          annotations:
-            description: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.cluster
-              }} have been {{ $labels.state }} for 30 minutes.'
-            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitordecommissionstuck
-            summary: The removal of a member is stuck
-          expr: max by (namespace, cluster, state) (kapacitor_operator_members{state=~"PendingRemoval|Unsubscribing|Removing|Stopping|CleaningUp|Reclaiming"})
-            > 0
-          for: 30m
           labels:
             severity: warning
         -
@@ -786,17 +635,6 @@ spec:
           expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="SubscriptionsClean"})
             == 0
           for: 1h
-          labels:
-            severity: warning
-        -
-          alert: KapacitorInfluxUnreachable
-          annotations:
-            description: InfluxDB {{ $labels.influxdb }} of {{ $labels.namespace }}/{{ $labels.cluster
-              }} has not answered the operator for 10 minutes.
-            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitorinfluxunreachable
-            summary: The operator cannot work with an InfluxDB
-          expr: max by (namespace, cluster, influxdb) (kapacitor_operator_influxdb_up) == 0
-          for: 10m
           labels:
             severity: warning
         -
@@ -847,7 +685,7 @@ spec:
       honorLabels: true
 ---
 # Source: kapacitor-operator/templates/tests/leader.yaml
-# `helm test`: the definition is there, and an operator leads and shows that it lives.
+# `helm test`: the CRD exists, and an operator holds the lease.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -34,9 +34,6 @@ spec:
   replicas: 3
   storage:
     size: 8Gi
-  tls:
-    peer:
-      secretName: demo-peer
 ---
 # Source: kapacitor/templates/tests/members.yaml
 # `helm test`: the Service answers and the members list one another. It says nothing of readiness: kubectl get kc does.

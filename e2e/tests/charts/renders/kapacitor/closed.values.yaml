@@ -4,5 +4,3 @@ networkPolicy:
   peers:
     - podSelector: {matchLabels: {app: influxdb}}
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
-spec:
-  tls: {peer: {secretName: demo-peer}}

@@ -1,4 +1,4 @@
-# What `spec` says wins.
+# `spec` overrides the other values.
 podDisruptionBudget: {enabled: false}
 networkPolicy: {enabled: false}
 extraConfig: |

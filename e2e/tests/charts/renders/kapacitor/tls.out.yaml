@@ -28,8 +28,6 @@ spec:
     api:
       caSecretName: authority
       secretName: demo-api
-    peer:
-      secretName: demo-peer
 ---
 # Source: kapacitor/templates/tests/members.yaml
 # `helm test`: the Service answers and the members list one another. It says nothing of readiness: kubectl get kc does.

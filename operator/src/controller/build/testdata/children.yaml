@@ -223,7 +223,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    kapacitor.dev/built-from: 91e8ddc203f66fa9
+    kapacitor.dev/built-from: feb0594ba33959cf
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -241,6 +241,7 @@ spec:
     whenDeleted: Retain
     whenScaled: Retain
   podManagementPolicy: Parallel
+  replicas: 3
   selector:
     matchLabels:
       app.kubernetes.io/instance: demo
@@ -334,6 +335,7 @@ spec:
             path: /kapacitor/v1/live
             port: http
           periodSeconds: 1
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /var/lib/kapacitor
           name: data

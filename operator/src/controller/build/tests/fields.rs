@@ -1,6 +1,5 @@
-//! What each field of the resource does to the children, as data: `testdata/fields.txt` holds a spec
-//! and, below `----`, what it changes compared with [`BASE`]. `UPDATE_EXPECT=1` rewrites the lower
-//! halves.
+//! The effect of each field on the objects. `testdata/fields.txt` has a spec and, below `----`, its differences from
+//! [`BASE`]. `UPDATE_EXPECT=1` rewrites the differences.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -13,22 +12,14 @@ use crate::crd::KapacitorClusterSpec;
 
 const BASE: &str = "influxdb: [{name: main, urls: ['http://i:8086']}]";
 const DATA: &str = include_str!("../testdata/fields.txt");
-/// Fields that change no child: how many pods there are, which key is read, how changes reach the pods,
-/// what becomes of claims and subscriptions; and what is deprecated.
-const ELSEWHERE: [&str; 13] = [
+/// Fields that change no object.
+const ELSEWHERE: [&str; 6] = [
     "stopped",
     "paused",
-    "updateStrategy.paused",
-    "updateStrategy.partition",
     "http.adminKeySecretRef.name",
     "storage.whenScaled",
-    "storage.whenDeleted",
     "influxdb.cleanup.policy",
     "influxdb.cleanup.deadline",
-    "influxdb.cleanup.sweep",
-    "influxdb.cleanup.sweepInterval",
-    "tls.peer.secretName",
-    "tls.peer.caSecretName",
 ];
 
 /// The specs of the file.
@@ -43,9 +34,9 @@ fn lines(spec: &str) -> BTreeSet<String> {
         serde_yaml::from_str(spec).unwrap_or_else(|error| panic!("{spec}: {error}"));
     let mut resource = KapacitorCluster::new("demo", spec);
     resource.metadata.namespace = Some("ns".to_owned());
-    let desired = Desired::of(&resource, "kapacitord:1", Some("key".to_owned()))
-        .unwrap_or_else(|error| panic!("{error}"));
-    let all = children(&desired, &Kept::default());
+    let desired =
+        Desired::of(&resource, "kapacitord:1", true).unwrap_or_else(|error| panic!("{error}"));
+    let all = children(&desired, "key", 3);
     let mut lines = BTreeSet::new();
     let mut put = |kind: &str, child: Value| flatten(kind, &child, &mut lines);
     let json = |child| serde_json::to_value(child).expect("JSON");

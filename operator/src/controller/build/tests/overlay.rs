@@ -1,4 +1,4 @@
-//! What `podTemplate` and `env` may not do.
+//! Restrictions on `podTemplate` and `env`.
 
 use super::*;
 use crate::crd::KapacitorClusterSpec;
@@ -6,7 +6,7 @@ use crate::crd::KapacitorClusterSpec;
 /// `expect` is a part of the refusal.
 fn check(spec: &str, expect: Option<&str>) {
     let spec: KapacitorClusterSpec = serde_yaml::from_str(spec).expect("a spec");
-    let got = Desired::of(&KapacitorCluster::new("demo", spec.clone()), "k:1", None);
+    let got = Desired::of(&KapacitorCluster::new("demo", spec.clone()), "k:1", true);
     match (got, expect) {
         (Ok(_), None) => {}
         (Err(why), Some(part)) if why.to_string().contains(part) => {}
@@ -47,11 +47,11 @@ fn what_holds_the_design_together_is_refused() {
 #[test]
 fn what_is_no_pod_is_refused() {
     let pod = |spec: &str, expect| check(&format!("podTemplate: {{spec: {{{spec}}}}}"), expect);
-    pod("nodeSelectors: {a: b}", Some("spec.nodeSelectors is no field of a pod"));
+    pod("nodeSelectors: {a: b}", Some("spec.nodeSelectors is not a field of a pod"));
     pod("nodeSelector: [a]", Some("spec.podTemplate: invalid type"));
     pod(
         "containers: [{name: kapacitord, readinessProbe: {period: 1}}]",
-        Some("spec.containers[0].readinessProbe.period is no field of a pod"),
+        Some("spec.containers[0].readinessProbe.period is not a field of a pod"),
     );
     pod("containers: [{name: kapacitord, resources: {limits: {cpu: 2}}}]", None);
 }

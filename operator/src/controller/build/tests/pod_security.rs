@@ -52,9 +52,9 @@ fn what_reaches_out_of_the_pod_is_refused_by_name() {
     ] {
         let spec: KapacitorClusterSpec =
             serde_yaml::from_str(&format!("podTemplate: {template}")).expect("a spec");
-        let allowed = Desired::of(&KapacitorCluster::new("demo", spec), "k:1", None);
-        let allowed = allowed.unwrap_or_else(|why| panic!("{template}: {why}"));
-        match (allowed.within_pods(), refused) {
+        let resource = KapacitorCluster::new("demo", spec);
+        Desired::of(&resource, "k:1", true).unwrap_or_else(|why| panic!("{template}: {why}"));
+        match (Desired::of(&resource, "k:1", false), refused) {
             (Ok(_), None) => {}
             (Err(why), Some(field)) => {
                 let why = why.to_string();

@@ -1,0 +1,202 @@
+//! Adds, removes and replaces members, one at a time.
+//!
+//! `spec.replicas` is the goal and the member list is the progress; nothing else is recorded. The StatefulSet shrinks
+//! only after the member in its highest pod has left the list and handed over its pending alerts.
+
+use std::collections::BTreeSet;
+
+use client::MemberId;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+
+use super::Reconciler;
+use super::pod::PodState;
+use super::snapshot::Snapshot;
+use crate::crd::{MAX_REPLICAS, MemberState, MemberStatus};
+use crate::name;
+use crate::reason::{Outcome, Reason};
+
+/// A change of membership; the number is the ordinal of the pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Change {
+    /// New members join by themselves, but one that was removed and kept its volume does not.
+    Add(i32),
+    Remove(i32, MemberId),
+    /// Deletes pod and volume. The new member takes the place of the old one in the list when it joins.
+    Replace(i32),
+}
+
+impl Snapshot {
+    /// The size that the StatefulSet should have now.
+    pub(super) fn next_size(&self) -> i32 {
+        if self.replicas == 0 || self.size() <= self.replicas {
+            return self.replicas;
+        }
+        match self.listed().last().map(|(ordinal, _)| ordinal).max(self.handing_over()) {
+            Some(highest) => (highest + 1).clamp(self.replicas, self.size()),
+            None => self.size(),
+        }
+    }
+
+    /// The pod of a removed member that still holds alerts. It drops the cluster's ID when it has handed them over,
+    /// or after 10 minutes.
+    pub(super) fn handing_over(&self) -> Option<i32> {
+        let (_, contact) = self.contact()?;
+        let mut leaving = self.members.range(self.replicas..).rev();
+        let (ordinal, _) = leaving.find(|(ordinal, member)| {
+            member.cluster_id == contact.cluster_id
+                && !contact.list.contains(&(**ordinal, member.id))
+        })?;
+        Some(*ordinal)
+    }
+
+    /// The next change of membership, if one is needed and possible.
+    pub(super) fn next_change(&self) -> Option<Change> {
+        if self.replicas == 0 {
+            return None;
+        }
+        let (contact, _) = self.contact()?;
+        let staying = self.members.range(..self.replicas);
+        let mut alone = staying.filter(|(ordinal, it)| !it.is_initialized && **ordinal != contact);
+        if let Some((ordinal, _)) = alone.next() {
+            return Some(Change::Add(*ordinal));
+        }
+        if let Some((ordinal, id)) = self.listed().last().filter(|it| it.0 >= self.replicas) {
+            // A member that stays must take over, and the previous removal must be complete.
+            let may_remove = contact < self.replicas && self.handing_over().is_none();
+            return may_remove.then_some(Change::Remove(ordinal, id));
+        }
+        let is_settled = |pod: &PodState| {
+            !pod.is_terminating && (pod.is_ready || pod.replace || pod.stuck.is_some())
+        };
+        let may_replace = (0..self.replicas).all(|it| self.pods.get(&it).is_some_and(is_settled));
+        let (ordinal, _) = self.pods.iter().find(|(_, pod)| pod.replace && may_replace)?;
+        Some(Change::Replace(*ordinal))
+    }
+
+    /// The new `status.members`. A member in `recorded` that has left the cluster stays as `Removed`, so that its
+    /// subscriptions are dropped even if the operator restarts.
+    pub(super) fn member_statuses(&self, recorded: &[MemberStatus]) -> Vec<MemberStatus> {
+        let leaves = |ordinal| self.replicas > 0 && ordinal >= self.replicas;
+        let responding = self.members.iter().map(|(ordinal, member)| (*ordinal, member.id));
+        let present: BTreeSet<_> = responding.chain(self.listed()).collect();
+        let status = |&(ordinal, id): &(i32, MemberId)| {
+            let responds = self.members.get(&ordinal).is_some_and(|member| member.id == id);
+            let state = match leaves(ordinal) {
+                true if self.listed().any(|it| it == (ordinal, id)) => MemberState::Leaving,
+                true => MemberState::Removed,
+                false if !responds => MemberState::Unreachable,
+                false if self.is_in_sync(ordinal) => MemberState::InSync,
+                false => MemberState::Joining,
+            };
+            MemberStatus { name: self.names.pod(ordinal), member_id: id.to_string(), state }
+        };
+        let mut statuses: Vec<MemberStatus> = present.iter().map(status).collect();
+        for old in recorded {
+            // Any image can pose as a member, so the list needs a limit.
+            if statuses.len() >= 2 * MAX_REPLICAS as usize {
+                break;
+            }
+            let Some(ordinal) = self.names.ordinal(&old.name) else { continue };
+            if statuses.iter().any(|status| status.member_id == old.member_id) {
+                continue;
+            }
+            let is_gone = leaves(ordinal) || self.members.contains_key(&ordinal);
+            let state = match old.state {
+                MemberState::Removed => MemberState::Removed,
+                _ if is_gone && self.contact().is_some() => MemberState::Removed,
+                MemberState::Stopped if self.replicas == 0 => MemberState::Stopped,
+                _ => MemberState::Unreachable,
+            };
+            statuses.push(MemberStatus { state, ..old.clone() });
+        }
+        statuses.sort_by_key(|it| (self.names.ordinal(&it.name), it.member_id.clone()));
+        statuses
+    }
+}
+
+impl Reconciler<'_> {
+    /// Makes the next change of membership. Returns `Ok` if there is none.
+    pub(super) async fn change_membership(&self, snapshot: &Snapshot) -> Result<(), Outcome> {
+        let (Some(change), Some((ordinal, contact))) = (snapshot.next_change(), snapshot.contact())
+        else {
+            return Ok(());
+        };
+        let client = || snapshot.apis[&ordinal].admin(&contact.cluster_id);
+        let (action, result) = match change {
+            Change::Add(ordinal) => {
+                let address = self.names.rpc_address(ordinal);
+                let result = async { client()?.add_member(&address, None).await }.await;
+                (format!("adding {}", self.names.pod(ordinal)), result)
+            }
+            Change::Remove(ordinal, id) => {
+                self.check_tasks_remain(snapshot, ordinal).await?;
+                let result = async { client()?.remove_member(id).await }.await;
+                (format!("removing {}", self.names.pod(ordinal)), result)
+            }
+            Change::Replace(ordinal) => {
+                self.replace(snapshot, ordinal).await?;
+                (format!("replacing {}", self.names.pod(ordinal)), Ok(()))
+            }
+        };
+        let (namespace, name) = (&self.names.namespace, &self.names.cluster);
+        tracing::info!(
+            namespace,
+            name,
+            error = result.as_ref().err().map(ToString::to_string),
+            "{action}"
+        );
+        // Errors are common while members join by themselves, since a member makes one change at a time.
+        let error = result.err().map(|error| format!(": {error}")).unwrap_or_default();
+        Err(Reason::Scaling.because(format!("{action}{error}")))
+    }
+
+    async fn replace(&self, snapshot: &Snapshot, ordinal: i32) -> Result<(), Outcome> {
+        let pod = self.names.pod(ordinal);
+        if !(0..snapshot.replicas).any(|other| other != ordinal && snapshot.is_in_sync(other)) {
+            return Err(Reason::MembershipBlocked.because(format!(
+                "cannot replace {pod}: no other member is in sync, so all definitions would be lost"
+            )));
+        }
+        self.check_tasks_remain(snapshot, ordinal).await?;
+        // The claim goes first: the pod carries the annotation, and so repeats this step after a crash.
+        self.delete::<PersistentVolumeClaim>(&self.names.claim(ordinal), None).await?;
+        self.delete::<Pod>(&pod, snapshot.pods[&ordinal].uid.clone()).await
+    }
+
+    /// Refuses to give up a member that runs tasks which no remaining member has.
+    async fn check_tasks_remain(&self, snapshot: &Snapshot, ordinal: i32) -> Result<(), Outcome> {
+        if !snapshot.apis.contains_key(&ordinal)
+            || name::is_set(&self.cluster, name::ALLOW_TASK_LOSS)
+        {
+            return Ok(());
+        }
+        let tasks = async |ordinal: i32| {
+            let tasks =
+                async { snapshot.apis[&ordinal].reader()?.tasks("", &["id", "executing"]).await };
+            tasks.await.map_err(|error| {
+                let pod = self.names.pod(ordinal);
+                Reason::WaitingForMembers
+                    .because(format!("failed to list the tasks of {pod}: {error}"))
+            })
+        };
+        let running = tasks(ordinal).await?.into_iter().filter(|task| task.executing);
+        let mut lost: BTreeSet<String> = running.map(|task| task.id).collect();
+        for other in 0..snapshot.replicas {
+            if other != ordinal && snapshot.apis.contains_key(&other) && !lost.is_empty() {
+                for task in tasks(other).await? {
+                    lost.remove(&task.id);
+                }
+            }
+        }
+        if lost.is_empty() {
+            return Ok(());
+        }
+        Err(Reason::MembershipBlocked.because(format!(
+            "{} has tasks that no other member has. Define them on another member, or annotate the \
+             resource with {}=true. Tasks: {}",
+            self.names.pod(ordinal),
+            name::ALLOW_TASK_LOSS,
+            Vec::from_iter(lost).join(", "),
+        )))
+    }
+}

@@ -1,0 +1,270 @@
+//! Applies the objects of a cluster. An object is written only if its hash differs, and never if it belongs to
+//! something else.
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
+use kube::ResourceExt as _;
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use serde_json::{Value, json};
+
+use super::build::{self, Children, HASH};
+use super::desired::Desired;
+use super::owner::Owner;
+use super::snapshot::Snapshot;
+use super::{Reconciler, volumes};
+use crate::context::{MANAGER, Object};
+use crate::key::AdminKey;
+use crate::reason::{Outcome, Reason, failed_to};
+use crate::{member, secret};
+
+/// A resource version that no object has. Applying with it creates an object, but cannot change one.
+const CREATE_ONLY: &str = "1";
+
+impl Reconciler<'_> {
+    /// Applies all objects that pods need. Returns `Ok` if the StatefulSet was up to date.
+    pub(super) async fn apply_objects(
+        &self,
+        desired: &Desired,
+        snapshot: &Snapshot,
+    ) -> Result<Children, Outcome> {
+        snapshot.set.as_deref().map_or(Ok(()), |set| self.check_owner(set))?;
+        let spec = &self.cluster.spec;
+        if spec.http.admin_key_secret_ref.is_none() {
+            let build = |seed| build::admin_key(desired, &AdminKey::from_seed(seed));
+            self.create_secret(&self.names.admin_key(), build).await?;
+        }
+        if spec.cluster.keys_secret_ref.is_none() {
+            let build = |key| build::cluster_keys(desired, key);
+            self.create_secret(&self.names.cluster_keys(), build).await?;
+        }
+        let admin_key = member::admin_key(self.context, &self.cluster).await?.public();
+        let children = build::children(desired, &admin_key, snapshot.next_size());
+        self.apply(&children.account).await?;
+        self.apply(&children.headless).await?;
+        self.apply(&children.service).await?;
+        self.apply_or_delete(children.budget.as_ref()).await?;
+        self.apply_or_delete(children.network_policy.as_ref()).await?;
+        self.apply_optional(children.certificate.clone(), "cert-manager", "certificates").await?;
+        if snapshot.replicas > 0 {
+            self.check_dependencies(desired).await?;
+        }
+        self.apply(&children.config).await?;
+        self.apply_set(&children.set, snapshot).await?;
+        Ok(children)
+    }
+
+    /// Checks that the Secrets and ConfigMaps of the pods exist, so that no pod is replaced by one that cannot start.
+    async fn check_dependencies(&self, desired: &Desired) -> Result<(), Outcome> {
+        let namespace = &self.names.namespace;
+        for (name, key) in build::secret_keys(desired) {
+            let Err(mut missing) = secret::read_key(self.context, namespace, name, key).await
+            else {
+                continue;
+            };
+            if desired.spec.tls.cert_manager.is_some() && name == self.names.certificate() {
+                missing = Reason::Updating.because(format!("waiting for cert-manager: {missing}"));
+            }
+            return Err(missing);
+        }
+        for load in &desired.spec.load {
+            let name = &load.config_map_ref.name;
+            let found = self.context.api::<ConfigMap>(namespace).get_metadata_opt(name).await;
+            if found.map_err(failed_to(format!("read ConfigMap {name}")))?.is_none() {
+                let message = format!("ConfigMap {name} does not exist");
+                return Err(Reason::MissingDependency.because(message));
+            }
+        }
+        for influxdb in &desired.spec.influxdb {
+            self.remember_login(influxdb).await?;
+        }
+        Ok(())
+    }
+
+    async fn apply_set(&self, set: &StatefulSet, snapshot: &Snapshot) -> Result<(), Outcome> {
+        let (live, from, to) = (snapshot.set.as_deref(), snapshot.size(), snapshot.next_size());
+        if let Some(live) = live {
+            let recreating = Err(Reason::Updating.because("recreating the StatefulSet"));
+            if live.metadata.deletion_timestamp.is_some() {
+                return recreating;
+            }
+            if volumes::template_size(live) != volumes::template_size(set) {
+                // Claim templates are immutable. The pods keep running, and the next StatefulSet adopts them.
+                let params = DeleteParams::orphan().preconditions(same_uid(live.uid()));
+                let api = self.context.api::<StatefulSet>(&self.names.namespace);
+                let deleted = api.delete(&self.names.cluster, &params).await;
+                return deleted.map_err(failed_to("recreate the StatefulSet")).and(recreating);
+            }
+            // `kubectl scale` changes the size, but not the hash.
+            if from == to && is_current(live, set) {
+                return Ok(());
+            }
+        }
+        if to > from {
+            self.check_claim_names(from..to).await?;
+        }
+        self.write(set, live).await?;
+        Err(if from == to {
+            Reason::Updating.because("applying the StatefulSet")
+        } else {
+            Reason::Scaling.because(format!("scaling from {from} to {to} pods"))
+        })
+    }
+
+    /// Deletes stuck pods that have an outdated template. A rolling update would wait for them for ever.
+    pub(super) async fn restart_stuck_pods(&self, snapshot: &Snapshot) -> Result<(), Outcome> {
+        let stuck = snapshot.outdated_pods().find(|(_, pod)| pod.stuck.is_some());
+        let Some((ordinal, pod)) = stuck else { return Ok(()) };
+        let name = self.names.pod(*ordinal);
+        self.delete::<Pod>(&name, pod.uid.clone()).await?;
+        Err(Reason::Updating.because(format!("restarting {name} with the current template")))
+    }
+
+    /// Stops the pods of a deleted resource. A running member would recreate its subscriptions.
+    pub(super) async fn stop_pods(&self, snapshot: &Snapshot) -> Result<Outcome, Outcome> {
+        match snapshot.set.as_deref() {
+            Some(set) if snapshot.size() > 0 && self.check_owner(set).is_ok() => {
+                let patch = json!({"metadata": {"uid": set.uid()}, "spec": {"replicas": 0}});
+                let stopped = self.merge::<StatefulSet>(&self.names.cluster, patch).await;
+                stopped.map_err(failed_to("stop the pods"))?;
+            }
+            Some(_) => {}
+            None => {
+                for (ordinal, pod) in &snapshot.pods {
+                    self.delete::<Pod>(&self.names.pod(*ordinal), pod.uid.clone()).await?;
+                }
+            }
+        }
+        Ok(Reason::Deleting.because("stopping the pods"))
+    }
+
+    /// Creates a Secret from 32 random bytes, unless it exists. A key must never change by itself.
+    async fn create_secret(
+        &self,
+        name: &str,
+        build: impl FnOnce([u8; 32]) -> Secret,
+    ) -> Result<(), Outcome> {
+        if let Some(live) = self.read::<Secret>(name).await? {
+            return self.check_owner(&live);
+        }
+        let mut random = [0; 32];
+        getrandom::fill(&mut random).map_err(|error| {
+            Reason::ReconcileFailed.because(format!("failed to generate a key: {error}"))
+        })?;
+        let api = self.context.api(&self.names.namespace);
+        let created = api.create(&PostParams::default(), &build(random)).await;
+        created.map(drop).map_err(failed_to(format!("create Secret {name}")))
+    }
+
+    async fn apply<K: Object>(&self, object: &K) -> Result<(), Outcome> {
+        let live = self.read::<K>(&object.name_any()).await?;
+        self.sync(Some(object), live).await
+    }
+
+    /// Applies an object that is named after the cluster, or deletes it if it is `None`.
+    async fn apply_or_delete<K: Object>(&self, object: Option<&K>) -> Result<(), Outcome> {
+        self.sync(object, self.read(&self.names.cluster).await?).await
+    }
+
+    /// Like [`Self::apply_or_delete`], for a kind that `project` defines and the chart value `rights.RIGHT` allows.
+    pub(super) async fn apply_optional<K: Object>(
+        &self,
+        object: Option<K>,
+        project: &str,
+        right: &str,
+    ) -> Result<(), Outcome> {
+        let kind = K::kind(&());
+        let remedy =
+            match self.context.api::<K>(&self.names.namespace).get_opt(&self.names.cluster).await {
+                Ok(live) => return self.sync(object.as_ref(), live).await,
+                // A missing object is `Ok(None)`; this is a missing kind.
+                Err(kube::Error::Api(status)) if status.code == 404 => format!("install {project}"),
+                Err(kube::Error::Api(status)) if status.code == 403 => {
+                    format!("set rights.{right} in the operator's chart")
+                }
+                Err(error) => return Err(Outcome::of_error(&format!("read the {kind}"), &error)),
+            };
+        let missing =
+            Reason::MissingDependency.because(format!("cannot create a {kind}: {remedy}"));
+        object.map_or(Ok(()), |_| Err(missing))
+    }
+
+    async fn sync<K: Object>(&self, object: Option<&K>, live: Option<K>) -> Result<(), Outcome> {
+        match (object, live) {
+            (Some(object), None) => self.write(object, None).await,
+            (Some(object), Some(live)) => {
+                self.check_owner(&live)?;
+                if is_current(&live, object) {
+                    Ok(())
+                } else {
+                    self.write(object, Some(&live)).await
+                }
+            }
+            (None, Some(live)) if self.check_owner(&live).is_ok() => {
+                self.delete::<K>(&live.name_any(), live.uid()).await
+            }
+            (None, _) => Ok(()),
+        }
+    }
+
+    async fn read<K: Object>(&self, name: &str) -> Result<Option<K>, Outcome> {
+        let live = self.context.api(&self.names.namespace).get_opt(name).await;
+        live.map_err(failed_to(format!("read {} {name}", K::kind(&()))))
+    }
+
+    /// Server-side apply. Fails with a conflict if the object has changed since it was read as `live`.
+    async fn write<K: Object>(&self, object: &K, live: Option<&K>) -> Result<(), Outcome> {
+        let (mut object, name) = (object.clone(), object.name_any());
+        let version = live.and_then(K::resource_version).unwrap_or_else(|| CREATE_ONLY.to_owned());
+        object.meta_mut().resource_version = Some(version);
+        let (api, params) =
+            (self.context.api::<K>(&self.names.namespace), PatchParams::apply(MANAGER));
+        let applied = api.patch(&name, &params.force(), &Patch::Apply(object)).await;
+        applied.map(drop).map_err(failed_to(format!("apply {} {name}", K::kind(&()))))
+    }
+
+    pub(super) async fn merge<K: Object>(&self, name: &str, patch: Value) -> kube::Result<()> {
+        let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..Default::default() };
+        let api = self.context.api::<K>(&self.names.namespace);
+        api.patch(name, &params, &Patch::Merge(patch)).await.map(drop)
+    }
+
+    /// Deletes an object if it exists and, if given, still has this UID.
+    pub(super) async fn delete<K: Object>(
+        &self,
+        name: &str,
+        uid: Option<String>,
+    ) -> Result<(), Outcome> {
+        let params = DeleteParams::default().preconditions(same_uid(uid));
+        match self.context.api::<K>(&self.names.namespace).delete(name, &params).await {
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+            result => {
+                result.map(drop).map_err(failed_to(format!("delete {} {name}", K::kind(&()))))
+            }
+        }
+    }
+
+    fn check_owner<K: Object>(&self, live: &K) -> Result<(), Outcome> {
+        let object = || format!("{} {}", K::kind(&()), live.name_any());
+        match Owner::of(live, &self.names, &self.cluster.uid().unwrap_or_default()) {
+            Owner::Ours => Ok(()),
+            Owner::Former => Err(Reason::Updating
+                .because(format!("waiting for Kubernetes to delete the previous {}", object()))),
+            Owner::Other => Err(name_taken(&object())),
+        }
+    }
+}
+
+pub(super) fn name_taken(object: &str) -> Outcome {
+    Reason::InvalidSpec.because(format!(
+        "{object} already exists and belongs to something else: delete it, or rename the KapacitorCluster"
+    ))
+}
+
+/// True if `live` was built from the same content, including its owner reference.
+fn is_current<K: Object>(live: &K, object: &K) -> bool {
+    live.annotations().get(HASH) == object.annotations().get(HASH)
+}
+
+fn same_uid(uid: Option<String>) -> Preconditions {
+    Preconditions { uid, resource_version: None }
+}

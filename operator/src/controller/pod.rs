@@ -1,0 +1,137 @@
+//! The state of a member's pod, as Kubernetes reports it.
+
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use kube::ResourceExt as _;
+
+use super::build::CONTAINER;
+use crate::context::shorten;
+use crate::name;
+
+/// Time until an unscheduled pod counts as stuck. A node or a volume may be on its way.
+const SCHEDULE_TIME: SignedDuration = SignedDuration::from_mins(2);
+/// Time until a pod that is not ready counts as stuck.
+const START_TIME: SignedDuration = SignedDuration::from_mins(5);
+/// Reasons for which a healthy container waits.
+const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+/// Lines, and bytes of each, that are quoted from the end of the log of a container that failed.
+const LOG_LINES: usize = 3;
+const LOG_LINE_BYTES: usize = 300;
+
+/// The facts about a pod that the controller uses.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PodState {
+    pub(super) uid: Option<String>,
+    pub(super) image: Option<String>,
+    /// The revision of the StatefulSet that it was created from.
+    pub(super) revision: Option<String>,
+    pub(super) is_running: bool,
+    pub(super) is_ready: bool,
+    pub(super) is_terminating: bool,
+    /// It has the annotation `kapacitor.dev/replace`.
+    pub(super) replace: bool,
+    /// The reason why it will not become ready without help.
+    pub(super) stuck: Option<String>,
+}
+
+impl PodState {
+    pub(super) fn of(pod: &Pod, now: Timestamp) -> Self {
+        let is_terminating = pod.metadata.deletion_timestamp.is_some();
+        let is_ready = condition(pod, "Ready").is_some_and(|ready| ready.status == "True");
+        let container = containers(pod).find(|container| container.name == CONTAINER);
+        let spec =
+            pod.spec.iter().flat_map(|spec| &spec.containers).find(|it| it.name == CONTAINER);
+        Self {
+            uid: pod.uid(),
+            image: spec.and_then(|container| container.image.clone()),
+            revision: pod.labels().get("controller-revision-hash").cloned(),
+            is_running: container.and_then(|it| it.state.as_ref()?.running.as_ref()).is_some(),
+            is_ready: is_ready && !is_terminating,
+            is_terminating,
+            replace: name::is_set(pod, name::REPLACE),
+            stuck: if is_ready || is_terminating { None } else { why_stuck(pod, now) },
+        }
+    }
+}
+
+fn why_stuck(pod: &Pod, now: Timestamp) -> Option<String> {
+    let false_for = |type_, time| {
+        let condition = condition(pod, type_).filter(|it| it.status == "False")?;
+        let since = condition.last_transition_time.as_ref()?.0;
+        (now.duration_since(since) >= time).then(|| condition.message.clone().unwrap_or_default())
+    };
+    let unscheduled =
+        || false_for("PodScheduled", SCHEDULE_TIME).map(|why| format!("not scheduled: {why}"));
+    let late = || false_for("Ready", START_TIME).map(|why| format!("not ready in time: {why}"));
+    containers(pod).find_map(failure).or_else(unscheduled).or_else(late)
+}
+
+/// Describes a container that cannot start or has crashed.
+fn failure(container: &ContainerStatus) -> Option<String> {
+    let state = container.state.as_ref()?;
+    let waiting = state.waiting.as_ref();
+    let reason = waiting.and_then(|it| it.reason.as_deref()).filter(|it| !STARTING.contains(it));
+    let last_exit = || container.last_state.as_ref()?.terminated.as_ref();
+    let exit = match reason {
+        Some("CrashLoopBackOff") => last_exit(),
+        _ => state.terminated.as_ref().filter(|exit| exit.exit_code != 0),
+    };
+    let Some(exit) = exit else {
+        return Some(format!("{}: {}", reason?, waiting?.message.as_deref().unwrap_or_default()));
+    };
+    // With `terminationMessagePolicy: FallbackToLogsOnError`, the message is the end of the log.
+    let log = exit.message.as_ref().or(exit.reason.as_ref()).map_or("", |it| it.trim());
+    let lines: Vec<String> = log.lines().map(|line| shorten(line, LOG_LINE_BYTES)).collect();
+    let tail = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+    Some(format!("{} exited with code {}: {tail}", container.name, exit.exit_code))
+}
+
+fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
+    pod.status.as_ref()?.conditions.as_ref()?.iter().find(|condition| condition.type_ == type_)
+}
+
+fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    let lists =
+        pod.status.iter().flat_map(|it| [&it.init_container_statuses, &it.container_statuses]);
+    lists.flatten().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_stuck_pod_gives_its_reason() {
+        let container = |state: Value, last: Value| {
+            json!({"containerStatuses": [{"name": CONTAINER, "image": "i", "imageID": "", "ready": false,
+                "restartCount": 0, "state": state, "lastState": last}]})
+        };
+        let waiting = |reason: &str| json!({"waiting": {"reason": reason, "message": "details"}});
+        let crashed =
+            json!({"terminated": {"exitCode": 1, "message": "a\nb\nc\nunknown section\n"}});
+        let condition = |type_: &str, minute: u8| {
+            json!({"conditions": [{"type": type_, "status": "False", "message": "why",
+                "lastTransitionTime": format!("2026-01-01T00:{minute:02}:00Z")}]})
+        };
+        let crash = Some("kapacitord exited with code 1: b\nc\nunknown section");
+        for (status, expect) in [
+            (Value::Null, None),
+            (container(waiting("ContainerCreating"), Value::Null), None),
+            (container(waiting("ErrImagePull"), Value::Null), Some("ErrImagePull: details")),
+            (container(waiting("CrashLoopBackOff"), crashed.clone()), crash),
+            (container(crashed.clone(), Value::Null), crash),
+            (container(json!({"running": {}}), crashed), None),
+            (condition("PodScheduled", 9), None),
+            (condition("PodScheduled", 8), Some("not scheduled: why")),
+            (condition("Ready", 6), None),
+            (condition("Ready", 5), Some("not ready in time: why")),
+        ] {
+            let pod =
+                serde_json::from_value(json!({"metadata": {}, "status": status})).expect("a pod");
+            let state = PodState::of(&pod, "2026-01-01T00:10:00Z".parse().expect("a time"));
+            assert_eq!(state.stuck.as_deref(), expect, "{status}");
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Compares pods and members with the spec, and explains what is left to do. No I/O.
+
+use super::pod::PodState;
+use super::snapshot::Snapshot;
+use crate::name;
+use crate::reason::{Outcome, Reason};
+
+impl Snapshot {
+    /// Returns `Ok` if exactly the desired pods exist, are up to date, and are in sync.
+    pub(super) fn check_progress(&self) -> Result<(), Outcome> {
+        let pod = |ordinal: &i32| self.names.pod(*ordinal);
+        let mut staying = self.pods.range(..self.replicas).rev();
+        if let Some((ordinal, why)) = staying.find_map(|(n, pod)| Some((n, pod.stuck.as_ref()?))) {
+            return Err(Reason::PodStuck.because(format!("pod {} is stuck: {why}", pod(ordinal))));
+        }
+        if let Some((contact_ordinal, contact)) = self.contact()
+            && let Some((ordinal, _)) = self
+                .members
+                .range(..self.replicas)
+                .find(|(_, it)| it.is_initialized && it.cluster_id != contact.cluster_id)
+        {
+            return Err(Reason::MembershipBlocked.because(format!(
+                "{} and {} belong to different clusters. Annotate the pods to give up with {}=true",
+                pod(&contact_ordinal),
+                pod(ordinal),
+                name::REPLACE,
+            )));
+        }
+        if let Some(ordinal) = self.handing_over() {
+            let message = format!("waiting for {} to hand over its pending alerts", pod(&ordinal));
+            return Err(Reason::Scaling.because(message));
+        }
+        let waiting = (0..self.replicas).rev().find(|ordinal| !self.is_in_sync(*ordinal));
+        let waiting = waiting.map(|it| format!("waiting for {}: {}", pod(&it), self.obstacle(it)));
+        if let Some((ordinal, _)) = self.pods.range(self.replicas..).next_back() {
+            let stopping = || format!("waiting for {} to stop", pod(ordinal));
+            return Err(Reason::Scaling.because(waiting.unwrap_or_else(stopping)));
+        }
+        let outdated = self.outdated_pods().count();
+        if outdated > 0 || !self.is_observed() {
+            let waiting = waiting.map(|waiting| format!("; {waiting}")).unwrap_or_default();
+            return Err(
+                Reason::Updating.because(format!("{outdated} pods left to update{waiting}"))
+            );
+        }
+        let Some(waiting) = waiting else { return Ok(()) };
+        let is_growing = self.listed().count() < self.replicas as usize;
+        Err(if is_growing { Reason::Scaling } else { Reason::WaitingForMembers }.because(waiting))
+    }
+
+    /// The outcome when nothing is left to do.
+    pub(super) fn settled(&self) -> Outcome {
+        match (self.replicas, self.partition) {
+            (0, _) => Reason::Stopped.because("no pod runs; volumes and membership are kept"),
+            (replicas, 0) => Reason::InSync.because(format!("{replicas} members are in sync")),
+            (replicas, partition) => Reason::InSync.because(format!(
+                "{replicas} members are in sync; spec.updateStrategy excludes {} from updates",
+                partition.min(replicas)
+            )),
+        }
+    }
+
+    /// The pods that Kubernetes has yet to update.
+    pub(super) fn outdated_pods(&self) -> impl Iterator<Item = (&i32, &PodState)> {
+        let latest =
+            self.set.as_ref().and_then(|set| set.status.as_ref()?.update_revision.as_ref());
+        let is_observed = self.is_observed();
+        let updated = self.pods.range(self.partition..);
+        updated.filter(move |(_, pod)| is_observed && pod.revision.as_ref() != latest)
+    }
+
+    /// True if the status of the StatefulSet describes its present spec.
+    fn is_observed(&self) -> bool {
+        self.set.as_ref().is_some_and(|set| {
+            set.status.as_ref().and_then(|it| it.observed_generation) == set.metadata.generation
+        })
+    }
+
+    /// The reason why a member is not in sync.
+    fn obstacle(&self, ordinal: i32) -> &str {
+        match (self.pods.get(&ordinal), self.errors.get(&ordinal)) {
+            (None, _) => "the pod does not exist; the events of the StatefulSet may say why",
+            (Some(pod), _) if pod.is_terminating => "the pod is stopping",
+            (Some(pod), _) if !pod.is_running => "the pod is starting",
+            (_, Some(error)) => error,
+            (Some(pod), _) if !pod.is_ready => "the pod is not ready",
+            _ => "the member is joining",
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Decisions and status for given states of a cluster. The scenarios in e2e/tests/kube cover the requests.
+
+use client::MemberId;
+use client::problem::Problem;
+use k8s_openapi::jiff::Timestamp;
+
+use super::membership::Change;
+use super::pod::PodState;
+use super::snapshot::Member;
+use super::*;
+use crate::crd::{KapacitorClusterSpec, KapacitorClusterStatus, MemberState};
+
+fn id(n: i32) -> MemberId {
+    format!("00000000-0000-4000-8000-{n:012}").parse().expect("a UUID")
+}
+
+/// A healthy cluster of `size` members, with `replicas` in its spec.
+fn cluster(size: i32, replicas: i32) -> Snapshot {
+    let set = json!({"metadata": {"generation": 1},
+        "spec": {"replicas": size, "selector": {}, "template": {}},
+        "status": {"replicas": size, "observedGeneration": 1, "updateRevision": "new"}});
+    let revision = Some("new".to_owned());
+    let pod = PodState { revision, is_running: true, is_ready: true, ..PodState::default() };
+    let member = |n| Member {
+        id: id(n),
+        cluster_id: "main".to_owned(),
+        is_initialized: true,
+        is_ready: true,
+        version: "1".to_owned(),
+        list: (0..size).map(|n| (n, id(n))).collect(),
+    };
+    Snapshot {
+        names: Names { cluster: "demo".to_owned(), ..Names::default() },
+        replicas,
+        set: Some(serde_json::from_value(set).expect("a StatefulSet")),
+        pods: (0..size).map(|n| (n, pod.clone())).collect(),
+        members: (0..size).map(|n| (n, member(n))).collect(),
+        problems: Some(Vec::new()),
+        ..Snapshot::default()
+    }
+}
+
+impl Snapshot {
+    /// The member in this pod is alone and has the ID `new_id`; the others no longer list the pod.
+    fn alone(mut self, ordinal: i32, new_id: i32) -> Self {
+        self.members.values_mut().for_each(|member| member.list.retain(|it| it.0 != ordinal));
+        let member = self.members.get_mut(&ordinal).expect("a member");
+        (member.id, member.list) = (id(new_id), [(ordinal, id(new_id))].into());
+        (member.cluster_id, member.is_initialized) = (format!("alone-{ordinal}"), false);
+        self
+    }
+
+    fn silent(mut self, ordinals: &[i32]) -> Self {
+        self.members.retain(|ordinal, _| !ordinals.contains(ordinal));
+        self
+    }
+
+    fn with_pod(mut self, ordinal: i32, change: impl FnOnce(&mut PodState)) -> Self {
+        change(self.pods.get_mut(&ordinal).expect("a pod"));
+        self
+    }
+
+    fn outcome(&self) -> Outcome {
+        self.check_progress().err().unwrap_or_else(|| self.settled())
+    }
+
+    fn status_after(&self, old: &KapacitorClusterStatus, second: i64) -> KapacitorClusterStatus {
+        let mut resource = KapacitorCluster::new("demo", KapacitorClusterSpec::default());
+        resource.status = Some(old.clone());
+        let now = Timestamp::from_second(second).expect("in range");
+        status::next(
+            &resource,
+            self,
+            &self.outcome(),
+            self.member_statuses(&old.members),
+            None,
+            now,
+        )
+    }
+
+    fn status(&self) -> KapacitorClusterStatus {
+        self.status_after(&KapacitorClusterStatus::default(), 0)
+    }
+}
+
+#[test]
+fn a_member_is_removed_before_its_pod() {
+    let mut handing_over = cluster(5, 3).alone(4, 4);
+    handing_over.members.get_mut(&4).expect("a member").cluster_id = "main".to_owned();
+    for (case, snapshot, change, size) in [
+        ("at rest", cluster(3, 3), None, 3),
+        ("scale up", cluster(3, 5), None, 5),
+        ("stop", cluster(3, 0), None, 0),
+        ("highest first", cluster(5, 3), Some(Change::Remove(4, id(4))), 5),
+        ("it still holds alerts", handing_over, None, 5),
+        ("then its pod", cluster(5, 3).alone(4, 4), Some(Change::Remove(3, id(3))), 4),
+        ("the last pod", cluster(4, 3).alone(3, 3), None, 3),
+        ("a dead member", cluster(3, 2).silent(&[2]), Some(Change::Remove(2, id(2))), 3),
+        ("no member that stays responds", cluster(3, 1).silent(&[0]), None, 3),
+        ("no member responds", cluster(3, 1).silent(&[0, 1, 2]), None, 3),
+        ("removed, but needed again", cluster(3, 3).alone(2, 2), Some(Change::Add(2)), 3),
+        ("the first lost its volume", cluster(3, 3).alone(0, 9), Some(Change::Add(0)), 3),
+        ("it joins before others leave", cluster(3, 1).alone(0, 9), Some(Change::Add(0)), 3),
+    ] {
+        assert_eq!((snapshot.next_change(), snapshot.next_size()), (change, size), "{case}");
+    }
+}
+
+#[test]
+fn members_are_replaced_one_at_a_time() {
+    let two =
+        || cluster(3, 3).with_pod(1, |it| it.replace = true).with_pod(2, |it| it.replace = true);
+    assert_eq!(two().next_change(), Some(Change::Replace(1)));
+    assert_eq!(two().with_pod(1, |it| it.is_terminating = true).next_change(), None);
+    assert_eq!(two().with_pod(1, |it| *it = PodState::default()).next_change(), None);
+}
+
+#[test]
+fn ready_means_that_nothing_is_left_to_do() {
+    let outdated = |pod: &mut PodState| pod.revision = Some("old".to_owned());
+    let stuck = |pod: &mut PodState| pod.stuck = Some("ErrImagePull".to_owned());
+    let mut unobserved = cluster(3, 3);
+    unobserved.set.as_mut().expect("a set").metadata.generation = Some(2);
+    let mut split = cluster(3, 3).alone(0, 0);
+    split.members.get_mut(&0).expect("a member").is_initialized = true;
+    for (snapshot, reason) in [
+        (cluster(3, 3), Reason::InSync),
+        (cluster(1, 1).alone(0, 0), Reason::InSync),
+        (cluster(0, 0), Reason::Stopped),
+        (cluster(3, 0), Reason::Scaling),
+        (cluster(3, 4), Reason::Scaling),
+        (cluster(4, 3).alone(3, 3), Reason::Scaling),
+        (cluster(3, 3).silent(&[1]), Reason::WaitingForMembers),
+        (unobserved, Reason::Updating),
+        (cluster(3, 3).with_pod(0, outdated), Reason::Updating),
+        (Snapshot { partition: 1, ..cluster(3, 3).with_pod(0, outdated) }, Reason::InSync),
+        (cluster(3, 3).with_pod(0, outdated).with_pod(2, stuck), Reason::PodStuck),
+        (split, Reason::MembershipBlocked),
+    ] {
+        assert_eq!(snapshot.outcome().reason, reason, "{}", snapshot.outcome());
+    }
+}
+
+#[test]
+fn a_member_that_left_is_remembered_for_its_subscriptions() {
+    use MemberState::{InSync, Joining, Leaving, Removed, Unreachable};
+    let old = cluster(3, 3).status();
+    for (snapshot, expect) in [
+        (cluster(3, 2), vec![InSync, InSync, Leaving]),
+        (cluster(3, 2).alone(2, 2), vec![InSync, InSync, Removed]),
+        (cluster(2, 2), vec![InSync, InSync, Removed]),
+        (cluster(3, 3).alone(2, 9), vec![InSync, InSync, Removed, Joining]),
+        (cluster(3, 2).silent(&[0, 1, 2]), vec![Unreachable; 3]),
+        (cluster(0, 0), vec![Unreachable; 3]),
+    ] {
+        let members = snapshot.member_statuses(&old.members);
+        assert_eq!(members.iter().map(|member| member.state).collect::<Vec<_>>(), expect);
+    }
+}
+
+#[test]
+fn removing_a_member_publishes_one_event() {
+    let mut old = cluster(3, 3).status();
+    let mut reasons = Vec::new();
+    for snapshot in [cluster(3, 2), cluster(3, 2).alone(2, 2), cluster(2, 2)] {
+        let new = snapshot.status_after(&old, 1);
+        reasons.extend(status::events(&old, &new).into_iter().map(|(_, reason, _)| reason));
+        old = new;
+    }
+    assert_eq!(reasons, ["MemberRemoved"]);
+}
+
+#[test]
+fn problems_are_shown_without_changing_ready_or_causing_writes() {
+    let with = |tasks: usize, count: u64| {
+        let problem = |n| Problem {
+            kind: "task-fails".to_owned(),
+            subject: format!("task t{n}"),
+            since: String::new(),
+            text: format!("task t{n} failed {count} times"),
+            remedy: String::new(),
+            members: Vec::new(),
+        };
+        Snapshot { problems: Some((0..tasks).map(problem).collect()), ..cluster(3, 3) }
+    };
+    let get = |status: &KapacitorClusterStatus, type_: &str| {
+        let condition = status.conditions.iter().find(|it| it.type_ == type_).expect(type_);
+        format!("{} {}", condition.status, condition.message)
+    };
+    let one = with(1, 1).status();
+    assert_eq!(get(&one, "Ready"), "True 3 members are in sync");
+    assert_eq!(
+        get(&one, "ProblemFree"),
+        "False 1 problem: task t0 (task-fails)\ntask t0 failed 1 times"
+    );
+    assert_eq!(with(1, 2).status_after(&one, 30), one);
+    let many = get(&with(7, 2).status_after(&one, 60), "ProblemFree");
+    assert!(many.starts_with("False 7 problems: task t0") && !many.contains("t5"), "{many}");
+    assert_eq!(get(&with(0, 0).status_after(&one, 90), "ProblemFree"), "True ");
+}
