@@ -2,7 +2,7 @@
 # The scenarios of e2e/tests/kube on a real Kubernetes of one node.
 #   run.sh PROGRAMS [FILTER...]    folder of the static release programs; names of tests (default: all)
 # Installs the operator that watches all namespaces, runs `shared`, uninstalls it, runs `own`.
-# KUBE_KEEP=1 leaves the Kubernetes up. Needs root.
+# KUBE_KEEP=1 leaves the Kubernetes up. KUBE_ALERT_RATE sets the alerts per second under load (default 200). Needs root.
 set -uo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 root=$(cd "$here/../.." && pwd)

@@ -11,7 +11,10 @@ use crate::cluster::{BEST_EFFORT, Cluster, LONG, SOON, node, subscribing};
 use crate::space::{Space, must};
 
 /// Alerts a second, each raised by every member that runs the task.
-const RATE: u64 = 200;
+fn rate() -> u64 {
+    // Debug builds and busy machines need a lower one.
+    std::env::var("KUBE_ALERT_RATE").map_or(200, |rate| rate.parse().expect("a number"))
+}
 
 /// A delay that no pause of a busy machine reaches: a member that acts too early sends a second copy.
 #[test]
@@ -59,7 +62,7 @@ fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     });
     let address = |ordinal: usize| SocketAddr::new(must(space.pod_ip(&cluster.pod(ordinal))), 9092);
     let events = Events::default();
-    let load = Load::start(&events, RATE, 1);
+    let load = Load::start(&events, rate(), 1);
     let write_to = |n: usize| load.set(&events, &(0..n).map(address).collect::<Vec<_>>());
     write_to(3);
     cluster.scale(5);
