@@ -47,7 +47,7 @@ async fn list_tasks(app: AppState, params: Params) -> ApiResult {
 async fn list_templates(app: AppState, params: Params) -> ApiResult {
     let (all, options) = (params.page(app.tasks.templates(), |t| &t.id)?, view_options(&params)?);
     let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
-    let mut templates = tokio::task::block_in_place(|| params.select(shown))?;
+    let mut templates = block_in_place(|| params.select(shown))?;
     // The original lists `vars` only on request.
     if params.fields().is_empty() {
         for template in &mut templates {
