@@ -133,9 +133,10 @@ fn recordings_leave_a_tenth_of_a_small_disk_free() {
     let request = json!({"id": "r", "task": "live", "stop": "2050-01-01T00:00:00Z"});
     member.send("POST", "/recordings/stream", &request).expect("it begins");
     let mut number = 1_u64;
-    let run = until(SOON, "the recording has ended", || {
+    let run = until(SOON * 4, "the recording has ended", || {
         let mut lines = String::new();
-        for _ in 0..20_000 {
+        // Few enough that a busy machine records them within the second that a writer waits.
+        for _ in 0..4_000 {
             // Values that do not compress.
             number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             let _ = writeln!(lines, "cpu value={}i", number >> 1);

@@ -136,17 +136,16 @@ fn members_may_die_at_any_step_of_a_sync() {
     const AWAY: usize = 2;
     let Some(mut scene) = Scene::set() else { return };
     for step in SYNC {
-        let mut round = 0;
+        // The changes to sync come first: a member that dies at once may lose points that it has only in memory.
+        scene.members[AWAY].kill();
+        let (id, url) = (step.replace(':', "-"), scene.receiver.url("/"));
+        scene.members[0].define_post_handler("missed", &id, &url).expect("defined");
+        scene.events.write(&addresses(&scene.members[..AWAY]), TOPICS, TOPICS);
+        scene.events.all_received(&scene.receiver, SOON);
         // Each side syncs with the other; the first to reach the step dies.
         scene.dies(&[0, 1, AWAY], step, |scene| {
             scene.members[AWAY].kill();
-            let id = format!("{}-{round}", step.replace(':', "-"));
-            let url = scene.receiver.url("/");
-            // A member may be dead by now.
-            let _ = scene.members[0].define_post_handler("missed", &id, &url);
-            scene.events.write(&addresses(&scene.members[..AWAY]), TOPICS, TOPICS);
             scene.members[AWAY].spawn();
-            round += 1;
         });
         scene.recover(&[0, 1, AWAY], step);
         same_handlers(&scene.members, "missed");
