@@ -37,7 +37,7 @@ fn images_are_small_run_as_nobody_and_say_what_they_are() {
     let mut other = Command::new(root().join("e2e/images.sh"));
     other.arg(&programs).arg(out.path()).arg("arm64").env("BUILDER", "mkimage");
     let said = output(&mut other).expect_err("these programs are not for arm64");
-    assert!(said.contains("is not for arm64"), "{said}");
+    assert!(said.contains("is not built for arm64"), "{said}");
     for (name, programs, most) in IMAGES {
         let stem = format!("{name}-{}-amd64", env!("CARGO_PKG_VERSION"));
         let archive = out.path().join(format!("{stem}.tar"));
