@@ -17,6 +17,8 @@ pub struct HandlerKind {
     pub check: fn(&Options) -> Result<(), String>,
     /// Its section of `kapacitor.conf`, if it has one.
     pub section: Option<ConfigSection>,
+    /// A handler that sets this option uses nothing from the section, including its credentials.
+    pub(super) replaces_section: Option<&'static str>,
     /// The options of its service test, with the original's names. The test is named after the
     /// section.
     pub(super) test: &'static [Sample],
@@ -52,7 +54,16 @@ impl HandlerKind {
 
     /// A kind without script method, options or section.
     pub(super) const fn new(name: &'static str, work: Work) -> Self {
-        Self { name, script: None, options: &[], check: |_| Ok(()), section: None, test: &[], work }
+        Self {
+            name,
+            script: None,
+            options: &[],
+            check: |_| Ok(()),
+            section: None,
+            replaces_section: None,
+            test: &[],
+            work,
+        }
     }
 }
 

@@ -23,6 +23,9 @@ impl Sections {
     /// The element that a handler with these options uses.
     pub fn element(&self, kind: &HandlerKind, options: &Options) -> Result<&Options, String> {
         let Some(section) = &kind.section else { return Ok(Options::none()) };
+        if kind.replaces_section.is_some_and(|option| !options.text(option).is_empty()) {
+            return Ok(Options::none());
+        }
         let elements = self.elements(section);
         let found = match section.id_key {
             None => elements.first(),

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::parameter::text;
+use super::parameter::{option, text};
 use super::sample::{Sets, empty, sample};
-use super::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+use super::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
 
 pub(super) static SLACK: HandlerKind = HandlerKind {
     script: Some(Script::plain("slack", "SlackHandler")),
@@ -13,7 +13,10 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
         text("channel", "channel"),
         text("username", "username"),
         text("icon-emoji", "iconEmoji"),
+        option("url", Form::Text),
+        option("token", Form::Text),
     ],
+    replaces_section: Some("url"),
     section: Some(ConfigSection {
         may_be_table: true,
         keys: keys! {
@@ -69,6 +72,19 @@ mod tests {
 
     use crate::Level;
     use crate::handler::tests::sent;
+
+    #[test]
+    fn a_handler_with_a_url_never_gets_the_token_of_the_section() {
+        for enabled in [true, false] {
+            let section =
+                json!({"enabled": enabled, "default": true, "url": "http://s", "token": "t"});
+            let request = sent("slack", json!({"url": "http://team"}), &section, Level::Ok);
+            assert!(
+                request.starts_with("http://team\n") && !request.contains("Bearer"),
+                "{request}"
+            );
+        }
+    }
 
     #[test]
     fn unset_options_come_from_the_section() {
