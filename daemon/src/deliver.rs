@@ -59,7 +59,7 @@ impl Deliverer {
                     outcome.ok_or_else(|| report_set_aside(&attempt, &services.crashes))
                 }
             };
-            let outcome = match tried {
+            let mut outcome = match tried {
                 Ok(outcome) => outcome,
                 // Leave it to the next member, which may have the section or may not crash.
                 Err(text) => {
@@ -69,6 +69,9 @@ impl Deliverer {
                     if is_last { permanent(text) } else { retryable(text) }
                 }
             };
+            if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = &mut outcome {
+                *text = handler.spec().redact(text);
+            }
             let failed = match &outcome {
                 Outcome::Delivered => None,
                 Outcome::Failed { retryable, text } => Some((*retryable, text)),

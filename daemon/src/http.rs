@@ -9,6 +9,7 @@ mod history;
 mod json;
 mod login;
 mod logs;
+mod managed;
 mod metrics;
 mod page;
 mod problems;
@@ -88,6 +89,7 @@ fn v1() -> Router<Arc<App>> {
         .merge(tasks::routes())
         .merge(topics::routes())
         .merge(recordings::routes())
+        .route("/managed", get(managed::list).post(managed::change))
         .route("/silences", get(silences::list).post(silences::create))
         .route("/silences/{id}", delete(silences::end))
         .route("/history", get(history::get))

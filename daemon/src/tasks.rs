@@ -6,6 +6,7 @@
 pub(crate) mod definition;
 pub(crate) mod findings;
 pub(crate) mod loaded;
+pub(crate) mod managed;
 mod put;
 mod runner;
 pub(crate) mod script;
@@ -21,7 +22,7 @@ use model::Str;
 use parking_lot::Mutex;
 
 use self::definition::{
-    TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
+    Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::script::CheckedScript;
@@ -255,6 +256,7 @@ impl Tasks {
             modified: now,
             last_enabled: (request.status == Some(TaskStatus::Enabled)).then_some(now),
             privileged: right.is_full,
+            managed: None,
         })
     }
 
@@ -293,6 +295,7 @@ impl Tasks {
         right: &HostRight,
     ) -> TaskResult<TaskDefinition> {
         let mut new = TaskDefinition { modified: clock::now(), ..old.clone() };
+        Management::edited(&mut new.managed);
         let template = match &*request.template_id {
             _ if !request.defines() => "",
             "" if self.template(&old.template_id).is_some() => &old.template_id,

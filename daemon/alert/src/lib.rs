@@ -56,6 +56,6 @@ pub use position::{Position, Positions};
 pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
 pub use silence::{InvalidSilence, Silence, Silences};
-pub use spec::{HandlerSpec, InvalidSpec, MAX_SPEC_BYTES};
+pub use spec::{HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED};
 pub use topic_handler::{Handler, HandlerError};
 pub use topics::{Collected, EventState, Firing, FiringEntry, FiringEvent, TopicStatus, Topics};

@@ -25,7 +25,23 @@ pub struct HandlerSpec {
     /// and ignores the value that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
+    /// Set if a controller manages the handler.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub managed: Option<ManagedHandler>,
 }
+
+/// The data that a controller, such as the Kubernetes operator, attaches to a handler.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ManagedHandler {
+    /// Empty after a change by hand.
+    pub revision: String,
+    /// Values among the options that must never be shown.
+    pub secrets: Vec<String>,
+}
+
+/// Shown in place of a secret.
+pub const REDACTED: &str = "[REDACTED]";
 
 /// A malformed spec (HTTP 400, `invalid handler spec: …`).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,6 +84,42 @@ impl HandlerSpec {
 
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a spec is plain JSON")
+    }
+
+    fn secrets(&self) -> Vec<&str> {
+        let all = self.managed.iter().flat_map(|managed| &managed.secrets);
+        all.map(String::as_str).filter(|secret| !secret.is_empty()).collect()
+    }
+
+    pub fn has_secrets(&self) -> bool {
+        !self.secrets().is_empty()
+    }
+
+    /// Returns the options with their secrets hidden.
+    pub fn public_options(&self) -> Value {
+        let mut options = self.options.clone().into();
+        hide(&mut options, &self.secrets());
+        options
+    }
+
+    /// Hides the secrets in an error message, also where it quotes them with escapes.
+    pub fn redact(&self, text: &str) -> String {
+        let mut secrets = self.secrets();
+        // One secret may contain another.
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        secrets.into_iter().fold(text.to_owned(), |text, secret| {
+            let quoted = format!("{secret:?}");
+            text.replace(&quoted, secret).replace(secret, REDACTED)
+        })
+    }
+}
+
+fn hide(value: &mut Value, secrets: &[&str]) {
+    match value {
+        Value::String(text) if secrets.contains(&&**text) => *value = REDACTED.into(),
+        Value::Array(items) => items.iter_mut().for_each(|item| hide(item, secrets)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| hide(field, secrets)),
+        _ => {}
     }
 }
 
@@ -125,9 +177,7 @@ mod tests {
                 id: id.into(),
                 topic: topic.into(),
                 kind: kind.into(),
-                options: Map::new(),
-                matching: String::new(),
-                privileged: false,
+                ..HandlerSpec::default()
             };
             assert_eq!(spec.validate().err().map(|e| e.to_string()).as_deref(), error);
         }

@@ -14,6 +14,7 @@ mod resource;
 pub mod cluster;
 pub mod config;
 pub mod download;
+pub mod managed;
 pub mod problem;
 pub mod recording;
 pub mod server;

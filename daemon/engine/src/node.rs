@@ -27,7 +27,7 @@ pub(crate) mod influxdb_out;
 mod influxql;
 mod join;
 pub(crate) mod k8s_autoscale;
-mod kapacitor_loopback;
+pub(crate) mod kapacitor_loopback;
 mod log;
 pub(crate) mod noop;
 mod prefixes;

@@ -16,6 +16,7 @@ use crate::node::from::FromDefinition;
 use crate::node::http_out::HttpOut;
 use crate::node::influxdb_out::InfluxDbOut;
 use crate::node::k8s_autoscale::K8sAutoscale;
+use crate::node::kapacitor_loopback::Loopback;
 use crate::node::query::{PastQueries, QueryDefinition};
 use crate::node::sideload::SideloadDefinition;
 use crate::node::udf::UdfCall;
@@ -118,6 +119,20 @@ impl Plan {
         let (nodes, order) = builder.finish(deadman).map_err(invalid)?;
         let dbrps = program.dbrps().into();
         Ok(Self { task_type, vars, dbrps, nodes: nodes.into(), order: order.into() })
+    }
+
+    /// Puts `prefix` before all topics and categories. Call it before the plan is cloned or started.
+    pub fn with_prefix(mut self, prefix: &str) -> Self {
+        let nodes = Arc::get_mut(&mut self.nodes).expect("the plan is not shared yet");
+        for alert in nodes.iter_mut().filter_map(PlannedNode::get_mut::<Alert>) {
+            alert.add_prefix(prefix);
+        }
+        self
+    }
+
+    /// True if it has a `kapacitorLoopback` node.
+    pub fn loops_back(&self) -> bool {
+        self.all::<Loopback>().next().is_some()
     }
 
     pub fn task_type(&self) -> TaskType {

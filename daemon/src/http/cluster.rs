@@ -88,8 +88,11 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
         rpc::SpecKey::Silence { id } => ("silence", "", Some(&**id)),
         rpc::SpecKey::Override { path } => ("settings", "", Some(&**path)),
     };
-    // Settings may contain secrets.
-    let lost = conflict.lost.as_deref().filter(|_| kind != "settings");
+    // Settings and managed handlers may contain secrets.
+    let has_secrets = |json: &str| {
+        alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
+    };
+    let lost = conflict.lost.as_deref().filter(|json| kind != "settings" && !has_secrets(json));
     let (winner, loser) = (conflict.winner.member, conflict.loser.member);
     json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
 }

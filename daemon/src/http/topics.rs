@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use alert::handler::Action;
-use alert::{EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, TopicStatus};
+use alert::{EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, ManagedHandler, TopicStatus};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Extension, OriginalUri, Path};
@@ -165,10 +165,15 @@ async fn put_handler(app: AppState, right: Right, path: InTopic, body: Bytes) ->
 /// Applies an RFC 6902 patch to `{id, topic, kind, options, match}`.
 async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) -> ApiResult {
     let old = find_handler(&app, &path).await?;
+    if old.has_secrets() {
+        // A patch could copy them to an option that is shown.
+        return Err(ApiError::bad("cannot patch a handler that has secrets: change its resource"));
+    }
     let patch = serde_json::from_slice(&body)
         .map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
-    let new = patched(json!(HandlerSpec { privileged: false, ..old.clone() }), patch)
-        .map_err(|e| ApiError::bad(format!("failed to apply patch: {e}")))?;
+    let new =
+        patched(json!(HandlerSpec { privileged: false, managed: None, ..old.clone() }), patch)
+            .map_err(|e| ApiError::bad(format!("failed to apply patch: {e}")))?;
     let new = HandlerSpec::from_json(new.to_string().as_bytes())
         .map_err(|e| ApiError::failed(format!("failed to unmarshal patched json: {e}")))?;
     if new.topic != old.topic {
@@ -208,6 +213,9 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
     let (is_renamed, context) = (new.id != old.id, "failed to update handler");
+    // Without its revision, the controller sends the handler again.
+    let new =
+        HandlerSpec { managed: old.managed.as_ref().map(|_| ManagedHandler::default()), ..new };
     let response = save(app, check(right, new, context)?, is_renamed, context).await?;
     if is_renamed {
         let (topic, id) = (old.topic.as_str().into(), old.id.as_str().into());
@@ -279,7 +287,7 @@ fn handler_json(spec: &HandlerSpec) -> Json {
         "link": Link::to(format_args!("/alerts/topics/{}/handlers/{}", spec.topic, spec.id)),
         "id": spec.id,
         "kind": spec.kind,
-        "options": spec.options,
+        "options": spec.public_options(),
         "match": spec.matching,
     })
 }

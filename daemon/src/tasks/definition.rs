@@ -47,9 +47,32 @@ pub(crate) struct TaskDefinition {
     pub(crate) last_enabled: Option<Time>,
     /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed: Option<Management>,
+}
+
+/// Marks a definition that a controller manages (`/managed`).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Management {
+    pub(crate) revision: String,
+    /// Put before the topics and categories in the script.
+    pub(crate) prefix: String,
+}
+
+impl Management {
+    /// Records a change by hand, so that the controller sends the definition again.
+    pub(super) fn edited(managed: &mut Option<Self>) {
+        if let Some(managed) = managed {
+            managed.revision.clear();
+        }
+    }
 }
 
 impl TaskDefinition {
+    pub(crate) fn prefix(&self) -> &str {
+        self.managed.as_ref().map_or("", |managed| &managed.prefix)
+    }
+
     /// Returns a hash of the script and the vars.
     pub(crate) fn version(&self) -> u64 {
         let vars = Json::Object(self.vars.clone()).to_string();
@@ -68,6 +91,8 @@ pub(crate) struct TaskTemplate {
     pub(crate) modified: Time,
     /// True if its author had the permission `exec`. Otherwise its tasks do not have it either.
     pub(crate) privileged: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed: Option<Management>,
 }
 
 pub(crate) const TASK_KEYS: &[&str] =

@@ -147,7 +147,8 @@ impl Runner {
     pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let (functions, deadman) = (self.common.functions.known(), self.common.deadman.global);
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
-        checked.map(|checked| checked.plan).map_err(|error| TaskError::Failed(error.to_string()))
+        let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
+        Ok(checked.plan.with_prefix(task.prefix()))
     }
 
     pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {

@@ -182,11 +182,14 @@ impl Tasks {
     async fn try_pull(&self, keys: BTreeSet<SpecKey>) -> TaskResult {
         let entries = self.read_map(&keys - &loaded::keys(&self.store)?).await.into_iter();
         let changed = entries.filter(|entry| self.local(&entry.0) != *entry);
-        let edits: Vec<Edit> = changed.filter_map(Edit::decode).collect();
+        self.apply_and_start(changed.filter_map(Edit::decode).collect()).await
+    }
+
+    /// Applies a change, and starts or stops its tasks. A new `last_enabled` restarts a task.
+    pub(super) async fn apply_and_start(&self, edits: Vec<Edit>) -> TaskResult {
         let mut statuses = Vec::new();
         for edit in &edits {
             let Edit::PutTask(new) = edit else { continue };
-            // A task that was restarted on the other member is restarted here, too.
             let old = self.task(&new.id).filter(|(_, state)| state.executing);
             let goes_on = old.is_some_and(|(old, _)| old.last_enabled == new.last_enabled);
             let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };

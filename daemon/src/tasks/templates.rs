@@ -1,7 +1,7 @@
 //! Changes templates, and the tasks that were created from them.
 
 use super::definition::{
-    TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
+    Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
 use super::{Edit, TaskError, TaskResult, Tasks, script, vars};
 use crate::auth::host::HostRight;
@@ -29,7 +29,16 @@ impl Tasks {
         checked.permit(right)?;
         let (script, vars) = (script.to_owned(), vars::to_json(checked.plan.vars(), true));
         let (kind, privileged) = (checked.kind, right.is_full);
-        Ok(TaskTemplate { id, kind, script, vars, created: now, modified: now, privileged })
+        Ok(TaskTemplate {
+            id,
+            kind,
+            script,
+            vars,
+            created: now,
+            modified: now,
+            privileged,
+            managed: None,
+        })
     }
 
     pub(crate) async fn create_template(
@@ -69,8 +78,9 @@ impl Tasks {
         }
         if !request.script.is_empty() && request.script != new.script {
             let built = self.build_template(&new.id, &request.script, right)?;
-            new = TaskTemplate { created: new.created, ..built };
+            new = TaskTemplate { created: new.created, managed: new.managed, ..built };
         }
+        Management::edited(&mut new.managed);
         edits.push(Edit::PutTemplate(new.clone()));
         for (old, _) in self.tasks().into_iter().filter(|(task, _)| task.template_id == id) {
             let failed =
@@ -105,6 +115,8 @@ impl Tasks {
             Err(_) if task.status == TaskStatus::Disabled => {}
             Err(error) => return Err(error),
         }
+        let mut managed = task.managed.clone();
+        Management::edited(&mut managed);
         let dbrps = script::declared_dbrps(&template.script);
         Ok(TaskDefinition {
             template_id: template.id.clone(),
@@ -113,6 +125,7 @@ impl Tasks {
             dbrps: if dbrps.is_empty() { task.dbrps.clone() } else { dbrps },
             modified: clock::now(),
             privileged: right.is_full,
+            managed,
             ..task.clone()
         })
     }

@@ -155,7 +155,7 @@ impl Tasks {
     }
 
     /// Returns the reason why an enabled task is not processing points.
-    fn run_error(&self, id: &str, state: &RunState) -> Option<String> {
+    pub(super) fn run_error(&self, id: &str, state: &RunState) -> Option<String> {
         if state.error.is_empty() { self.runner.trouble(id) } else { Some(state.error.clone()) }
     }
 

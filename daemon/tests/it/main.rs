@@ -12,6 +12,7 @@ mod influxdb;
 mod join;
 mod limits;
 mod load;
+mod managed;
 mod page;
 mod permission;
 mod problems;

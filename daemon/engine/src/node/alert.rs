@@ -113,6 +113,16 @@ pub(crate) struct Alert {
 }
 
 impl Alert {
+    /// Puts `prefix` before the names that tasks share: the topic and the categories.
+    pub(crate) fn add_prefix(&mut self, prefix: &str) {
+        let inhibited = self.inhibits.iter_mut().map(|(category, _)| category);
+        for name in inhibited.chain([&mut self.topic, &mut self.category]) {
+            if !name.is_empty() {
+                *name = format!("{prefix}{name}").into();
+            }
+        }
+    }
+
     fn new() -> Self {
         Self { history: DEFAULT_HISTORY, ..Self::default() }
     }

@@ -28,7 +28,7 @@ const PROPERTIES: &[Property<Loopback>] = &[
 ];
 
 #[derive(Clone, Default)]
-struct Loopback {
+pub(crate) struct Loopback {
     database: Str,
     retention_policy: Str,
     /// If empty, points keep their measurement.

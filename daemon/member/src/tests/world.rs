@@ -544,6 +544,7 @@ pub(super) fn put_handler(topic: &str, id: &str, kind: &str) -> Command {
         options: options.as_object().expect("object").clone(),
         matching: String::new(),
         privileged: false,
+        managed: None,
     };
     Command::PutHandler { spec: Arc::new(spec), create: true, file: None }
 }

@@ -316,6 +316,7 @@ pub(crate) fn handler(topic: &str, id: &str, to: Option<&str>) -> Command {
         options: options.as_object().cloned().unwrap_or_default(),
         matching: String::new(),
         privileged: false,
+        managed: None,
     };
     Command::PutHandler { spec: Arc::new(spec), create: false, file: None }
 }

@@ -120,6 +120,7 @@ pub(super) fn specs(
             options,
             matching: String::new(),
             privileged: false,
+            managed: None,
         });
     }
     Ok(specs)

@@ -1,0 +1,117 @@
+//! `/managed`: tasks, templates and handlers that a controller, such as the Kubernetes operator, keeps up to date.
+//!
+//! The controller gives each definition a revision. A change through the rest of the API clears the revision, which
+//! shows the controller that it must send the definition again. Other definitions cannot be changed here.
+
+use alert::HandlerSpec;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json, json};
+
+use crate::task::DbRp;
+use crate::{Client, Error};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DefinitionKind {
+    Template,
+    Task,
+    Handler,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DefinitionKey {
+    pub kind: DefinitionKind,
+    pub id: String,
+    /// Empty except for handlers.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub topic: String,
+}
+
+/// A managed definition on one member.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ManagedState {
+    pub key: DefinitionKey,
+    pub revision: String,
+    /// False for an enabled task that is not running.
+    #[serde(rename = "ready")]
+    pub is_ready: bool,
+    /// The reason why it is not running, or its entry in the list of problems.
+    pub error: String,
+    /// The number of alerts that are not OK: those of a task, or those in the topic of a handler.
+    pub firing: usize,
+    /// The databases that a task reads.
+    pub databases: Vec<String>,
+}
+
+/// Creates, replaces or deletes a definition.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ManagedChange {
+    /// Does not change the template's tasks.
+    Template {
+        id: String,
+        revision: String,
+        script: String,
+    },
+    Task(ManagedTask),
+    /// [`HandlerSpec::managed`] has the revision.
+    Handler(HandlerSpec),
+    Delete(DefinitionKey),
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct ManagedTask {
+    pub id: String,
+    pub revision: String,
+    /// Put before the topics and categories in the script. A task with a prefix cannot use `kapacitorLoopback` or
+    /// `k8sAutoscale`.
+    pub prefix: String,
+    /// The template that `script` comes from, if any.
+    pub template_id: String,
+    pub script: String,
+    /// Plain values, such as `{"warn": 80}`. The script determines their types.
+    pub vars: Map<String, Json>,
+    pub dbrps: Vec<DbRp>,
+    pub enabled: bool,
+}
+
+/// A change that was not made. The previous definition stays in effect.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Rejection {
+    pub key: DefinitionKey,
+    pub kind: RejectionKind,
+    pub error: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RejectionKind {
+    Invalid,
+    Forbidden,
+    /// A definition with this key exists, and is not managed.
+    Conflict,
+}
+
+impl ManagedChange {
+    pub fn key(&self) -> DefinitionKey {
+        let (kind, id, topic) = match self {
+            Self::Template { id, .. } => (DefinitionKind::Template, id, ""),
+            Self::Task(task) => (DefinitionKind::Task, &task.id, ""),
+            Self::Handler(spec) => (DefinitionKind::Handler, &spec.id, &*spec.topic),
+            Self::Delete(key) => return key.clone(),
+        };
+        DefinitionKey { kind, id: id.clone(), topic: topic.to_owned() }
+    }
+}
+
+impl Client {
+    pub async fn managed(&self) -> Result<Vec<ManagedState>, Error> {
+        self.get_list(&["managed"], &[]).await
+    }
+
+    /// Makes all valid changes, and returns the others.
+    pub async fn change_managed(&self, changes: &[ManagedChange]) -> Result<Vec<Rejection>, Error> {
+        self.post(&["managed"], json!({"changes": changes})).await?.decode_list("rejections")
+    }
+}

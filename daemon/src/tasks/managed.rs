@@ -1,0 +1,165 @@
+//! Tasks and templates that a controller manages (`/managed`). A batch of changes is stored in one transaction.
+
+use client::managed::{
+    DefinitionKey, DefinitionKind, ManagedChange, ManagedState, ManagedTask, Rejection,
+    RejectionKind,
+};
+use serde_json::{Map, Value as Json, json};
+use tick::VarType;
+
+use super::definition::{Dbrp, Management, TaskDefinition, TaskRequest, TaskStatus, check_id};
+use super::{Edit, TaskError, TaskResult, Tasks, script};
+use crate::auth::host::HostRight;
+
+impl Tasks {
+    /// Returns the managed tasks and templates, without their alerts and problems.
+    pub(crate) fn managed(&self) -> Vec<ManagedState> {
+        let state = |kind, id: &str, management: &Management| ManagedState {
+            key: DefinitionKey { kind, id: id.to_owned(), topic: String::new() },
+            revision: management.revision.clone(),
+            is_ready: true,
+            error: String::new(),
+            firing: 0,
+            databases: Vec::new(),
+        };
+        let known = self.known.lock();
+        let templates = known.templates.values();
+        let templates = templates
+            .filter_map(|it| Some(state(DefinitionKind::Template, &it.id, it.managed.as_ref()?)));
+        let tasks = known.tasks.values().filter_map(|(task, run)| {
+            let state = state(DefinitionKind::Task, &task.id, task.managed.as_ref()?);
+            let error = self.run_error(&task.id, run).unwrap_or_default();
+            Some(ManagedState {
+                is_ready: task.status == TaskStatus::Disabled || run.executing && error.is_empty(),
+                databases: task.dbrps.iter().map(|dbrp| dbrp.db.clone()).collect(),
+                error,
+                ..state
+            })
+        });
+        templates.chain(tasks).collect()
+    }
+
+    /// Makes the valid changes of tasks and templates, and returns the others.
+    pub(crate) async fn change_managed(
+        &self,
+        changes: Vec<ManagedChange>,
+        right: &HostRight,
+    ) -> TaskResult<Vec<Rejection>> {
+        let _changing = self.begin_change().await;
+        let (mut edits, mut rejections) = (Vec::new(), Vec::new());
+        tokio::task::block_in_place(|| {
+            for change in changes {
+                let key = change.key();
+                let management = match key.kind {
+                    DefinitionKind::Task => self.task(&key.id).map(|(task, _)| task.managed),
+                    _ => self.template(&key.id).map(|template| template.managed),
+                };
+                if matches!(management, Some(None)) {
+                    rejections.push(conflict(key));
+                    continue;
+                }
+                match self.managed_edit(change, right) {
+                    Ok(edit) => edits.extend(edit),
+                    Err(error) => rejections.push(rejection(key, &error)),
+                }
+            }
+        });
+        if !edits.is_empty() {
+            self.share(edits.iter().map(Edit::encode).collect()).await?;
+            self.apply_and_start(edits).await?;
+        }
+        Ok(rejections)
+    }
+
+    fn managed_edit(&self, change: ManagedChange, right: &HostRight) -> TaskResult<Option<Edit>> {
+        Ok(Some(match change {
+            ManagedChange::Template { id, revision, script } => {
+                check_id("template", &id)?;
+                let mut new = self.build_template(&id, &script, right)?;
+                new.created = self.template(&id).map_or(new.created, |old| old.created);
+                new.managed = Some(Management { revision, prefix: String::new() });
+                Edit::PutTemplate(new)
+            }
+            ManagedChange::Task(task) => Edit::PutTask(self.build_managed(task, right)?),
+            ManagedChange::Delete(DefinitionKey { kind, id, .. }) => match kind {
+                DefinitionKind::Task => Edit::DeleteTask(id),
+                DefinitionKind::Template => Edit::DeleteTemplate(id),
+                DefinitionKind::Handler => return Ok(None),
+            },
+            ManagedChange::Handler(_) => return Ok(None),
+        }))
+    }
+
+    fn build_managed(&self, task: ManagedTask, right: &HostRight) -> TaskResult<TaskDefinition> {
+        let ManagedTask { id, revision, prefix, template_id, script, vars, dbrps, enabled } = task;
+        check_id("task", &id)?;
+        let request = TaskRequest {
+            id,
+            vars: self.with_types(&script, vars)?,
+            script,
+            dbrps: dbrps.into_iter().map(|it| Dbrp { db: it.db, rp: it.rp }).collect(),
+            status: Some(if enabled { TaskStatus::Enabled } else { TaskStatus::Disabled }),
+            ..TaskRequest::default()
+        };
+        let managed = Some(Management { revision, prefix });
+        let mut new = TaskDefinition { template_id, managed, ..self.build(request, right)? };
+        if !new.prefix().is_empty() {
+            let plan = self.check_script(&new)?.plan;
+            if plan.loops_back() || plan.kubernetes().next().is_some() {
+                let text = "kapacitorLoopback and k8sAutoscale are allowed only in the cluster's namespace";
+                return Err(TaskError::Forbidden(text.into()));
+            }
+        }
+        if enabled {
+            self.runner.check(&new)?;
+        }
+        if let Some((old, _)) = self.task(&new.id) {
+            new.created = old.created;
+            let is_same = (old.version(), &old.dbrps, old.prefix(), old.status, old.privileged)
+                == (new.version(), &new.dbrps, new.prefix(), new.status, new.privileged);
+            // A new `last_enabled` restarts the task on all members.
+            if is_same || !enabled {
+                new.last_enabled = old.last_enabled;
+            }
+        }
+        Ok(new)
+    }
+
+    /// Converts plain values to `{"type": …, "value": …}`, with the types that the script declares.
+    fn with_types(&self, script: &str, vars: Map<String, Json>) -> TaskResult<Map<String, Json>> {
+        if vars.is_empty() {
+            return Ok(vars);
+        }
+        if let Some(error) = script::undeclared(script, &vars).pop() {
+            return Err(TaskError::Invalid(error));
+        }
+        let plan = script::check_template(script, &self.functions())?.plan;
+        let typed = |kind: VarType, value| json!({"type": kind.word(), "value": value});
+        let item = |it: Json| typed(if it == "*" { VarType::Star } else { VarType::String }, it);
+        let convert = |(name, value): (String, Json)| {
+            let Some(var) = plan.vars().get(&name) else {
+                return Err(TaskError::Invalid(format!("var {name} cannot be set")));
+            };
+            let value = match value {
+                Json::Array(items) => items.into_iter().map(item).collect(),
+                value => value,
+            };
+            Ok((name, typed(var.kind, value)))
+        };
+        vars.into_iter().map(convert).collect()
+    }
+}
+
+pub(crate) fn conflict(key: DefinitionKey) -> Rejection {
+    let error = format!(
+        "{} is already defined through the API or in a file: delete it there, or choose another name",
+        key.id
+    );
+    Rejection { key, kind: RejectionKind::Conflict, error }
+}
+
+pub(crate) fn rejection(key: DefinitionKey, error: &TaskError) -> Rejection {
+    let is_forbidden = matches!(error, TaskError::Forbidden(_));
+    let kind = if is_forbidden { RejectionKind::Forbidden } else { RejectionKind::Invalid };
+    Rejection { key, kind, error: error.to_string() }
+}

@@ -1,0 +1,75 @@
+//! `/managed`: definitions that a controller keeps up to date.
+
+use serde_json::{Value as Json, json};
+
+use crate::daemon::{ALERT, Daemon, same, until};
+
+const SCRIPT: &str = "var limit = 1.0\nvar by = ['a']\n\
+                      stream|from().groupBy(by)|alert().crit(lambda: \"value\" > limit).topic('cpu')";
+
+fn task(id: &str, script: &str, vars: Json) -> Json {
+    json!({"task": {
+        "id": id, "revision": "1", "prefix": "team.", "script": script, "vars": vars, "enabled": true,
+        "dbrps": [{"db": "telegraf", "rp": "autogen"}],
+    }})
+}
+
+/// Returns the kinds of the rejections.
+async fn change(member: &Daemon, changes: Json) -> Vec<Json> {
+    let response = member.send("POST", "/managed", &json!({"changes": changes})).await.json();
+    let rejections = response["rejections"].as_array().unwrap_or_else(|| panic!("{response}"));
+    rejections.iter().map(|rejection| rejection["kind"].clone()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_managed_task_uses_its_prefix_and_shows_a_change_by_hand() {
+    let member = Daemon::start().await;
+    member.define("mine", ALERT).await;
+    let loopback = "stream|from()|kapacitorLoopback().database('other').retentionPolicy('a')";
+    let changes = json!([
+        task("team.cpu", SCRIPT, json!({"limit": 80, "by": ["*"]})),
+        task("mine", SCRIPT, json!({})),
+        {"delete": {"kind": "task", "id": "mine"}},
+        task("typo", SCRIPT, json!({"limt": 80})),
+        task("exec", "stream|from()|alert().exec('true')", json!({})),
+        task("loop", loopback, json!({})),
+    ]);
+    let rejected = change(&member, changes).await;
+    assert_eq!(rejected, ["conflict", "conflict", "invalid", "forbidden", "forbidden"]);
+    assert_eq!(member.tasks().await, ["mine", "team.cpu"]);
+
+    member.write("cpu,host=a value=90\ncpu,host=b value=70").await;
+    let state = async |field: &str| member.get("/managed").await["managed"][0][field].clone();
+    until("one alert fires", async || same(&state("firing").await, &json!(1))).await;
+    assert_eq!(member.events("team.cpu").await.len(), 1);
+
+    assert_eq!(state("revision").await, "1");
+    member.send("PATCH", "/tasks/team.cpu", &json!({"status": "disabled"})).await;
+    assert_eq!(state("revision").await, "");
+    assert!(
+        change(&member, json!([{"delete": {"kind": "task", "id": "team.cpu"}}])).await.is_empty()
+    );
+    assert_eq!(member.tasks().await, ["mine"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secrets_of_a_handler_are_not_shown() {
+    let (member, secret) = (Daemon::start().await, "127.0.0.1:1");
+    let handler = json!({"handler": {
+        "id": "tcp", "topic": "team.cpu", "kind": "tcp", "options": {"address": secret},
+        "managed": {"revision": "1", "secrets": [secret]},
+    }});
+    assert!(change(&member, json!([handler, task("cpu", SCRIPT, json!({}))])).await.is_empty());
+    let path = "/alerts/topics/team.cpu/handlers/tcp";
+    assert_eq!(member.get(path).await["options"], json!({"address": "[REDACTED]"}));
+    let copy = json!([{"op": "copy", "from": "/options/address", "path": "/match"}]);
+    assert_eq!(member.ask("PATCH", path, &copy.to_string()).await.status, 400);
+
+    member.write("cpu value=90").await;
+    let history = until("the delivery fails", async || {
+        let history = member.get("/history").await.to_string();
+        if history.contains("failed to send") { Ok(history) } else { Err(history) }
+    })
+    .await;
+    assert!(history.contains("[REDACTED]") && !history.contains("127.0.0.1:1:"), "{history}");
+}
