@@ -5,6 +5,7 @@ mod backup;
 mod define;
 mod delete;
 mod enable;
+mod export;
 mod flux;
 mod history;
 mod import;
@@ -59,6 +60,7 @@ pub static KAPACITOR: Tool = Tool {
         stats::VARS,
         backup::COMMAND,
         import::COMMAND,
+        export::COMMAND,
         flux::COMMAND,
         completion::COMMAND,
         version::COMMAND,

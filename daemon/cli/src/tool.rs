@@ -151,7 +151,11 @@ fn run_command(command: &Command, call: Call) -> Result<Output, Failure> {
         if !command.flags.iter().chain(GLOBAL_FLAGS).any(|flag| flag.name == *name) {
             return Err(Failure::Usage(format!("flag provided but not defined: -{name}")));
         }
-        if *name == FORMAT.name && !matches!(value.as_str(), "text" | "json") {
+        let is_format = |flag: &Flag| (flag.name, flag.value) == (*name, FORMAT.value);
+        if *name == FORMAT.name
+            && command.flags.iter().any(is_format)
+            && !matches!(value.as_str(), "text" | "json")
+        {
             let text = format!("invalid value {value:?} for flag -o: expected text or json");
             return Err(Failure::Usage(text));
         }

@@ -1,0 +1,267 @@
+//! `kapacitor export -o kubernetes`: prints templates, tasks and topic handlers as resources for the operator.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use alert::{REDACTED, Topics};
+use client::task::{Task, Template, Var};
+use client::{HandlerSpec, Level};
+use model::Duration;
+use serde_json::{Map, Value as Json, json};
+
+use crate::command::{Call, Command, CommandResult, Failure, Output};
+use crate::flags::Flag;
+
+pub(crate) const COMMAND: Command = Command {
+    name: "export",
+    arguments: "",
+    about: "Prints all templates, tasks and topic handlers as Kubernetes resources.\n\
+            It also works with the original Kapacitor: select it with -url.",
+    flags: &[Flag::value("o", "kubernetes", "output format; kubernetes is the only one")],
+    run: |call| Box::pin(run(call)),
+};
+
+/// Maximum length of a name, which leaves room for a number.
+const MAX_NAME: usize = 240;
+
+/// Control characters that no definition contains, and their form in YAML.
+const MARK: &str = "\x01\x02\x03";
+const ESCAPED_MARK: &str = r"\x01\x02\x03";
+
+async fn run(call: Call) -> CommandResult {
+    if call.value("o").is_some_and(|format| format != "kubernetes") {
+        return Err(Failure::usage("invalid value for flag -o: expected kubernetes"));
+    }
+    let (client, raw) = (call.client()?, [("script-format", "raw")]);
+    let (mut export, mut templates) = (Export::default(), BTreeMap::new());
+    // Old releases do not support all fields in a list, so each definition is read separately.
+    for Template { id, .. } in client.list("templates", "", &["id"]).await? {
+        let Template { script, .. } = client.get(&["templates", &id], &raw).await?;
+        let name = export.name("KapacitorTemplate", &id);
+        export.print("KapacitorTemplate", &name, json!({"script": script}));
+        templates.insert(id, name);
+    }
+    for Task { id, .. } in client.tasks("", &["id"]).await? {
+        export.task(client.get(&["tasks", &id], &raw).await?, &templates);
+    }
+    for topic in client.topics("", Level::Ok).await? {
+        if !Topics::is_anonymous(&topic.id) {
+            client.handlers(&topic.id, "").await?.into_iter().for_each(|it| export.handler(it));
+        }
+    }
+    Ok(Output { out: export.yaml, ..Output::notes(export.notes) })
+}
+
+#[derive(Default)]
+struct Export {
+    yaml: String,
+    notes: Vec<String>,
+    /// Kinds and names that are taken.
+    names: BTreeSet<(&'static str, String)>,
+}
+
+impl Export {
+    fn task(&mut self, task: Task, templates: &BTreeMap<String, String>) {
+        let Task { id, template_id, script, mut vars, mut dbrps, status, .. } = task;
+        if let Ok(program) = tick::parse(&script) {
+            // The original ignores values for undeclared vars, and lists the databases that the script declares.
+            let declared = program.declared_vars();
+            vars.retain(|name, _| declared.iter().any(|var| *var.name == **name));
+            if !program.dbrps().is_empty() {
+                dbrps.clear();
+            }
+        }
+        let mut spec = match templates.get(&template_id) {
+            Some(template) => json!({"template": template}),
+            None => json!({"script": script}),
+        };
+        if !vars.is_empty() {
+            spec["vars"] = vars.into_iter().map(|(name, var)| (name, plain(var))).collect();
+        }
+        if !dbrps.is_empty() {
+            spec["dbrps"] = json!(dbrps);
+        }
+        spec["enabled"] = (status == "enabled").into();
+        let name = self.name("KapacitorTask", &id);
+        self.print("KapacitorTask", &name, spec);
+    }
+
+    fn handler(&mut self, handler: HandlerSpec) {
+        let HandlerSpec { id, topic, kind, mut options, matching, .. } = handler;
+        let name = self.name("KapacitorHandler", &format!("{topic}-{id}"));
+        self.refer_to_secret(&name, &mut options);
+        let mut spec = json!({"topic": topic, "kind": kind});
+        if !options.is_empty() {
+            spec["options"] = options.into();
+        }
+        if !matching.is_empty() {
+            spec["match"] = matching.into();
+        }
+        self.print("KapacitorHandler", &name, spec);
+    }
+
+    /// Replaces the values that the API hides with references to a Secret.
+    fn refer_to_secret(&mut self, name: &str, options: &mut Map<String, Json>) {
+        for (key, value) in options {
+            if value == REDACTED {
+                *value = json!({"secretKeyRef": {"name": name, "key": key}});
+                self.notes.push(format!("create a Secret {name} with the key {key}"));
+            } else if let Json::Object(nested) = value {
+                self.refer_to_secret(name, nested);
+            }
+        }
+    }
+
+    /// Returns an unused name that Kubernetes accepts.
+    fn name(&mut self, kind: &'static str, id: &str) -> String {
+        let lower = id.to_ascii_lowercase();
+        let words = lower.split(|c: char| !c.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+        let mut base = words.collect::<Vec<_>>().join("-");
+        base.truncate(MAX_NAME);
+        let base =
+            Some(base.trim_end_matches('-')).filter(|it| !it.is_empty()).unwrap_or("unnamed");
+        let (mut name, mut number) = (base.to_owned(), 1);
+        while !self.names.insert((kind, name.clone())) {
+            number += 1;
+            name = format!("{base}-{number}");
+        }
+        if name != id {
+            self.notes.push(format!("{id} becomes {kind} {name}"));
+        }
+        name
+    }
+
+    fn print(&mut self, kind: &str, name: &str, spec: Json) {
+        let resource = json!({
+            "apiVersion": "kapacitor.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec,
+        });
+        let yaml = serde_yaml::to_string(&mark_booleans(resource)).expect("JSON is valid YAML");
+        let _ = write!(self.yaml, "---\n{}", yaml.replace(ESCAPED_MARK, ""));
+    }
+}
+
+/// kubectl reads words such as `on` and `n` as booleans, and serde_yaml does not quote them. [`MARK`] makes it do so.
+fn mark_booleans(value: Json) -> Json {
+    let mark = |text: String| match &*text.to_ascii_lowercase() {
+        "y" | "n" | "yes" | "no" | "on" | "off" => format!("{MARK}{text}"),
+        _ => text,
+    };
+    match value {
+        Json::String(text) => mark(text).into(),
+        Json::Array(items) => items.into_iter().map(mark_booleans).collect(),
+        Json::Object(map) => map.into_iter().map(|(k, v)| (mark(k), mark_booleans(v))).collect(),
+        other => other,
+    }
+}
+
+/// Returns the value of a var without its type.
+fn plain(var: Var) -> Json {
+    match (&*var.kind, var.value) {
+        ("star", _) => "*".into(),
+        ("duration", Json::Number(ns)) => match ns.as_i64() {
+            Some(ns) if ns >= 0 && ns % 1000 == 0 => Duration(ns).to_string().into(),
+            _ => ns.into(),
+        },
+        ("list", Json::Array(items)) => {
+            items.into_iter().filter_map(|it| serde_json::from_value(it).ok()).map(plain).collect()
+        }
+        (_, value) => value,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::super::KAPACITOR;
+    use crate::fake_member::{FakeMember, ReceivedRequest};
+
+    fn respond(request: &ReceivedRequest) -> (u16, &'static str, String) {
+        let path = request.line.replace("GET /kapacitor/v1/", "");
+        let body = match path.split('?').next().unwrap_or_default() {
+            "templates" => r#"{"templates":[{"id":"High_Load"}]}"#,
+            "templates/High_Load" => r#"{"script":"var every = 1m\nvar by list\nstream|from()\n"}"#,
+            "tasks" => r#"{"tasks":[{"id":"cpu"},{"id":"CPU"}]}"#,
+            "tasks/cpu" => {
+                r#"{"id":"cpu","template-id":"High_Load","status":"enabled","dbrps":[{"db":"a","rp":"b"}],
+                "script":"var every = 1m\nvar by list\nstream|from()","vars":{"old":{"type":"int","value":1},
+                "every":{"type":"duration","value":300000000000},
+                "by":{"type":"list","value":[{"type":"string","value":"host"},{"type":"star","value":null}]}}}"#
+            }
+            "tasks/CPU" => {
+                r#"{"id":"CPU","status":"disabled","dbrps":[{"db":"a","rp":"b"}],
+                "script":"dbrp \"a\".\"b\"\nstream|from()\n"}"#
+            }
+            "alerts/topics" => {
+                r#"{"topics":[{"id":"cpu","level":"OK"},{"id":"main:cpu:alert2","level":"OK"}]}"#
+            }
+            "alerts/topics/cpu/handlers" => {
+                r#"{"handlers":[{"id":"chat","kind":"slack","options":{"url":"[REDACTED]","channel":"on"},"match":"changed()"}]}"#
+            }
+            _ => return (404, "", String::new()),
+        };
+        (200, "", body.to_owned())
+    }
+
+    #[test]
+    fn definitions_become_resources_with_valid_names_and_plain_vars() {
+        let outcome = FakeMember::start(respond).run(&KAPACITOR, &["export", "-o", "kubernetes"]);
+        expect![[r#"
+            ---
+            apiVersion: kapacitor.dev/v1alpha1
+            kind: KapacitorTemplate
+            metadata:
+              name: high-load
+            spec:
+              script: |
+                var every = 1m
+                var by list
+                stream|from()
+            ---
+            apiVersion: kapacitor.dev/v1alpha1
+            kind: KapacitorTask
+            metadata:
+              name: cpu
+            spec:
+              template: high-load
+              vars:
+                by:
+                - host
+                - '*'
+                every: 5m
+              dbrps:
+              - db: a
+                rp: b
+              enabled: true
+            ---
+            apiVersion: kapacitor.dev/v1alpha1
+            kind: KapacitorTask
+            metadata:
+              name: cpu-2
+            spec:
+              script: |
+                dbrp "a"."b"
+                stream|from()
+              enabled: false
+            ---
+            apiVersion: kapacitor.dev/v1alpha1
+            kind: KapacitorHandler
+            metadata:
+              name: cpu-chat
+            spec:
+              topic: cpu
+              kind: slack
+              options:
+                channel: "on"
+                url:
+                  secretKeyRef:
+                    name: cpu-chat
+                    key: url
+              match: changed()
+            Note: High_Load becomes KapacitorTemplate high-load
+            Note: CPU becomes KapacitorTask cpu-2
+            Note: create a Secret cpu-chat with the key url
+        "#]]
+        .assert_eq(&format!("{}{}", outcome.out, outcome.err));
+    }
+}
