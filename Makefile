@@ -68,6 +68,7 @@ bench: programs ## measure instructions per point and rates, in the format of do
 .PHONY: kube-bench
 kube-bench: programs ## measure the operator on a real Kubernetes (memory, times, idle writes), in the format of docs/benchmarks.md
 	@e2e/bench/kube.py --programs $(RELEASE)
+	@e2e/bench/resources.py --programs $(RELEASE)
 
 .PHONY: mutants
 mutants: setup ## mutation-test de-duplication and gossip: their tests must catch 90 % of the mutants; PART=1/4 runs every fourth

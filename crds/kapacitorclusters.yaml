@@ -630,6 +630,54 @@ spec:
                         type: object
                     type: object
                 type: object
+              namespaceDatabases:
+                additionalProperties:
+                  items:
+                    type: string
+                  type: array
+                description: |-
+                  The databases that the tasks of each other namespace may read, such as `team-a: [telegraf]`. `*` stands for
+                  all namespaces, or for all databases. The cluster's own namespace may read all.
+                type: object
+              namespaceLimit:
+                default: 200
+                description: Maximum number of tasks, templates and handlers from each other namespace. The oldest ones run.
+                maximum: 100000.0
+                minimum: 0.0
+                type: integer
+              namespaceSelector:
+                description: |-
+                  Selects other namespaces whose tasks, templates and handlers run here. Empty selects only the cluster's own
+                  namespace. That namespace must be in `sharedClusterNamespaces` of the operator's chart.
+                nullable: true
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements. The requirements are ANDed.
+                    items:
+                      description: A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies to.
+                          type: string
+                        operator:
+                          description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
               networkPolicy:
                 default:
                   enabled: true
@@ -852,6 +900,37 @@ spec:
                   rule: quantity(self.size).compareTo(quantity(oldSelf.size)) >= 0
                 - message: storage.storageClassName is immutable
                   rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+              taskSelector:
+                description: Selects KapacitorTasks, KapacitorTemplates and KapacitorHandlers by their labels. Empty selects all.
+                nullable: true
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements. The requirements are ANDed.
+                    items:
+                      description: A label selector requirement is a selector that contains values, a key, and an operator that relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies to.
+                          type: string
+                        operator:
+                          description: operator represents a key's relationship to a set of values. Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: values is an array of string values. If the operator is In or NotIn, the values array must be non-empty. If the operator is Exists or DoesNotExist, the values array must be empty. This array is replaced during a strategic merge patch.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels map is equivalent to an element of matchExpressions, whose key field is "key", the operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
               tls:
                 default: {}
                 description: TLS of the members.

@@ -25,10 +25,16 @@ imagePullSecrets: []
 # Watch these namespaces only, with a Role in each of them. Empty: all, with a ClusterRole.
 watchNamespaces: []
 
+# Namespaces whose clusters may select the tasks and handlers of other namespaces, and so receive their Secrets.
+sharedClusterNamespaces: []
+
+# Let kubectl apply refuse invalid tasks, templates and handlers. This creates a ClusterRole. null: true unless watchNamespaces is set.
+webhook: null
+
 # Allow a podTemplate with access to the node: privileged containers, host paths and namespaces, other ServiceAccounts.
 allowUnsafePods: false
 
-# Let the built-in role view read KapacitorClusters, and edit and admin change them (unless allowUnsafePods is set). null: true unless watchNamespaces is set.
+# Let the built-in role view read clusters, tasks, templates and handlers, and edit and admin change them (but not clusters if allowUnsafePods is set). null: true unless watchNamespaces is set.
 aggregateRoles: null
 
 rights:
@@ -38,9 +44,9 @@ rights:
   podMonitors: false
 
 crds:
-  # Install and upgrade the CRD with the chart.
+  # Install and upgrade the CRDs with the chart.
   install: true
-  # Keep the CRD, and with it all clusters, when the chart is uninstalled.
+  # Keep the CRDs, and with them all clusters and tasks, when the chart is uninstalled.
   keep: true
 
 # Log level: error, warn, info, debug, trace.
@@ -55,9 +61,9 @@ resources:
     memory: 128Mi
 
 networkPolicy:
-  # Allow traffic to the operator only on its health and metrics port.
+  # Allow traffic to the operator only on its health and metrics port, and on the webhook.
   enabled: false
-  # Clients that may reach that port; empty: all.
+  # Clients that may reach the health and metrics port; empty: all.
   peers: []
 
 podDisruptionBudget:

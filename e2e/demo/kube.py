@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""A demo on a real Kubernetes: installs, scales, stops, describes and deletes a cluster, then recreates it with Helm.
+"""A demo on a real Kubernetes: installs a cluster, gives it a task and a Slack handler, scales, stops and deletes it, then recreates it with Helm.
 
 Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks
 passed. Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes
 it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY
 is where it finds the images kapacitor-operator and kapacitord (`make images` builds them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
-import argparse, json, os, re, shutil, signal, subprocess, sys, tempfile, time, urllib.parse
+import argparse, http.server, json, os, re, shutil, signal, subprocess, sys, tempfile, threading, time, urllib.parse
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KUBE = os.path.join(ROOT, 'e2e', 'kube')
@@ -176,6 +176,55 @@ def make():
     say('Each of them has its own subscription in InfluxDB, so every member gets every point.')
 
 
+def slack(host):
+    """Starts a stand-in for Slack. Returns its URL, and the list of messages that it receives."""
+    messages = []
+
+    class Slack(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            body = json.loads(self.rfile.read(int(self.headers['content-length'])))
+            messages.append('%s: %s' % (body['channel'], body['attachments'][0]['text']))
+            self.send_response(204)
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+    server = http.server.ThreadingHTTPServer((host, 0), Slack)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return 'http://%s:%d/services/hunter2' % (host, server.server_port), messages
+
+
+def rules(host):
+    """`host` is an address of this machine that pods can reach, if there is one."""
+    url, messages = slack(host) if host else ('http://slack.invalid/services/hunter2', None)
+    say('A task and a Slack handler are resources, too. The URL of the webhook is in a Secret.')
+    run('kubectl', 'create', 'secret', 'generic', 'slack', '--from-literal=url=' + url)
+    user('kubectl', 'apply', '-f', 'examples/task.yaml')
+    user('kubectl', 'wait', '--for=condition=Ready', 'kt/cpu', 'kh/slack')
+    say('An edit lowers the threshold from 90 to 50.')
+    user('kubectl', 'patch', 'kt', 'cpu', '--type=merge', '-p', '{"spec":{"vars":{"crit":50}}}')
+    run('kubectl', 'wait', '--for=condition=Ready', 'kt/cpu')
+    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/write?db=telegraf' % SPACE
+    run('kubectl', 'create', '--raw', path, '-f', '-', stdin='cpu,host=web1 usage_user=70')
+    until('the task shows its alert', lambda: (get('kt', 'cpu')['status'].get('firing') == 1, 'nothing fires'), 30)
+    if host:
+        until('Slack gets the alert once', lambda: (messages == ['#ops: cpu:host=web1 is CRITICAL'], messages), 30)
+        say('A host reports 70, and Slack gets "%s".' % messages[0])
+    user('kubectl', 'get', 'kapacitor')
+    shown = run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'show-topic-handler', 'cpu', 'slack')
+    check('the API hides the URL', 'REDACTED' in shown and 'hunter2' not in shown, shown)
+    say('A mistake is refused before it reaches the cluster.')
+    command = 'sed s/measurement/measurment/ examples/task.yaml | kubectl apply -f -'
+    check('docs/kubernetes.md has this command', command in PAGE, command)
+    refusal = run('sh', '-c', command + ' 2>&1', may_fail=True).partition('denied the request: ')[2].strip()
+    print('        $ %s\n        %s' % (command, refusal), flush=True)
+    check('the message has line and column', refusal.startswith('spec.script: line 5, column 10: '), refusal)
+    check('kubectl explains the fields', 'TICKscript' in user('kubectl', 'explain', 'kt.spec', show=False))
+    user('kubectl', 'delete', '-f', 'examples/task.yaml')
+    tasks = lambda: run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks')
+    until('the task is deleted with its resource', lambda: ('cpu' not in tasks(), tasks()), 30)
+
+
 def grow():
     say('The cluster is scaled up.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=5')
@@ -269,7 +318,7 @@ class Here:
 
     def __init__(self, programs):
         self.programs = os.path.abspath(programs)
-        self.helm_set, self.influxdb_image = [], None
+        self.helm_set, self.influxdb_image, self.host = [], None, '10.244.0.1'
         self.config = os.path.join(os.environ.get('KUBE_DIR') or os.path.join(KUBE, 'state'), 'admin.conf')
         self.started = False
 
@@ -301,6 +350,7 @@ class There:
         self.config, registry = config, os.environ.get('REGISTRY')
         self.helm_set = ['--set', 'image.repository=%s/kapacitor-operator' % registry, '--set', 'memberImage.repository=%s/kapacitord' % registry]
         self.helm_set = self.helm_set if registry else []
+        self.host = None
         self.influxdb_image = os.environ.get('INFLUXDB_IMAGE') or 'docker.io/library/influxdb:1.8'
         self.started = False
 
@@ -316,7 +366,7 @@ class There:
     def end(self):
         if self.started:
             run('kubectl', 'delete', 'namespace', SYSTEM, SPACE, '--ignore-not-found', may_fail=True)
-            say('Both namespaces are deleted. The definition stays: kubectl delete crd kapacitorclusters.kapacitor.dev')
+            say('Both namespaces are deleted. The CRDs stay: kubectl delete -f crds/')
 
 
 def tell(place, work):
@@ -331,6 +381,7 @@ def tell(place, work):
     install(place.helm_set)
     begin_influxdb(place.influxdb_image)
     make()
+    rules(place.host)
     grow()
     shrink()
     stop()

@@ -14,6 +14,7 @@ work=$(mktemp -d)
 k() { kubectl -n $ns "$@"; }
 finish() {
     [ -z "${receiver-}" ] || kill "$receiver"
+    [ -z "${team_receiver-}" ] || kill "$team_receiver"
     if [ -z "${SMOKE_KEEP-}" ]; then bash "$here/down.sh" >/dev/null || fail=$((fail + 1)); fi
     rm -rf "$work"
     echo "$((SECONDS - t0)) s"
@@ -34,7 +35,7 @@ check() {
     pass=$((pass + 1)); echo "ok   $what ($((SECONDS - from)) s)"
 }
 diagnose() {
-    echo "--- resources"; kubectl get kc,sts,pods,pvc -A -o wide
+    echo "--- resources"; kubectl get kc,sts,pods,pvc,kapacitor -A -o wide
     echo "--- status"; k get kc -o jsonpath='{range .items[*]}{.metadata.name}{" "}{.status}{"\n"}{end}'
     echo "--- events"; kubectl get events -A --sort-by=.lastTimestamp 2>/dev/null | grep -v ' Normal ' | tail -15
     echo "--- operator"; kubectl -n $system logs deploy/kapacitor-operator --tail=25
@@ -114,7 +115,7 @@ image() { python3 "$here/images/mkimage.py" "$work/$1.tar" "localhost/$1:smoke" 
 install() {
     helm upgrade --install kapacitor-operator "$root/charts/kapacitor-operator" -n $system --wait --timeout 60s \
         --set image.repository=localhost/kapacitor-operator --set image.tag=smoke \
-        --set memberImage.repository=localhost/kapacitord --set memberImage.tag=smoke "$@"
+        --set memberImage.repository=localhost/kapacitord --set memberImage.tag=smoke --set "sharedClusterNamespaces={$ns}" "$@"
 }
 no_cluster_role() { ! kubectl get clusterrole,clusterrolebinding -o name | grep kapacitor; }
 unsigned() {
@@ -128,6 +129,40 @@ namespaces() {
             kubectl label --overwrite namespace $n pod-security.kubernetes.io/{enforce,warn}=restricted || return 1
     done
 }
+
+# resource NAMESPACE KIND NAME SPEC [FLAG...]: applies a task, template or handler.
+resource() {
+    printf 'apiVersion: kapacitor.dev/v1alpha1\nkind: Kapacitor%s\nmetadata: {name: %s}\nspec: %s\n' "$2" "$3" "$4" | kubectl -n "$1" apply -f - "${@:5}"
+}
+typo='{script: "stream\n  |form()", dbrps: [{db: smoke}]}'
+typo_refused() { resource $ns Task typo "$typo" --dry-run=server 2>&1 | grep 'denied the request: spec.script: line 2, column 4'; }
+# shows NAMESPACE RESOURCE PATTERN: its row in `kubectl get`.
+shows() { kubectl -n "$1" get "$2" --no-headers | tee /dev/stderr | grep -qE "$3"; }
+team_secret() { kubectl -n team create secret generic hook --from-literal="url=http://$NODE_IP:$1/hunter2" --dry-run=client -o yaml | kubectl apply -f -; }
+resources() {
+    kubectl create namespace team --dry-run=client -o yaml | kubectl apply -f - &&
+        resource team Task load '{template: limit, vars: {limit: 5}, dbrps: [{db: smoke}]}' &&
+        resource team Task nosy '{template: limit, vars: {limit: 5}, dbrps: [{db: private}]}' &&
+        resource team Handler hook '{topic: load, kind: post, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
+        resource $ns Task load '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
+        resource $ns Task hot '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
+        resource $ns Template limit '{script: "var limit float\nstream|from().measurement('"'l'"')|alert().crit(lambda: \"v\" > limit).topic('"'load'"')"}' &&
+        team_secret 18996
+}
+select_team() {
+    k patch kc demo --type=merge -p '{"spec":{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"team"}},"namespaceDatabases":{"team":["smoke"]}}}'
+}
+team_alert() {
+    curl -sSf -m 5 -d 'l v=10' "http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/cluster/write?db=smoke&rp=autogen" &&
+        sleep 1 && [ -s "$work/team" ]
+}
+secret_hidden() {
+    { k exec demo-1 -- kapacitor show-topic-handler team.load team.hook; k exec demo-1 -- kapacitor history; kubectl get kapacitor,events -A -o yaml
+      k logs -l app.kubernetes.io/instance=demo --tail=-1; kubectl -n $system logs -l app.kubernetes.io/name=kapacitor-operator --tail=-1; } >"$work/all" &&
+        grep REDACTED "$work/all" && ! grep hunter2 "$work/all"
+}
+exported() { k exec demo-0 -- kapacitor export -o kubernetes >"$work/export.yaml" && k apply --dry-run=server -f "$work/export.yaml" | grep kapacitorhandler; }
+team_gone() { k exec demo-2 -- kapacitor list tasks >"$work/list" && ! grep team "$work/list"; }
 
 # --- images and a Kubernetes ----------------------------------------------------------------
 for p in kapacitord kapacitorctl kapacitor kapacitor-operator; do
@@ -188,6 +223,27 @@ check "the status is not written again" 1 at_rest
 check "the task is deleted" 5 k exec demo-0 -- kapacitor delete tasks broken
 check "the problem is gone" 60 problems True
 
+# --- tasks, templates and handlers as resources -------------------------------------------------
+python3 "$here/receiver.py" $NODE_IP:18997 "$work/team" & team_receiver=$!
+check "a wrong script is refused with line and column" 5 typo_refused
+check "resources in two namespaces, the template last" 1 resources
+check "a task runs on all members" 1 k wait --for=condition=Ready --timeout=20s kt/load
+check "a task made by hand is left alone" 5 shows $ns kt/hot 'False +Conflict'
+check "no cluster selects the team" 5 shows team kt/load 'False +NotSelected'
+check "the cluster selects the team" 1 select_team
+check "its task of the same name runs, too" 10 shows team kt/load 'True +InSync +3/3'
+check "but not on another database" 5 shows team kt/nosy 'False +Forbidden'
+check "its handler is ready" 10 shows team kh/hook 'True +InSync +3/3'
+check "the task is disabled by hand" 5 k exec demo-1 -- kapacitor disable team.load
+check "the Secret is corrected" 1 team_secret 18997
+check "both take effect: the team gets its alert" 30 team_alert
+check "the resource shows the alert" 10 shows team kt/load '3/3 +1 '
+check "the secret is shown nowhere" 1 secret_hidden
+check "exported definitions are valid resources" 1 exported
+check "the team's resources are deleted" 1 kubectl -n team delete kapacitor --all
+check "and so are its tasks" 10 team_gone
+check "the cluster stays ready" 5 ready 3
+
 # --- pods and volumes are lost ----------------------------------------------------------------
 one=$(own_id 1) zero=$(own_id 0)
 check "a pod is deleted" 90 k delete pod demo-1
@@ -206,6 +262,8 @@ check "a request without a key cannot add a member" 3 unsigned POST
 check "nor remove one" 3 unsigned DELETE "/$one"
 check "helm upgrade: watch one namespace" 1 install --set "watchNamespaces={$ns}"
 check "no ClusterRole is left" 3 no_cluster_role
+check "without the webhook, a wrong script is accepted" 3 resource $ns Task typo "$typo"
+check "and its status shows the mistake" 20 shows $ns kt/typo 'False +InvalidSpec .*line 2, column 4'
 check "kubectl scale: four members" 3 k scale kc/demo --replicas=4
 check "the operator is killed" 3 kubectl -n $system delete pod -l app.kubernetes.io/name=kapacitor-operator --wait=false
 check "four members, ready and in sync" 120 ready 4
@@ -234,6 +292,7 @@ check "its pods go" 90 no_pods
 check "made again" 3 k apply -f "$here/cluster.yaml"
 check "its members find their volumes and each other" 90 ready 3
 check "in the cluster that they were in" 5 same_ids "$known"
+check "and run the task of the resource" 20 shows $ns kt/load 'True +InSync +3/3'
 check "helm uninstall" 1 helm uninstall kapacitor-operator -n $system --wait
 check "keeps definition, resource and members" 1 all_see 3
 # Copies would come from the next in line, after delayPerMember (5 s).

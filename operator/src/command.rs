@@ -12,7 +12,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::context::{Context, Options};
 use crate::health::Health;
-use crate::{controller, crd, health, lease};
+use crate::{controller, crd, definitions, health, lease, webhook};
 
 /// Runs Kapacitor clusters on Kubernetes.
 #[derive(Debug, Parser)]
@@ -23,7 +23,7 @@ enum Command {
     Run(Flags),
     /// Print the name of the leading operator; fail if there is none
     Check(Flags),
-    /// Print the CustomResourceDefinition as YAML
+    /// Print the CustomResourceDefinitions as YAML
     Crds,
     /// Print the version
     Version,
@@ -40,6 +40,15 @@ struct Flags {
     /// Allow privileged containers, host paths and the like in spec.podTemplate
     #[arg(long, action = ArgAction::Set, default_value_t = false)]
     allow_unsafe_pods: bool,
+    /// Namespaces whose clusters may select tasks and handlers of other namespaces, separated by commas
+    #[arg(long, value_delimiter = ',')]
+    shared_cluster_namespaces: Vec<String>,
+    /// Name of the ValidatingWebhookConfiguration, and of its Service and Secret [default: no webhook]
+    #[arg(long)]
+    webhook: Option<String>,
+    /// Address of the webhook
+    #[arg(long, default_value = "0.0.0.0:9443")]
+    webhook_listen: SocketAddr,
     /// Address of /healthz, /readyz and /metrics
     #[arg(long, default_value = "0.0.0.0:8080")]
     listen: SocketAddr,
@@ -53,7 +62,7 @@ pub fn run() -> ExitCode {
     let result = match Command::parse() {
         Command::Run(flags) => with_context(&flags, operate),
         Command::Check(flags) => with_context(&flags, check),
-        Command::Crds => print(&crd::yaml()),
+        Command::Crds => print(&crd::files().map(|(_, yaml)| yaml).join("---\n")),
         Command::Version => print(concat!("kapacitor-operator ", env!("CARGO_PKG_VERSION"), "\n")),
     };
     let Err(error) = result else { return ExitCode::SUCCESS };
@@ -72,6 +81,7 @@ fn with_context(
         // The chart passes an empty value for all namespaces.
         namespaces: flags.namespaces.iter().filter(|name| !name.is_empty()).cloned().collect(),
         allow_unsafe_pods: flags.allow_unsafe_pods,
+        shared_cluster_namespaces: flags.shared_cluster_namespaces.clone(),
     };
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
@@ -90,7 +100,12 @@ async fn operate(flags: &Flags, context: Arc<Context>) -> anyhow::Result<()> {
         .with_writer(std::io::stderr)
         .init();
     let health = Health::default();
+    let webhook = async {
+        let Some(name) = &flags.webhook else { return std::future::pending().await };
+        webhook::serve(&context.client, name, flags.webhook_listen).await
+    };
     tokio::select! {
+        served = webhook => served.with_context(|| format!("failed to listen on {}", flags.webhook_listen)),
         served = health.serve(flags.listen, context.clone()) => {
             served.with_context(|| format!("failed to listen on {}", flags.listen))
         }
@@ -114,6 +129,8 @@ async fn lead(lease_name: &str, health: &Health, context: &Arc<Context>) -> anyh
     context.metrics.leader.set(1);
     tokio::select! {
         () = controller::run(context) => {}
+        // A separate task, so that checking many scripts does not delay the clusters or the probes.
+        ended = tokio::spawn(definitions::run(context.clone())) => ended.context("failed to manage definitions")?,
         _ = terminate.recv() => {}
         () = leadership.lost() => bail!("lost lease {lease_name} to another operator"),
     }

@@ -48,6 +48,8 @@ pub struct Options {
     pub namespaces: Vec<String>,
     /// Allows pod templates that give access to the node.
     pub allow_unsafe_pods: bool,
+    /// Namespaces whose clusters may select the resources of other namespaces.
+    pub shared_cluster_namespaces: Vec<String>,
 }
 
 /// Shared by all controllers.

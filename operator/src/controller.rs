@@ -37,6 +37,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::crd::KapacitorCluster;
+use crate::definitions::Selection;
 use crate::name::{self, Names};
 use crate::reason::{Outcome, Reason, failed_to};
 use desired::Desired;
@@ -155,7 +156,8 @@ impl Reconciler<'_> {
         self.reconcile_claims(snapshot).await?;
         // Last, since members work without it.
         self.apply_optional(objects.pod_monitor, "Prometheus Operator", "podMonitors").await?;
-        Ok(snapshot.settled())
+        let mistake = Selection::of(&self.cluster, options).mistake;
+        Ok(mistake.map_or_else(|| snapshot.settled(), |it| Reason::InvalidSpec.because(it)))
     }
 
     /// Adds or removes the operator's finalizer, and keeps all others.

@@ -3,12 +3,13 @@
 //! The process ([`command`]) holds a lease and runs the controllers, which share a [`context::Context`]. It talks to
 //! members only through their HTTP API ([`member`]).
 //!
-//! Start with [`controller`].
+//! Start with [`controller`] for clusters, and with [`definitions`] for tasks, templates and handlers.
 
 pub mod command;
 pub mod context;
 pub mod controller;
 pub mod crd;
+pub mod definitions;
 pub mod foreign;
 mod health;
 pub mod key;
@@ -19,3 +20,4 @@ pub mod name;
 pub mod quantity;
 pub mod reason;
 pub mod secret;
+mod webhook;

@@ -6,6 +6,19 @@
 - apiGroups: [kapacitor.dev]
   resources: [kapacitorclusters/status]
   verbs: [patch]
+# Tasks, templates and handlers.
+- apiGroups: [kapacitor.dev]
+  resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+  verbs: [list, watch]
+- apiGroups: [kapacitor.dev]
+  resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+  verbs: [patch]
+{{- if not .Values.watchNamespaces }}
+# The labels that namespaceSelector matches.
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [list, watch]
+{{- end }}
 # A StatefulSet is deleted and recreated to expand volumes.
 - apiGroups: [apps]
   resources: [statefulsets]
@@ -30,7 +43,7 @@
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]
-# By name only: the keys of a cluster, and the Secrets in its spec.
+# By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create]

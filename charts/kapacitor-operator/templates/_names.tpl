@@ -29,3 +29,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- if $image.digest }}{{ $image.repository }}@{{ $image.digest }}
 {{- else }}{{ $image.repository }}:{{ $image.tag | default (index . 1).AppVersion }}{{ end }}
 {{- end }}
+
+{{/* Name of the webhook's objects; empty without a webhook. */}}
+{{- define "operator.webhook" -}}
+{{- $enabled := .Values.webhook }}
+{{- if kindIs "invalid" $enabled }}{{ $enabled = empty .Values.watchNamespaces }}{{ end }}
+{{- if $enabled }}{{ include "operator.name" . | trunc 55 | trimSuffix "-" }}-webhook{{ end }}
+{{- end }}

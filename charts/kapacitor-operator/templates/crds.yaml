@@ -1,7 +1,10 @@
 {{- if .Values.crds.install }}
-{{- $crd := .Files.Get "files/kapacitorclusters.yaml" | fromYaml }}
-{{- if .Values.crds.keep }}
+{{- range $path, $_ := .Files.Glob "files/kapacitor*.yaml" }}
+{{- $crd := $.Files.Get $path | fromYaml }}
+{{- if $.Values.crds.keep }}
 {{- $_ := set $crd.metadata "annotations" (dict "helm.sh/resource-policy" "keep") }}
 {{- end }}
+---
 {{ toYaml $crd }}
+{{- end }}
 {{- end }}

@@ -41,6 +41,12 @@ spec:
             - --image={{ include "operator.memberImage" . }}
             - --namespaces={{ join "," .Values.watchNamespaces }}
             - --allow-unsafe-pods={{ .Values.allowUnsafePods }}
+            {{- with .Values.sharedClusterNamespaces }}
+            - --shared-cluster-namespaces={{ join "," . }}
+            {{- end }}
+            {{- with include "operator.webhook" . }}
+            - --webhook={{ . }}
+            {{- end }}
             - --listen=0.0.0.0:8080
             - --lease-name={{ include "operator.name" . }}
           env:
@@ -54,6 +60,11 @@ spec:
             - name: health
               containerPort: 8080
               protocol: TCP
+            {{- if include "operator.webhook" . }}
+            - name: webhook
+              containerPort: 9443
+              protocol: TCP
+            {{- end }}
           livenessProbe:
             httpGet:
               path: /healthz

@@ -19,4 +19,10 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- if include "operator.webhook" . }}
+    # The API server is not a pod, so no selector can name it.
+    - ports:
+        - port: webhook
+          protocol: TCP
+    {{- end }}
 {{- end }}

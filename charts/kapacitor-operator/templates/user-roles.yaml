@@ -15,6 +15,9 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -33,4 +36,17 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters/scale]
     verbs: [update, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "operator.name" . }}-edit-tasks
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}

@@ -12,7 +12,7 @@ use super::tool::{output, root};
 const VERSIONS: [&str; 8] = ["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
 /// Accepted findings of checkov: check, kind, reason.
-const EXPLAINED: [(&str, &str, &str); 12] = [
+const EXPLAINED: [(&str, &str, &str); 13] = [
     ("CKV_K8S_8", "Pod", "a test that ends is not probed"),
     ("CKV_K8S_9", "Pod", "a test that ends is not probed"),
     (
@@ -32,6 +32,7 @@ const EXPLAINED: [(&str, &str, &str); 12] = [
     ("CKV_K8S_38", "Pod", "helm test asks Kubernetes whether an operator leads"),
     ("CKV_K8S_43", "Deployment", "image.digest is a value; a release's chart names its tag"),
     ("CKV_K8S_43", "Pod", "image.digest is a value; a release's chart names its tag"),
+    ("CKV_K8S_155", "ClusterRole", "the operator writes its certificate into its own webhook only"),
     ("CKV2_K8S_6", "Pod", "a test that ends; nothing connects to it"),
 ];
 

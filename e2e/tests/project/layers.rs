@@ -31,7 +31,7 @@ const TABLE: &[(&str, &[&str])] = &[
             "member", "connect", "client", "influx",
         ],
     ),
-    ("kapacitor-operator", &["connect", "client", "influx"]),
+    ("kapacitor-operator", &["tick", "alert", "engine", "connect", "client", "influx"]),
     ("e2e", &["client"]),
 ];
 

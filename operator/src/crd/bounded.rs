@@ -9,23 +9,30 @@ use serde_json::{Map, Number, Value};
 /// Maximum number of values, including nested ones. A pod with ten extra containers has a few hundred.
 pub const MAX_VALUES: usize = 5000;
 
-/// Replaces JSON that is too large. The schema allows only objects, so this value is unambiguous.
+/// Maximum nesting. The parser fails at 128 levels, and Kubernetes accepts more.
+const MAX_DEPTH: usize = 32;
+
+/// Replaces JSON that is too large or too deep. The schema allows only objects, so this value is unambiguous.
 pub const TOO_LARGE: Value = Value::Bool(false);
 
 /// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.
 pub(super) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
     let mut left = MAX_VALUES;
-    let read = Bounded(&mut left).deserialize(from)?;
+    let read = Bounded(&mut left, 0).deserialize(from)?;
     Ok(if left == 0 { TOO_LARGE } else { read })
 }
 
-/// Holds the number of values that may still be read.
-struct Bounded<'a>(&'a mut usize);
+/// Holds the number of values that may still be read, and the depth.
+struct Bounded<'a>(&'a mut usize, usize);
 
 impl<'de> DeserializeSeed<'de> for Bounded<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Value, D::Error> {
+        if self.1 > MAX_DEPTH {
+            *self.0 = 0;
+            return from.deserialize_ignored_any(IgnoredAny).map(|_| Value::Null);
+        }
         *self.0 = self.0.saturating_sub(1);
         from.deserialize_any(self)
     }
@@ -65,7 +72,7 @@ impl<'de> Visitor<'de> for Bounded<'_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
         let mut entries = Vec::new();
         while *self.0 > 0 {
-            let Some(entry) = from.next_element_seed(Bounded(self.0))? else { break };
+            let Some(entry) = from.next_element_seed(Bounded(self.0, self.1 + 1))? else { break };
             entries.push(entry);
         }
         while *self.0 == 0 && from.next_element::<IgnoredAny>()?.is_some() {}
@@ -76,7 +83,7 @@ impl<'de> Visitor<'de> for Bounded<'_> {
         let mut fields = Map::new();
         while *self.0 > 0 {
             let Some(name) = from.next_key::<String>()? else { break };
-            fields.insert(name, from.next_value_seed(Bounded(self.0))?);
+            fields.insert(name, from.next_value_seed(Bounded(self.0, self.1 + 1))?);
         }
         while *self.0 == 0 && from.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         Ok(fields.into())
@@ -99,5 +106,7 @@ mod tests {
         assert_eq!(read(&many(MAX_VALUES - 10)), many(MAX_VALUES - 10));
         assert_eq!(read(&many(MAX_VALUES)), TOO_LARGE);
         assert_eq!(read(&json!([many(MAX_VALUES), many(1)])), TOO_LARGE);
+        let deep = "[".repeat(1000) + &"]".repeat(1000);
+        assert_eq!(value(&mut serde_json::Deserializer::from_str(&deep)).ok(), Some(TOO_LARGE));
     }
 }

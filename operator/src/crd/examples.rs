@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::rules::refusal;
 use super::*;
 use crate::controller::desired::Desired;
+use crate::definitions::DefinitionSpec;
 
 /// Folders with resources, from the root of the project.
 const FOLDERS: [&str; 2] = ["examples", "e2e/tests/charts/renders/kapacitor"];
@@ -40,6 +41,11 @@ fn examples_and_renders_of_the_chart_are_followed() {
         let documents: Vec<Value> = serde_yaml::Deserializer::from_str(&text)
             .map(|document| Value::deserialize(document).unwrap_or_else(|e| panic!("{shown}: {e}")))
             .collect();
+        let kinds = ["KapacitorTask", "KapacitorTemplate", "KapacitorHandler"];
+        for definition in documents.iter().filter(|d| kinds.iter().any(|kind| d["kind"] == *kind)) {
+            let spec = DefinitionSpec::deserialize(definition).expect("a valid resource");
+            assert_eq!(spec.check().err(), None, "{shown}");
+        }
         for cluster in documents.iter().filter(|d| d["kind"] == "KapacitorCluster") {
             clusters += 1;
             assert_eq!(cluster["apiVersion"], format!("{GROUP}/v1alpha1"), "{shown}");

@@ -4,20 +4,21 @@ use std::path::Path;
 
 use super::*;
 
-/// Files that hold the definition, from the root of the project.
-const COPIES: [&str; 2] =
-    ["crds/kapacitorclusters.yaml", "charts/kapacitor-operator/files/kapacitorclusters.yaml"];
+/// Folders that hold the definitions, from the root of the project.
+const COPIES: [&str; 2] = ["crds", "charts/kapacitor-operator/files"];
 
 #[test]
 fn generated_definitions_are_fresh() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the project");
-    for copy in COPIES {
-        let path = root.join(copy);
-        if std::env::var_os("UPDATE").is_some() {
-            std::fs::write(&path, yaml()).expect("the folder is there");
+    for (name, yaml) in files() {
+        for copy in COPIES {
+            let path = root.join(copy).join(&name);
+            if std::env::var_os("UPDATE").is_some() {
+                std::fs::write(&path, &yaml).expect("the folder is there");
+            }
+            let committed = std::fs::read_to_string(&path).unwrap_or_default();
+            assert!(committed == yaml, "{copy}/{name} is out of date: run `make generated`");
         }
-        let committed = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(committed == yaml(), "{copy} is not what the types say: run `make generated`");
     }
 }
 
@@ -30,10 +31,12 @@ fn an_empty_spec_has_working_defaults() {
 
 #[test]
 fn every_field_of_the_spec_is_described() {
-    let crd = serde_json::to_value(KapacitorCluster::crd()).expect("JSON");
-    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut bare = Vec::new();
-    undescribed(&schema["properties"]["spec"], "spec", &mut bare);
+    for (name, yaml) in files() {
+        let crd: serde_json::Value = serde_yaml::from_str(&yaml).expect("YAML");
+        let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+        undescribed(&schema["properties"]["spec"], &name, &mut bare);
+    }
     assert!(bare.is_empty(), "write `///` for {bare:?}");
 }
 

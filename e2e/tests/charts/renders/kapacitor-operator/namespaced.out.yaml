@@ -53,55 +53,12 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters/status]
     verbs: [patch]
-  # A StatefulSet is deleted and recreated to expand volumes.
-  - apiGroups: [apps]
-    resources: [statefulsets]
-    verbs: [get, list, watch, create, patch, delete]
-  - apiGroups: [""]
-    resources: [services, configmaps, serviceaccounts]
-    verbs: [get, create, patch]
-  - apiGroups: [policy]
-    resources: [poddisruptionbudgets]
-    verbs: [get, create, patch, delete]
-  - apiGroups: [networking.k8s.io]
-    resources: [networkpolicies]
-    verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck.
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [list, watch, delete]
-  # Claims are expanded, and deleted when their member is removed.
-  - apiGroups: [""]
-    resources: [persistentvolumeclaims]
-    verbs: [get, list, patch, delete]
-  - apiGroups: [events.k8s.io]
-    resources: [events]
-    verbs: [create, patch]
-  # By name only: the keys of a cluster, and the Secrets in its spec.
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [get, create]
----
-# Source: kapacitor-operator/templates/rbac.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: demo-kapacitor-operator
-  namespace: other
-  labels:
-    app.kubernetes.io/name: kapacitor-operator
-    app.kubernetes.io/instance: demo
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kapacitor-operator-0.1.0
-rules:
-  # The operator's rules. It cannot run commands in pods, change CRDs, or list Secrets.
-  # The clusters, and their finalizer.
+  # Tasks, templates and handlers.
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitorclusters]
-    verbs: [get, list, watch, patch]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [list, watch]
   - apiGroups: [kapacitor.dev]
-    resources: [kapacitorclusters/status]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
     verbs: [patch]
   # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]
@@ -127,7 +84,64 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # By name only: the keys of a cluster, and the Secrets in its spec.
+  # By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create]
+---
+# Source: kapacitor-operator/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: demo-kapacitor-operator
+  namespace: other
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+rules:
+  # The operator's rules. It cannot run commands in pods, change CRDs, or list Secrets.
+  # The clusters, and their finalizer.
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitorclusters]
+    verbs: [get, list, watch, patch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitorclusters/status]
+    verbs: [patch]
+  # Tasks, templates and handlers.
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    verbs: [patch]
+  # A StatefulSet is deleted and recreated to expand volumes.
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [services, configmaps, serviceaccounts]
+    verbs: [get, create, patch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, create, patch, delete]
+  # Pods are deleted to replace a member, or to restart one that is stuck.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch, delete]
+  # Claims are expanded, and deleted when their member is removed.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [get, list, patch, delete]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
+  # By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]

@@ -25,6 +25,10 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
+    # The API server is not a pod, so no selector can name it.
+    - ports:
+        - port: webhook
+          protocol: TCP
 ---
 # Source: kapacitor-operator/templates/budget.yaml
 apiVersion: policy/v1
@@ -66,6 +70,27 @@ metadata:
   name: kapacitorclusters.kapacitor.dev
 spec: … # crds/
 ---
+# Source: kapacitor-operator/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kapacitorhandlers.kapacitor.dev
+spec: … # crds/
+---
+# Source: kapacitor-operator/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kapacitortasks.kapacitor.dev
+spec: … # crds/
+---
+# Source: kapacitor-operator/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kapacitortemplates.kapacitor.dev
+spec: … # crds/
+---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -86,6 +111,17 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters/status]
     verbs: [patch]
+  # Tasks, templates and handlers.
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    verbs: [patch]
+  # The labels that namespaceSelector matches.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [list, watch]
   # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -110,7 +146,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # By name only: the keys of a cluster, and the Secrets in its spec.
+  # By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]
@@ -132,6 +168,9 @@ metadata:
 rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
+    verbs: [get, list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
     verbs: [get, list, watch]
 ---
 # Source: kapacitor-operator/templates/user-roles.yaml
@@ -155,6 +194,41 @@ rules:
     resources: [kapacitorclusters/scale]
     verbs: [update, patch]
 ---
+# Source: kapacitor-operator/templates/user-roles.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-edit-tasks
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+rules:
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [demo-kapacitor-operator-webhook]
+    verbs: [get, patch]
+---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -170,6 +244,26 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: demo-kapacitor-operator
+subjects:
+  - kind: ServiceAccount
+    name: demo-kapacitor-operator
+    namespace: ns
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: demo-kapacitor-operator-webhook
 subjects:
   - kind: ServiceAccount
     name: demo-kapacitor-operator
@@ -193,6 +287,27 @@ rules:
     resources: [leases]
     verbs: [get, create, patch]
 ---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [demo-kapacitor-operator-webhook]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -213,6 +328,46 @@ subjects:
   - kind: ServiceAccount
     name: demo-kapacitor-operator
     namespace: ns
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: demo-kapacitor-operator-webhook
+subjects:
+  - kind: ServiceAccount
+    name: demo-kapacitor-operator
+    namespace: ns
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+spec:
+  selector:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+  ports:
+    - {name: webhook, port: 443, targetPort: webhook}
 ---
 # Source: kapacitor-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -263,6 +418,8 @@ spec:
             - --image=registry.example.com/kapacitord:2
             - --namespaces=
             - --allow-unsafe-pods=false
+            - --shared-cluster-namespaces=monitoring
+            - --webhook=demo-kapacitor-operator-webhook
             - --listen=0.0.0.0:8080
             - --lease-name=demo-kapacitor-operator
           env:
@@ -275,6 +432,9 @@ spec:
           ports:
             - name: health
               containerPort: 8080
+              protocol: TCP
+            - name: webhook
+              containerPort: 9443
               protocol: TCP
           livenessProbe:
             httpGet:
@@ -304,6 +464,36 @@ spec:
       tolerations:
         - key: control
           operator: Exists
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+# The operator creates the certificate, and fills in caBundle.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+webhooks:
+  - name: definitions.kapacitor.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    # Without the webhook, the status of the resource shows the mistake.
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    clientConfig:
+      service:
+        name: demo-kapacitor-operator-webhook
+        namespace: ns
+        path: /validate
+    rules:
+      - apiGroups: [kapacitor.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
 ---
 # Source: kapacitor-operator/templates/tests/leader.yaml
 # `helm test`: the CRD exists, and an operator holds the lease.

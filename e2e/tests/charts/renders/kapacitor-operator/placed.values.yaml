@@ -7,3 +7,4 @@ podAnnotations: {a: b}
 nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: control, operator: Exists}]
 networkPolicy: {enabled: true, peers: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]}
+sharedClusterNamespaces: [monitoring]

@@ -332,6 +332,17 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters/status]
     verbs: [patch]
+  # Tasks, templates and handlers.
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks/status, kapacitortemplates/status, kapacitorhandlers/status]
+    verbs: [patch]
+  # The labels that namespaceSelector matches.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [list, watch]
   # A StatefulSet is deleted and recreated to expand volumes.
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -356,7 +367,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # By name only: the keys of a cluster, and the Secrets in its spec.
+  # By name only: the keys of a cluster, and the Secrets that clusters and handlers refer to.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]
@@ -385,6 +396,9 @@ rules:
   - apiGroups: [kapacitor.dev]
     resources: [kapacitorclusters, kapacitorclusters/status, kapacitorclusters/scale]
     verbs: [get, list, watch]
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [get, list, watch]
 ---
 # Source: kapacitor-operator/templates/user-roles.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -407,6 +421,41 @@ rules:
     resources: [kapacitorclusters/scale]
     verbs: [update, patch]
 ---
+# Source: kapacitor-operator/templates/user-roles.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-edit-tasks
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [kapacitor.dev]
+    resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
+    verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+rules:
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [demo-kapacitor-operator-webhook]
+    verbs: [get, patch]
+---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -422,6 +471,26 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: demo-kapacitor-operator
+subjects:
+  - kind: ServiceAccount
+    name: demo-kapacitor-operator
+    namespace: ns
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: demo-kapacitor-operator-webhook
 subjects:
   - kind: ServiceAccount
     name: demo-kapacitor-operator
@@ -445,6 +514,27 @@ rules:
     resources: [leases]
     verbs: [get, create, patch]
 ---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [demo-kapacitor-operator-webhook]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
 # Source: kapacitor-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -461,6 +551,27 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: demo-kapacitor-operator-lease
+subjects:
+  - kind: ServiceAccount
+    name: demo-kapacitor-operator
+    namespace: ns
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: demo-kapacitor-operator-webhook
 subjects:
   - kind: ServiceAccount
     name: demo-kapacitor-operator
@@ -488,6 +599,25 @@ spec:
     - name: health
       port: 8080
       targetPort: health
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: demo-kapacitor-operator-webhook
+  namespace: ns
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+spec:
+  selector:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+  ports:
+    - {name: webhook, port: 443, targetPort: webhook}
 ---
 # Source: kapacitor-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -534,6 +664,7 @@ spec:
             - --image=kapacitor/kapacitord:0.1.0
             - --namespaces=
             - --allow-unsafe-pods=false
+            - --webhook=demo-kapacitor-operator-webhook
             - --listen=0.0.0.0:8080
             - --lease-name=demo-kapacitor-operator
           env:
@@ -546,6 +677,9 @@ spec:
           ports:
             - name: health
               containerPort: 8080
+              protocol: TCP
+            - name: webhook
+              containerPort: 9443
               protocol: TCP
           livenessProbe:
             httpGet:
@@ -570,6 +704,36 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+---
+# Source: kapacitor-operator/templates/webhook.yaml
+# The operator creates the certificate, and fills in caBundle.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: demo-kapacitor-operator-webhook
+  labels:
+    app.kubernetes.io/name: kapacitor-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: kapacitor-operator-0.1.0
+webhooks:
+  - name: definitions.kapacitor.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    # Without the webhook, the status of the resource shows the mistake.
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    clientConfig:
+      service:
+        name: demo-kapacitor-operator-webhook
+        namespace: ns
+        path: /validate
+    rules:
+      - apiGroups: [kapacitor.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [kapacitortasks, kapacitortemplates, kapacitorhandlers]
 ---
 # Source: kapacitor-operator/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

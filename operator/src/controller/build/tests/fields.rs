@@ -13,7 +13,11 @@ use crate::crd::KapacitorClusterSpec;
 const BASE: &str = "influxdb: [{name: main, urls: ['http://i:8086']}]";
 const DATA: &str = include_str!("../testdata/fields.txt");
 /// Fields that change no object.
-const ELSEWHERE: [&str; 6] = [
+const ELSEWHERE: [&str; 10] = [
+    "taskSelector",
+    "namespaceSelector",
+    "namespaceDatabases",
+    "namespaceLimit",
     "stopped",
     "paused",
     "http.adminKeySecretRef.name",
@@ -122,7 +126,8 @@ fn every_field_of_the_resource_is_recorded() {
 
 /// Paths of a schema's own leaves; Kubernetes' types below `env` and `peers` are one each.
 fn leaves(schema: &Value, path: &str, all: &mut BTreeSet<String>) {
-    const KUBERNETES: [&str; 4] = ["env", "envFrom", "networkPolicy.peers", "resources"];
+    const KUBERNETES: [&str; 6] =
+        ["taskSelector", "namespaceSelector", "env", "envFrom", "networkPolicy.peers", "resources"];
     let schema = if schema["items"].is_object() { &schema["items"] } else { schema };
     let fields = schema["properties"].as_object();
     match fields.filter(|_| !KUBERNETES.contains(&path)) {

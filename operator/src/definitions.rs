@@ -1,0 +1,139 @@
+//! Keeps the tasks, templates and handlers of each cluster equal to the resources that it selects.
+//!
+//! ```text
+//! watch resources → for each cluster: select → compare with its members → send changes → write statuses
+//! ```
+//!
+//! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember which definitions
+//! the operator manages, and at which revision. So the operator stores nothing, and needs no finalizer: it deletes the
+//! managed definitions that have no resource.
+
+mod cache;
+mod resource;
+mod selection;
+mod status;
+mod sync;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, join_all};
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{Api, ResourceExt as _};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinHandle;
+
+use crate::context::{Context, Object};
+use crate::crd::{KapacitorCluster, KapacitorHandler, KapacitorTask, KapacitorTemplate};
+use cache::{Cache, ObjectKey};
+use resource::Definition;
+pub(crate) use resource::DefinitionSpec;
+pub(crate) use selection::Selection;
+use status::Report;
+
+type Labels = BTreeMap<String, String>;
+
+/// The state that the loops share.
+struct Shared {
+    context: Arc<Context>,
+    clusters: Cache<KapacitorCluster>,
+    /// Empty if the operator watches only some namespaces: it then has no right to read them.
+    namespaces: Cache<Labels>,
+    templates: Cache<Definition>,
+    tasks: Cache<Definition>,
+    handlers: Cache<Definition>,
+    /// Signals a change in any cache.
+    changed: watch::Sender<()>,
+    /// The latest report of each cluster.
+    reports: Mutex<BTreeMap<ObjectKey, Arc<Report>>>,
+    reported: Notify,
+}
+
+/// Runs in all watched namespaces, and never returns.
+pub async fn run(context: Arc<Context>) {
+    let shared = Arc::new(Shared {
+        context: context.clone(),
+        clusters: Cache::default(),
+        namespaces: Cache::default(),
+        templates: Cache::default(),
+        tasks: Cache::default(),
+        handlers: Cache::default(),
+        changed: watch::Sender::new(()),
+        reports: Mutex::default(),
+        reported: Notify::new(),
+    });
+    let mut watches = Vec::new();
+    for scope in context.scopes() {
+        watches.extend([
+            shared.watch(&shared.clusters, scope, |it: KapacitorCluster, _| Some(it)),
+            shared.watch(&shared.templates, scope, |it: KapacitorTemplate, old| {
+                Definition::new(&it, DefinitionSpec::Template(it.spec.clone()), &it.status, old)
+            }),
+            shared.watch(&shared.tasks, scope, |it: KapacitorTask, old| {
+                Definition::new(&it, DefinitionSpec::Task(it.spec.clone()), &it.status, old)
+            }),
+            shared.watch(&shared.handlers, scope, |it: KapacitorHandler, old| {
+                Definition::new(&it, DefinitionSpec::Handler(it.spec.clone()), &it.status, old)
+            }),
+        ]);
+        if scope.is_none() {
+            let api = Api::<Namespace>::all(context.client.clone());
+            let labels = |it: Namespace, _: Option<&Labels>| Some(it.labels().clone());
+            watches.push(shared.namespaces.watch(api, None, labels, &shared.changed).boxed());
+        }
+    }
+    let work = async {
+        // With an incomplete list, definitions would be deleted from the members.
+        let _ = shared.changed.subscribe().wait_for(|()| shared.is_complete()).await;
+        tokio::join!(supervise(&shared), status::keep_current(&shared));
+    };
+    tokio::join!(join_all(watches), work);
+}
+
+/// Keeps one loop running for each cluster. A loop ends when its cluster is gone.
+async fn supervise(shared: &Arc<Shared>) {
+    let mut changed = shared.changed.subscribe();
+    let mut loops = BTreeMap::<ObjectKey, JoinHandle<()>>::new();
+    loop {
+        loops.retain(|_, running| !running.is_finished());
+        for cluster in shared.clusters.all() {
+            let start = |key: &ObjectKey| tokio::spawn(sync::run(shared.clone(), key.clone()));
+            loops.entry(ObjectKey::of(&*cluster)).or_insert_with_key(start);
+        }
+        let _ = changed.changed().await;
+    }
+}
+
+impl Shared {
+    fn watch<'a, K: Object + Send + 'static, T: Send + Sync>(
+        &'a self,
+        cache: &'a Cache<T>,
+        scope: Option<&'a str>,
+        convert: fn(K, Option<&T>) -> Option<T>,
+    ) -> BoxFuture<'a, ()> {
+        cache.watch(self.context.scoped_api(scope), scope, convert, &self.changed).boxed()
+    }
+
+    fn is_complete(&self) -> bool {
+        self.clusters.is_complete()
+            && self.namespaces.is_complete()
+            && [&self.templates, &self.tasks, &self.handlers].iter().all(|it| it.is_complete())
+    }
+
+    fn definitions(&self) -> Vec<Arc<Definition>> {
+        [self.templates.all(), self.tasks.all(), self.handlers.all()].concat()
+    }
+
+    fn selects(&self, selection: &Selection, definition: &Definition) -> bool {
+        let name = &definition.namespace;
+        selection.selects(definition, || {
+            let key = ObjectKey { namespace: String::new(), name: name.clone() };
+            let only_name = || [("kubernetes.io/metadata.name".to_owned(), name.clone())].into();
+            self.namespaces.get(&key).unwrap_or_else(|| Arc::new(only_name()))
+        })
+    }
+}

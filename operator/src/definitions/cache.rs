@@ -1,0 +1,110 @@
+//! A cache of watched objects. Unlike a reflector, it keeps a converted form, and signals only the changes that matter.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Debug};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use futures::StreamExt as _;
+use kube::runtime::WatchStreamExt as _;
+use kube::runtime::watcher::{Config, Event, watcher};
+use kube::{Api, Resource, ResourceExt as _};
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use tokio::sync::watch;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ObjectKey {
+    pub(super) namespace: String,
+    pub(super) name: String,
+}
+
+impl ObjectKey {
+    pub(super) fn of(object: &impl Resource) -> Self {
+        Self { namespace: object.namespace().unwrap_or_default(), name: object.name_any() }
+    }
+}
+
+impl fmt::Display for ObjectKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.namespace, self.name)
+    }
+}
+
+pub(super) struct Cache<T> {
+    items: Mutex<BTreeMap<ObjectKey, Arc<T>>>,
+    /// Watches that have not finished their first list.
+    incomplete: AtomicUsize,
+}
+
+impl<T> Default for Cache<T> {
+    fn default() -> Self {
+        Self { items: Mutex::default(), incomplete: AtomicUsize::new(0) }
+    }
+}
+
+impl<T> Cache<T> {
+    pub(super) fn get(&self, key: &ObjectKey) -> Option<Arc<T>> {
+        self.items.lock().get(key).cloned()
+    }
+
+    pub(super) fn all(&self) -> Vec<Arc<T>> {
+        self.items.lock().values().cloned().collect()
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.incomplete.load(Ordering::SeqCst) == 0
+    }
+
+    /// Follows the objects of one namespace, or of all. `convert` gets the cached item, and returns `None` to keep it.
+    pub(super) fn watch<'a, K>(
+        &'a self,
+        api: Api<K>,
+        scope: Option<&'a str>,
+        convert: fn(K, Option<&T>) -> Option<T>,
+        changed: &'a watch::Sender<()>,
+    ) -> impl Future<Output = ()> + 'a
+    where
+        K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
+    {
+        self.incomplete.fetch_add(1, Ordering::SeqCst);
+        async move {
+            let mut events = pin!(watcher(api, Config::default().page_size(100)).default_backoff());
+            let (mut listed, mut is_first_list) = (BTreeSet::new(), true);
+            while let Some(event) = events.next().await {
+                if let Ok(Event::InitApply(object)) = &event {
+                    listed.insert(ObjectKey::of(object));
+                }
+                match event {
+                    Ok(Event::Apply(object) | Event::InitApply(object)) => {
+                        let key = ObjectKey::of(&object);
+                        let Some(item) = convert(object, self.get(&key).as_deref()) else {
+                            continue;
+                        };
+                        self.items.lock().insert(key, Arc::new(item));
+                    }
+                    Ok(Event::Delete(object)) => {
+                        self.items.lock().remove(&ObjectKey::of(&object));
+                    }
+                    Ok(Event::Init) => listed.clear(),
+                    Ok(Event::InitDone) => {
+                        let is_elsewhere =
+                            |key: &ObjectKey| scope.is_some_and(|scope| scope != key.namespace);
+                        self.items
+                            .lock()
+                            .retain(|key, _| is_elsewhere(key) || listed.contains(key));
+                        if std::mem::take(&mut is_first_list) {
+                            self.incomplete.fetch_sub(1, Ordering::SeqCst);
+                        }
+                    }
+                    Err(error) => {
+                        tracing::warn!(error = connect::causes(&error), "watch failed");
+                        continue;
+                    }
+                }
+                changed.send_replace(());
+            }
+        }
+    }
+}

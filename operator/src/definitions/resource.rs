@@ -1,0 +1,223 @@
+//! A task, template or handler resource, and the checks that need no cluster. The webhook runs the same checks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::handler::KindError;
+use alert::{Handler, HandlerError, HandlerSpec};
+use engine::Plan;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt as _;
+use kube::api::ApiResource;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use tick::Diagnostic;
+
+use super::Labels;
+use crate::context::Object;
+use crate::crd::{
+    DefinitionStatus, KapacitorHandlerSpec, KapacitorTaskSpec, KapacitorTemplateSpec, MAX_VALUES,
+    SecretKeyRef, TOO_LARGE,
+};
+
+/// Maximum size of a spec as JSON.
+const MAX_BYTES: usize = 128 << 10;
+/// Maximum number of values from Secrets in one handler.
+const MAX_SECRETS: usize = 16;
+
+/// Deserializes from a whole resource.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "spec")]
+pub(crate) enum DefinitionSpec {
+    #[serde(rename = "KapacitorTemplate")]
+    Template(KapacitorTemplateSpec),
+    #[serde(rename = "KapacitorTask")]
+    Task(KapacitorTaskSpec),
+    #[serde(rename = "KapacitorHandler")]
+    Handler(KapacitorHandlerSpec),
+}
+
+/// The things that a valid spec uses.
+#[derive(Debug, Default)]
+pub(crate) struct Needs {
+    pub(super) databases: Vec<String>,
+    pub(super) secrets: Vec<SecretKeyRef>,
+}
+
+/// One generation of a resource.
+pub(super) struct Definition {
+    pub(super) api: ApiResource,
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) uid: String,
+    pub(super) generation: i64,
+    pub(super) created: Option<Timestamp>,
+    pub(super) labels: Labels,
+    pub(super) spec: DefinitionSpec,
+    pub(super) bytes: usize,
+    pub(super) checked: Result<Needs, String>,
+    /// The status that was written last. All generations share it, since the watch lags behind the writes.
+    pub(super) status: Arc<Mutex<DefinitionStatus>>,
+}
+
+impl Definition {
+    /// Returns `None` if nothing but the status or annotations changed since `old`.
+    #[expect(clippy::ref_option, reason = "callers pass the field of a resource")]
+    pub(super) fn new<K: Object>(
+        object: &K,
+        spec: DefinitionSpec,
+        status: &Option<DefinitionStatus>,
+        old: Option<&Self>,
+    ) -> Option<Self> {
+        let uid = object.uid().unwrap_or_default();
+        let (generation, labels) = (object.meta().generation.unwrap_or(0), object.labels());
+        let old = old.filter(|old| old.uid == uid);
+        if old.is_some_and(|old| old.generation == generation && old.labels == *labels) {
+            return None;
+        }
+        let stored = || Arc::new(Mutex::new(status.clone().unwrap_or_default()));
+        Some(Self {
+            api: ApiResource::erase::<K>(&()),
+            namespace: object.namespace().unwrap_or_default(),
+            name: object.name_any(),
+            uid,
+            generation,
+            created: object.creation_timestamp().map(|time| time.0),
+            labels: labels.clone(),
+            bytes: spec.bytes(),
+            checked: spec.check(),
+            spec,
+            status: old.map_or_else(stored, |old| old.status.clone()),
+        })
+    }
+
+    /// Changes whenever the spec changes.
+    pub(super) fn revision(&self) -> String {
+        format!("{}/{}", self.uid, self.generation)
+    }
+}
+
+impl DefinitionSpec {
+    fn bytes(&self) -> usize {
+        serde_json::to_vec(self).map_or(0, |json| json.len())
+    }
+
+    pub(super) fn script(&self) -> Option<&str> {
+        match self {
+            Self::Template(template) => Some(&template.script),
+            Self::Task(task) => task.script.as_deref(),
+            Self::Handler(_) => None,
+        }
+    }
+
+    /// Returns the first mistake, with the field that contains it.
+    pub(crate) fn check(&self) -> Result<Needs, String> {
+        if self.bytes() > MAX_BYTES {
+            return Err(format!("spec is larger than {} KiB", MAX_BYTES >> 10));
+        }
+        let declared = self.script().map(check_script).transpose();
+        let mut databases = declared.map_err(|e| format!("spec.script: {e}"))?.unwrap_or_default();
+        match self {
+            Self::Template(_) => {}
+            Self::Handler(handler) => return check_handler(handler),
+            Self::Task(task) if task.vars == TOO_LARGE => {
+                return Err(format!("spec.vars is too deep, or has over {MAX_VALUES} values"));
+            }
+            Self::Task(task) => {
+                if task.script.is_some() && databases.is_empty() == task.dbrps.is_empty() {
+                    return Err("set either spec.dbrps, or dbrp statements in the script".into());
+                }
+                databases.extend(task.dbrps.iter().map(|dbrp| dbrp.db.clone()));
+            }
+        }
+        Ok(Needs { databases, secrets: Vec::new() })
+    }
+}
+
+/// Returns the databases that the script declares. Members check the values of vars.
+fn check_script(script: &str) -> Result<Vec<String>, String> {
+    let program = tick::parse(script).map_err(describe)?;
+    let task_type = program.task_type().ok_or("expected either stream or batch as the source")?;
+    // Only members know the options of user-defined functions.
+    if program.udfs().is_empty() {
+        let (vars, functions) = (&BTreeMap::new(), &BTreeMap::new());
+        let inputs =
+            engine::Definition { task_type, vars, template: true, functions, deadman: None };
+        Plan::build(script, inputs).map_err(|error| describe(error.0))?;
+    }
+    Ok(program.dbrps().into_iter().map(|(database, _)| database.to_string()).collect())
+}
+
+fn describe(Diagnostic { message, line, column }: Diagnostic) -> String {
+    if line == 0 {
+        return message;
+    }
+    let message = message.trim_start_matches(&format!("line {line} char {column}: "));
+    format!("line {line}, column {column}: {message}")
+}
+
+fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
+    let mut secrets = Vec::new();
+    let spec = handler_spec(handler, "handler", &mut |reference| {
+        secrets.push(reference);
+        "secret".to_owned()
+    })?;
+    if secrets.len() > MAX_SECRETS {
+        return Err(format!("spec.options has more than {MAX_SECRETS} values from Secrets"));
+    }
+    spec.validate().map_err(|error| format!("spec: {error}"))?;
+    match Handler::compile(Arc::new(spec)) {
+        Ok(_) => {}
+        // The cause may be the placeholder for a Secret. Members check the real value.
+        Err(HandlerError::Kind(KindError::Value(_))) if !secrets.is_empty() => {}
+        Err(error @ HandlerError::Kind(KindError::Unknown(_))) => {
+            return Err(format!("spec.kind: {error}"));
+        }
+        Err(error @ HandlerError::Match(_)) => return Err(format!("spec.match: {error}")),
+        Err(error) => return Err(format!("spec.options: {error}")),
+    }
+    Ok(Needs { databases: Vec::new(), secrets })
+}
+
+/// Converts a handler to the form of the API. `read` returns the value for each `secretKeyRef`.
+pub(super) fn handler_spec(
+    handler: &KapacitorHandlerSpec,
+    id: &str,
+    read: &mut dyn FnMut(SecretKeyRef) -> String,
+) -> Result<HandlerSpec, String> {
+    let mut options = match &handler.options {
+        Value::Null => Map::new(),
+        Value::Object(options) => options.clone(),
+        _ => return Err(format!("spec.options is too deep, or has over {MAX_VALUES} values")),
+    };
+    for (name, value) in &mut options {
+        insert_secrets(value, read).ok_or_else(|| {
+            format!("spec.options.{name}: invalid secretKeyRef: expected {{name: NAME, key: KEY}}")
+        })?;
+    }
+    Ok(HandlerSpec {
+        id: id.to_owned(),
+        topic: handler.topic.clone(),
+        kind: handler.kind.clone(),
+        options,
+        matching: handler.matching.clone(),
+        ..HandlerSpec::default()
+    })
+}
+
+fn insert_secrets(value: &mut Value, read: &mut dyn FnMut(SecretKeyRef) -> String) -> Option<()> {
+    if let Some(reference) = value.get("secretKeyRef") {
+        let reference = SecretKeyRef::deserialize(reference).ok()?;
+        // The name becomes part of a URL, and no schema has checked it.
+        let is_plain = |c: char| c.is_ascii_alphanumeric();
+        let is_valid = reference.name.starts_with(is_plain)
+            && reference.name.chars().all(|c| is_plain(c) || c == '-' || c == '.');
+        *value = is_valid.then(|| read(reference))?.into();
+    }
+    match value {
+        Value::Object(fields) => fields.values_mut().try_for_each(|it| insert_secrets(it, read)),
+        Value::Array(items) => items.iter_mut().try_for_each(|it| insert_secrets(it, read)),
+        _ => Some(()),
+    }
+}

@@ -1,0 +1,227 @@
+//! Decides which resources a cluster gets, and under which IDs. The rules that separate teams are here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use alert::ManagedHandler;
+use client::managed::{DefinitionKey, DefinitionKind, ManagedChange, ManagedTask};
+use client::task::DbRp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::ResourceExt as _;
+use kube::core::{Selector, SelectorExt as _};
+use serde_json::Value;
+
+use super::Labels;
+use super::resource::{Definition, DefinitionSpec, handler_spec};
+use super::status::{DefinitionReason, Verdict};
+use crate::context::Options;
+use crate::crd::{KapacitorCluster, SecretKeyRef};
+
+/// Maximum size of the definitions of one other namespace. Members share 12 MiB in all.
+const NAMESPACE_BYTES: usize = 1 << 20;
+
+/// The fields of a cluster that select resources.
+pub(crate) struct Selection {
+    namespace: String,
+    labels: Selector,
+    /// `None` selects no other namespace.
+    namespaces: Option<Selector>,
+    databases: BTreeMap<String, Vec<String>>,
+    limit: usize,
+    /// True if a selector is invalid. Nothing is changed then, so that a typo deletes no tasks.
+    pub(super) is_invalid: bool,
+    /// A mistake in these fields, for the status of the cluster.
+    pub(crate) mistake: Option<String>,
+}
+
+/// A selected resource.
+pub(super) struct Entry {
+    pub(super) definition: Arc<Definition>,
+    pub(super) key: DefinitionKey,
+    prefix: String,
+    /// The ID and the resource of a task's template.
+    template: Option<(String, Arc<Definition>)>,
+    /// Changes whenever the definition must be sent again.
+    pub(super) revision: String,
+    /// The reason why it cannot be sent.
+    pub(super) obstacle: Option<Verdict>,
+}
+
+impl Selection {
+    pub(crate) fn of(cluster: &KapacitorCluster, options: &Options) -> Self {
+        let (spec, namespace) = (&cluster.spec, cluster.namespace().unwrap_or_default());
+        let mut mistake = None;
+        let mut parse = |field: &str, selector: Option<LabelSelector>| {
+            Selector::try_from(selector.unwrap_or_default()).unwrap_or_else(|error| {
+                mistake = Some(format!("spec.{field}: {error}"));
+                Selector::default()
+            })
+        };
+        let labels = parse("taskSelector", spec.task_selector.clone());
+        let namespaces = parse("namespaceSelector", spec.namespace_selector.clone());
+        let is_invalid = mistake.is_some();
+        let mut namespaces = Some(namespaces).filter(|selector| !selector.selects_all());
+        // Otherwise any team could create a cluster that receives the Secrets of all others.
+        if !options.shared_cluster_namespaces.contains(&namespace) && namespaces.take().is_some() {
+            mistake = Some(format!(
+                "spec.namespaceSelector is ignored: add {namespace} to sharedClusterNamespaces in the operator's chart"
+            ));
+        }
+        let (databases, limit) = (spec.namespace_databases.clone(), spec.namespace_limit as usize);
+        Self { namespace, labels, namespaces, databases, limit, is_invalid, mistake }
+    }
+
+    pub(super) fn selects(
+        &self,
+        definition: &Definition,
+        namespace_labels: impl FnOnce() -> Arc<Labels>,
+    ) -> bool {
+        let is_in_scope = definition.namespace == self.namespace
+            || self.namespaces.as_ref().is_some_and(|it| it.matches(&namespace_labels()));
+        is_in_scope && self.labels.matches(&definition.labels)
+    }
+
+    pub(super) fn may_read(&self, namespace: &str, database: &str) -> bool {
+        let lists = [namespace, "*"].into_iter().filter_map(|key| self.databases.get(key));
+        namespace == self.namespace || lists.flatten().any(|it| it == database || it == "*")
+    }
+
+    fn prefix(&self, namespace: &str) -> String {
+        if namespace == self.namespace { String::new() } else { format!("{namespace}.") }
+    }
+
+    /// Assigns IDs and finds obstacles. The cluster's namespace comes first, then the oldest resources, so that a new
+    /// resource never displaces one that runs.
+    pub(super) fn plan(&self, mut selected: Vec<Arc<Definition>>) -> Vec<Entry> {
+        selected.sort_by_key(|it| (it.namespace != self.namespace, it.created));
+        let templates = selected.iter().filter(|it| matches!(it.spec, DefinitionSpec::Template(_)));
+        let templates: BTreeMap<_, _> =
+            templates.map(|it| ((&*it.namespace, &*it.name), it)).collect();
+        let (mut taken, mut usage) = (BTreeSet::new(), BTreeMap::<&str, (usize, usize)>::new());
+        let mut entries = Vec::new();
+        for definition in &selected {
+            let (namespace, prefix) = (&*definition.namespace, self.prefix(&definition.namespace));
+            let (kind, topic, template) = match &definition.spec {
+                DefinitionSpec::Template(_) => (DefinitionKind::Template, String::new(), None),
+                DefinitionSpec::Task(task) => {
+                    (DefinitionKind::Task, String::new(), task.template.as_deref())
+                }
+                DefinitionSpec::Handler(handler) => {
+                    (DefinitionKind::Handler, format!("{prefix}{}", handler.topic), None)
+                }
+            };
+            let key = DefinitionKey { kind, id: format!("{prefix}{}", definition.name), topic };
+            let found = template.and_then(|name| {
+                let places = [namespace, &*self.namespace];
+                places.into_iter().find_map(|place| templates.get(&(place, name)).copied())
+            });
+            let (count, bytes) = usage.entry(namespace).or_default();
+            *count += 1;
+            *bytes += definition.bytes + found.map_or(0, |template| template.bytes);
+            let obstacle = if !prefix.is_empty()
+                && (*count > self.limit || *bytes > NAMESPACE_BYTES)
+            {
+                Some(DefinitionReason::LimitExceeded.because(format!(
+                    "a namespace may have {} resources (spec.namespaceLimit) with {} MiB in all",
+                    self.limit,
+                    NAMESPACE_BYTES >> 20
+                )))
+            } else if !taken.insert((kind, key.id.clone())) {
+                let text = format!("a resource in namespace {} has the same ID", self.namespace);
+                Some(DefinitionReason::Conflict.because(text))
+            } else {
+                self.check(definition, template, found.map(|it| &**it)).err()
+            };
+            let revision = definition.revision() + &found.map_or(String::new(), |it| it.revision());
+            let template = found.map(|it| (self.prefix(&it.namespace) + &it.name, it.clone()));
+            let definition = definition.clone();
+            entries.push(Entry { definition, key, prefix, template, revision, obstacle });
+        }
+        entries
+    }
+
+    fn check(
+        &self,
+        definition: &Definition,
+        template_name: Option<&str>,
+        template: Option<&Definition>,
+    ) -> Result<(), Verdict> {
+        let needs = definition.checked.as_ref();
+        let needs = needs.map_err(|mistake| DefinitionReason::InvalidSpec.because(mistake))?;
+        let mut databases: Vec<&String> = needs.databases.iter().collect();
+        if let Some(name) = template_name {
+            let waiting = |why| {
+                DefinitionReason::MissingDependency
+                    .because(format!("KapacitorTemplate {name} {why}"))
+            };
+            let template = template.ok_or_else(|| waiting("does not exist, or is not selected"))?;
+            let needs = template.checked.as_ref().map_err(|_| waiting("is invalid"))?;
+            databases.extend(&needs.databases);
+        }
+        let namespace = &definition.namespace;
+        match databases.into_iter().find(|database| !self.may_read(namespace, database)) {
+            None => Ok(()),
+            Some(database) => Err(DefinitionReason::Forbidden.because(format!(
+                "namespace {namespace} may not read database {database:?}: add it to spec.namespaceDatabases of the cluster"
+            ))),
+        }
+    }
+}
+
+impl Entry {
+    /// True if an earlier version may go on running while this one cannot be sent.
+    pub(super) fn keeps_its_id(&self) -> bool {
+        let reason = self.obstacle.as_ref().map(|obstacle| obstacle.reason);
+        !matches!(reason, Some(DefinitionReason::LimitExceeded | DefinitionReason::Conflict))
+    }
+
+    /// The request that defines an entry without an obstacle. `read` returns the values from Secrets.
+    pub(super) fn change(&self, read: impl Fn(&SecretKeyRef) -> String) -> ManagedChange {
+        let (id, revision) = (self.key.id.clone(), self.revision.clone());
+        let source = self.template.as_ref().map_or(&self.definition, |(_, template)| template);
+        let script = source.spec.script().unwrap_or_default().to_owned();
+        match &self.definition.spec {
+            DefinitionSpec::Template(_) => ManagedChange::Template { id, revision, script },
+            DefinitionSpec::Task(task) => ManagedChange::Task(ManagedTask {
+                id,
+                revision,
+                script,
+                prefix: self.prefix.clone(),
+                template_id: self.template.as_ref().map(|(id, _)| id.clone()).unwrap_or_default(),
+                vars: task.vars.as_object().cloned().unwrap_or_default(),
+                dbrps: task
+                    .dbrps
+                    .iter()
+                    .map(|it| DbRp { db: it.db.clone(), rp: it.rp.clone() })
+                    .collect(),
+                enabled: task.enabled,
+            }),
+            DefinitionSpec::Handler(handler) => {
+                let mut secrets = Vec::new();
+                let spec = handler_spec(handler, &id, &mut |reference| {
+                    secrets.push(read(&reference));
+                    read(&reference)
+                });
+                let mut spec = spec.expect("the handler has been checked");
+                if matches!(&*spec.kind, "publish" | "aggregate") {
+                    // Names of options are case-insensitive.
+                    let targets = spec.options.iter_mut();
+                    let targets =
+                        targets.filter(|(name, _)| name.to_lowercase().starts_with("topic"));
+                    targets.for_each(|(_, topics)| add_prefix(&self.prefix, topics));
+                }
+                spec.topic.clone_from(&self.key.topic);
+                spec.managed = Some(ManagedHandler { revision, secrets });
+                ManagedChange::Handler(spec)
+            }
+        }
+    }
+}
+
+fn add_prefix(prefix: &str, topics: &mut Value) {
+    match topics {
+        Value::String(topic) => topic.insert_str(0, prefix),
+        Value::Array(topics) => topics.iter_mut().for_each(|topic| add_prefix(prefix, topic)),
+        _ => {}
+    }
+}

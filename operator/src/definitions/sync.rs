@@ -1,0 +1,339 @@
+//! The loop of one cluster: compares its members with the selected resources, sends the differences to one member, and
+//! reports a verdict for each resource. Members pass definitions on to each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use client::managed::{DefinitionKey, ManagedChange, ManagedState, RejectionKind};
+use futures::future::join_all;
+use futures::{StreamExt as _, stream};
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use kube::ResourceExt as _;
+use kube::api::ListParams;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::Shared;
+use super::cache::ObjectKey;
+use super::resource::DefinitionSpec;
+use super::selection::{Entry, Selection};
+use super::status::{DefinitionReason, Report, Verdict};
+use crate::context::Context;
+use crate::crd::{KapacitorCluster, SecretKeyRef};
+use crate::key::AdminKey;
+use crate::member::{self, MemberApi};
+use crate::name::{self, Names};
+
+/// Minimum time between two passes, which collects changes into batches.
+const PAUSE: Duration = Duration::from_millis(250);
+/// Time between passes while nothing changes: with resources, and without any.
+const POLL: Duration = Duration::from_secs(5);
+const IDLE: Duration = Duration::from_mins(1);
+/// Time for a change to reach all members, before the status reports the delay or the change is sent again. Also the
+/// time for which a cluster may fail to respond before the status reports it.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Secrets are read again after this time. The operator has no right to watch them.
+const SECRET_TTL: Duration = Duration::from_secs(9);
+const MAX_SECRET_BYTES: usize = 16 << 10;
+/// Changes per request, and concurrent requests for Secrets.
+const BATCH: usize = 100;
+const CONCURRENCY: usize = 8;
+
+/// The managed definitions of one member.
+pub(super) type Inventory = BTreeMap<DefinitionKey, ManagedState>;
+
+/// Namespace, name and key.
+type SecretKey = [String; 3];
+
+struct SecretValue {
+    /// The resource version of the Secret. A hash of the value could reveal a weak password.
+    version: String,
+    text: String,
+}
+
+/// A change that was sent, and is not on all members yet.
+struct Attempt {
+    revision: String,
+    at: Instant,
+    rejection: Option<Verdict>,
+}
+
+#[derive(Default)]
+struct ClusterSync {
+    secrets: BTreeMap<SecretKey, (Instant, Result<SecretValue, String>)>,
+    attempts: BTreeMap<DefinitionKey, Attempt>,
+    last_response: Option<Instant>,
+}
+
+pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
+    let (mut changed, mut sync) = (shared.changed.subscribe(), ClusterSync::default());
+    let (mut last_inputs, mut due) = (None, Instant::now());
+    while let Some(cluster) = shared.clusters.get(&key) {
+        let selection = Selection::of(&cluster, &shared.context.options);
+        let mut selected = shared.definitions();
+        selected.retain(|definition| shared.selects(&selection, definition));
+        let entries = selection.plan(selected);
+        let revisions: Vec<String> = entries.iter().map(|entry| entry.revision.clone()).collect();
+        let inputs = Some((cluster.resource_version(), revisions));
+        // Most changes concern other clusters.
+        if inputs != last_inputs || Instant::now() >= due {
+            let (report, wait) = sync.pass(&shared.context, &cluster, &selection, entries).await;
+            if let Some(report) = report {
+                shared.reports.lock().insert(key.clone(), Arc::new(report));
+                shared.reported.notify_one();
+            }
+            (last_inputs, due) = (inputs, Instant::now() + wait);
+        }
+        sleep(PAUSE).await;
+        let _ = timeout_at(due, changed.changed()).await;
+    }
+    shared.reports.lock().remove(&key);
+}
+
+impl ClusterSync {
+    /// Returns a report, unless the previous one still stands, and the time until the next pass.
+    async fn pass(
+        &mut self,
+        context: &Context,
+        cluster: &KapacitorCluster,
+        selection: &Selection,
+        mut entries: Vec<Entry>,
+    ) -> (Option<Report>, Duration) {
+        let start = Instant::now();
+        self.read_secrets(context, &mut entries).await;
+        let result = self.converge(context, cluster, selection, &entries).await;
+        // Clusters without members report that themselves.
+        context.metrics.reconciled("definitions", false, start.elapsed());
+        if result.is_ok() {
+            self.last_response = Some(Instant::now());
+        } else if self.last_response.is_some_and(|at| at.elapsed() < PATIENCE) {
+            return (None, POLL / 5);
+        }
+        let mut report = Report::new();
+        for entry in &entries {
+            let verdict = entry.obstacle.clone().or_else(|| match &result {
+                Ok((inventories, _)) => self.verdict(entry, inventories),
+                Err(error) => Some(DefinitionReason::Pending.because(error.to_string())),
+            });
+            report.extend(verdict.map(|verdict| (entry.definition.revision(), verdict)));
+        }
+        let wait = match result {
+            Ok((_, true)) => Duration::ZERO,
+            _ if report.len() < entries.len() => PAUSE * 2,
+            Ok(_) if entries.is_empty() => IDLE,
+            _ => POLL,
+        };
+        (Some(report), wait)
+    }
+
+    /// Returns the inventories of the members from before the changes, and true if anything changed.
+    async fn converge(
+        &mut self,
+        context: &Context,
+        cluster: &KapacitorCluster,
+        selection: &Selection,
+        entries: &[Entry],
+    ) -> anyhow::Result<(Vec<Inventory>, bool)> {
+        ensure!(!cluster.spec.paused, "the cluster is paused");
+        ensure!(!selection.is_invalid, "the cluster has an invalid selector");
+        let (api, inventories) = read_members(context, cluster).await?;
+        let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
+        self.attempts.retain(|key, _| keys.contains(key));
+
+        let obsolete = obsolete(selection, entries, &inventories[0]);
+        let mut outdated: Vec<&Entry> = entries.iter().collect();
+        outdated.retain(|entry| {
+            let is_recent = self.attempt(entry).is_some_and(|it| it.at.elapsed() < PATIENCE);
+            entry.obstacle.is_none() && !is_recent && current(entry, &inventories[0]).is_none()
+        });
+        if obsolete.is_empty() && outdated.is_empty() {
+            return Ok((inventories, false));
+        }
+        let id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
+        let client = api.admin(id.context("the cluster has not formed yet")?)?;
+        let (name, deleted, sent) = (ObjectKey::of(cluster), obsolete.len(), outdated.len());
+        tracing::info!(cluster = %name, deleted, sent, "changing definitions");
+        for keys in obsolete.chunks(BATCH) {
+            let changes: Vec<_> = keys.iter().cloned().map(ManagedChange::Delete).collect();
+            client.change_managed(&changes).await?;
+        }
+        for batch in outdated.chunks(BATCH) {
+            self.send(&client, batch).await?;
+        }
+        Ok((inventories, true))
+    }
+
+    async fn send(&mut self, client: &client::Client, batch: &[&Entry]) -> anyhow::Result<()> {
+        let change = |entry: &&Entry| {
+            entry.change(|reference| {
+                let value = self.secrets[&secret_key(entry, reference)].1.as_ref();
+                value.map(|value| value.text.clone()).unwrap_or_default()
+            })
+        };
+        let changes: Vec<_> = batch.iter().map(change).collect();
+        let rejections = client.change_managed(&changes).await?;
+        for entry in batch {
+            let rejection = rejections.iter().find(|it| it.key == entry.key).map(|rejection| {
+                let reason = match rejection.kind {
+                    RejectionKind::Invalid => DefinitionReason::InvalidSpec,
+                    RejectionKind::Forbidden => DefinitionReason::Forbidden,
+                    RejectionKind::Conflict => DefinitionReason::Conflict,
+                };
+                reason.because(&rejection.error)
+            });
+            let attempt =
+                Attempt { revision: entry.revision.clone(), at: Instant::now(), rejection };
+            self.attempts.insert(entry.key.clone(), attempt);
+        }
+        Ok(())
+    }
+
+    fn attempt(&self, entry: &Entry) -> Option<&Attempt> {
+        self.attempts.get(&entry.key).filter(|attempt| attempt.revision == entry.revision)
+    }
+
+    /// Returns `None` while a change spreads: an intermediate status would double the writes.
+    fn verdict(&mut self, entry: &Entry, inventories: &[Inventory]) -> Option<Verdict> {
+        let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
+        let (running, members) =
+            (states.iter().filter(|it| it.is_ready).count(), inventories.len());
+        let error = states.iter().map(|state| &*state.error).find(|error| !error.is_empty());
+        let (id, error) = (&entry.key.id, error.unwrap_or_default().to_owned());
+        let verdict = if running == members {
+            self.attempts.remove(&entry.key);
+            let reason = match &entry.definition.spec {
+                DefinitionSpec::Task(task) if !task.enabled => DefinitionReason::Disabled,
+                _ => DefinitionReason::InSync,
+            };
+            reason.because(format!("all members have {id}"))
+        } else {
+            match self.attempt(entry) {
+                Some(Attempt { rejection: Some(rejection), .. }) => return Some(rejection.clone()),
+                Some(attempt) if attempt.at.elapsed() < PATIENCE && error.is_empty() => {
+                    return None;
+                }
+                _ => DefinitionReason::Pending.because(format!("{id} does not run on all members")),
+            }
+        };
+        let firing = states.iter().map(|state| state.firing).max().unwrap_or(0);
+        Some(Verdict { running, members, firing, error, ..verdict })
+    }
+
+    /// Adds the versions of their Secrets to the revisions of handlers. A missing Secret is an obstacle.
+    async fn read_secrets(&mut self, context: &Context, entries: &mut [Entry]) {
+        let needed: BTreeSet<SecretKey> = entries.iter().flat_map(secret_keys).collect();
+        self.secrets.retain(|key, (at, value)| {
+            needed.contains(key) && at.elapsed() < if value.is_ok() { SECRET_TTL } else { POLL / 5 }
+        });
+        let missing = needed.into_iter().filter(|key| !self.secrets.contains_key(key));
+        let reads = missing.map(|key| async move {
+            let value = read_secret(context, &key).await.map_err(|error| format!("{error:#}"));
+            (key, (Instant::now(), value))
+        });
+        let reads = stream::iter(reads.collect::<Vec<_>>()).buffer_unordered(CONCURRENCY);
+        self.secrets.extend(reads.collect::<Vec<_>>().await);
+        for entry in entries {
+            for key in secret_keys(entry) {
+                match &self.secrets[&key].1 {
+                    Ok(value) => entry.revision.extend(["/", &value.version]),
+                    Err(why) => {
+                        entry.obstacle = Some(DefinitionReason::MissingDependency.because(why));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The state of an entry on a member that has its revision.
+fn current<'a>(entry: &Entry, inventory: &'a Inventory) -> Option<&'a ManagedState> {
+    inventory.get(&entry.key).filter(|state| state.revision == entry.revision)
+}
+
+/// Returns the definitions to delete from a member.
+pub(super) fn obsolete(
+    selection: &Selection,
+    entries: &[Entry],
+    inventory: &Inventory,
+) -> Vec<DefinitionKey> {
+    let owners = entries.iter().filter(|entry| entry.keeps_its_id());
+    let owners: BTreeMap<_, _> = owners.map(|it| ((it.key.kind, &it.key.id), it)).collect();
+    let is_obsolete = |state: &&ManagedState| {
+        let Some(owner) = owners.get(&(state.key.kind, &state.key.id)) else { return true };
+        // A handler that moves to another topic stays until its successor is in place.
+        let has_moved = owner.key != state.key && current(owner, inventory).is_some();
+        let namespace = &owner.definition.namespace;
+        has_moved || state.databases.iter().any(|it| !selection.may_read(namespace, it))
+    };
+    inventory.values().filter(is_obsolete).map(|state| state.key.clone()).collect()
+}
+
+/// Returns the inventories of the ready members that respond, and the API of the first one.
+async fn read_members(
+    context: &Context,
+    cluster: &KapacitorCluster,
+) -> anyhow::Result<(MemberApi, Vec<Inventory>)> {
+    const NO_MEMBER: &str = "no member is ready";
+    ensure!(cluster.status.as_ref().is_some_and(|status| status.ready_replicas > 0), NO_MEMBER);
+    let names = Names::of(cluster);
+    let params =
+        ListParams::default().labels(&format!("{},{}", names.selector_text(), name::MANAGED));
+    let pods = context.api::<Pod>(&names.namespace).list(&params).await;
+    let mut pods = pods.context("failed to list the members")?.items;
+    pods.retain(|pod| {
+        let mut conditions =
+            pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+        pod.metadata.deletion_timestamp.is_none()
+            && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
+    });
+    let key = Arc::new(member::admin_key(context, cluster).await?);
+    let requests = pods.iter().map(|pod| read_member(context, &names, pod, key.clone()));
+    let (mut first, mut inventories) = (Err(anyhow::anyhow!(NO_MEMBER)), Vec::new());
+    for response in join_all(requests.collect::<Vec<_>>()).await {
+        let api = response.map(|(api, inventory)| {
+            inventories.push(inventory);
+            api
+        });
+        first = first.or(api);
+    }
+    Ok((first?, inventories))
+}
+
+async fn read_member(
+    context: &Context,
+    names: &Names,
+    pod: &Pod,
+    key: Arc<AdminKey>,
+) -> anyhow::Result<(MemberApi, Inventory)> {
+    let api = MemberApi::of(context, names, pod, Some(key)).await?;
+    let states = api.reader()?.managed().await?;
+    Ok((api, states.into_iter().map(|state| (state.key.clone(), state)).collect()))
+}
+
+fn secret_key(entry: &Entry, reference: &SecretKeyRef) -> SecretKey {
+    [&entry.definition.namespace, &reference.name, &reference.key].map(String::clone)
+}
+
+fn secret_keys(entry: &Entry) -> Vec<SecretKey> {
+    let needs = entry.definition.checked.iter().filter(|_| entry.obstacle.is_none());
+    needs.flat_map(|needs| &needs.secrets).map(|reference| secret_key(entry, reference)).collect()
+}
+
+async fn read_secret(context: &Context, place: &SecretKey) -> anyhow::Result<SecretValue> {
+    let [namespace, name, key] = place;
+    let secret = context.api::<Secret>(namespace).get_opt(name).await;
+    let secret = secret.with_context(|| format!("failed to read Secret {name}"))?;
+    let secret = secret.with_context(|| format!("Secret {name} does not exist"))?;
+    let value = secret.data.as_ref().and_then(|data| data.get(key));
+    let value = value.with_context(|| format!("Secret {name} has no key {key}"))?;
+    let text = str::from_utf8(&value.0).ok().filter(|text| text.len() <= MAX_SECRET_BYTES);
+    let text = text.with_context(|| {
+        format!(
+            "invalid key {key} in Secret {name}: expected at most {MAX_SECRET_BYTES} bytes of text"
+        )
+    })?;
+    // `kubectl create secret --from-file` keeps the final newline of a file.
+    let text = text.trim_end_matches(['\r', '\n']).to_owned();
+    Ok(SecretValue { version: secret.resource_version().unwrap_or_default(), text })
+}

@@ -1,0 +1,230 @@
+//! The decisions about resources, without Kubernetes or members.
+
+use client::managed::{DefinitionKey, ManagedChange, ManagedState};
+use expect_test::expect;
+use k8s_openapi::jiff::Timestamp;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::selection::Entry;
+use super::status::{DefinitionReason, Verdict};
+use super::*;
+use crate::context::Options;
+use crate::crd::DefinitionStatus;
+
+const TASK: &str = "{script: 'stream|from()', dbrps: [{db: telegraf}]}";
+const SHARED: &str = "{namespaceSelector: {matchLabels: {alerts: shared}}, namespaceLimit: 3, \
+                      namespaceDatabases: {'*': [telegraf], a: [billing]}}";
+
+fn yaml(text: &str) -> Value {
+    serde_yaml::from_str(text).expect("YAML")
+}
+
+fn spec(kind: &str, spec: &str) -> DefinitionSpec {
+    let resource = json!({"kind": format!("Kapacitor{kind}"), "spec": yaml(spec)});
+    DefinitionSpec::deserialize(resource).expect("a resource")
+}
+
+/// Resources from lines of `KIND NAMESPACE/NAME SPEC`, oldest first.
+fn resources(lines: &[&str]) -> Vec<Arc<Definition>> {
+    let parse = |(age, line): (usize, &&str)| {
+        let [kind, key, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{line}")
+        };
+        let (namespace, name) = key.split_once('/').expect("a namespace");
+        let created = Timestamp::from_second(age as i64).expect("a time").to_string();
+        let metadata =
+            json!({"namespace": namespace, "name": name, "uid": key, "creationTimestamp": created});
+        let object = json!({"metadata": metadata, "spec": {}});
+        let object: KapacitorTask = serde_json::from_value(object).expect("a resource");
+        let spec = spec(kind, if rest == "-" { TASK } else { rest });
+        Arc::new(Definition::new(&object, spec, &None, None).expect("new"))
+    };
+    lines.iter().enumerate().map(parse).collect()
+}
+
+fn selection(namespace: &str, spec: &str) -> Selection {
+    let cluster = json!({"metadata": {"namespace": namespace, "name": "main"}, "spec": yaml(spec)});
+    let options = Options {
+        image: String::new(),
+        namespaces: Vec::new(),
+        allow_unsafe_pods: false,
+        shared_cluster_namespaces: vec!["ops".to_owned()],
+    };
+    Selection::of(&serde_json::from_value(cluster).expect("a cluster"), &options)
+}
+
+fn plan(lines: &[&str]) -> Vec<Entry> {
+    selection("ops", SHARED).plan(resources(lines))
+}
+
+#[test]
+fn mistakes_name_their_field_and_position() {
+    let secret = "{secretKeyRef: {name: chat, key: url}}";
+    let cases = [
+        ("Task", r#"{script: "stream\n  |from(", dbrps: [{db: a}]}"#.to_owned()),
+        (
+            "Task",
+            r#"{script: "stream\n  |from()\n    .measurment('a')", dbrps: [{db: a}]}"#.to_owned(),
+        ),
+        ("Task", "{script: 'stream|from()'}".to_owned()),
+        ("Task", "{script: 'stream|from()@custom().size(1)', dbrps: [{db: a}]}".to_owned()),
+        (
+            "Template",
+            r#"{script: "var warn float\nstream|from()|alert().warn(lambda: \"v\" > warn)"}"#
+                .to_owned(),
+        ),
+        ("Handler", "{topic: a, kind: slak}".to_owned()),
+        ("Handler", "{topic: a, kind: slack, match: 'level() >'}".to_owned()),
+        ("Handler", format!("{{topic: a, kind: slack, options: {{uri: {secret}}}}}")),
+        ("Handler", format!("{{topic: a, kind: log, options: {{path: {secret}}}}}")),
+        (
+            "Handler",
+            "{topic: a, kind: slack, options: {url: {secretKeyRef: {name: ../b, key: a}}}}"
+                .to_owned(),
+        ),
+    ];
+    let check = |(kind, text): (&str, String)| {
+        spec(kind, &text).check().err().unwrap_or("valid".into()) + "\n"
+    };
+    expect![[r#"
+        spec.script: line 2, column 9: parser: unexpected EOF line 2 char 9 in "  |from(". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
+        spec.script: line 3, column 6: no method or property "measurment" on FromNode (did you mean measurement?)
+        set either spec.dbrps, or dbrp statements in the script
+        valid
+        valid
+        spec.kind: unsupported action kind "slak"
+        spec.match: invalid match expression: parser: unexpected EOF line 1 char 10 in "level() >". expected: "number","string","duration","identifier","TRUE","FALSE","==","(","-","!"
+        spec.options: failed to decode options into *slack.HandlerConfig: unknown option "uri" (known: workspace, channel, username, icon-emoji, url, token)
+        valid
+        spec.options.url: invalid secretKeyRef: expected {name: NAME, key: KEY}
+    "#]].assert_eq(&cases.map(check).concat());
+}
+
+#[test]
+fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
+    let [own, other] = &resources(&["Task ops/cpu -", "Task a/cpu -"])[..] else { panic!() };
+    let labels = |value: &str| Arc::new(Labels::from([("alerts".to_owned(), value.to_owned())]));
+    for (namespace, spec, label, expect) in [
+        ("ops", "{}", "shared", [true, false]),
+        ("ops", "{namespaceSelector: {}}", "shared", [true, false]),
+        ("ops", SHARED, "shared", [true, true]),
+        ("ops", SHARED, "private", [true, false]),
+        ("ops", "{taskSelector: {matchLabels: {a: b}}}", "shared", [false, false]),
+        ("thief", SHARED, "shared", [false, false]),
+    ] {
+        let selection = selection(namespace, spec);
+        assert_eq!(
+            [own, other].map(|it| selection.selects(it, || labels(label))),
+            expect,
+            "{spec}"
+        );
+        assert_eq!(selection.mistake.is_some(), namespace == "thief");
+    }
+    assert!(
+        selection("ops", "{taskSelector: {matchExpressions: [{key: a, operator: Is}]}}").is_invalid
+    );
+}
+
+#[test]
+fn teams_have_separate_names_databases_and_limits() {
+    let entries = plan(&[
+        "Task a/cpu -",
+        "Task b/cpu -",
+        "Task a/bills {script: 'stream|from()', dbrps: [{db: billing}]}",
+        "Task b/bills {template: bills}",
+        "Task a/early {template: later}",
+        "Task a/flood -",
+        "Task c/disk -",
+        "Task ops/c.disk -",
+        r#"Template ops/bills {script: "dbrp \"billing\".\"autogen\"\nstream|from()"}"#,
+    ]);
+    let line = |entry: &Entry| {
+        let obstacle =
+            entry.obstacle.as_ref().map(|it| format!(" {:?}: {}", it.reason, it.message));
+        format!("{}{}\n", entry.key.id, obstacle.unwrap_or_default())
+    };
+    expect![[r#"
+        c.disk
+        bills
+        a.cpu
+        b.cpu
+        a.bills
+        b.bills Forbidden: namespace b may not read database "billing": add it to spec.namespaceDatabases of the cluster
+        a.early MissingDependency: KapacitorTemplate later does not exist, or is not selected
+        a.flood LimitExceeded: a namespace may have 3 resources (spec.namespaceLimit) with 1 MiB in all
+        c.disk Conflict: a resource in namespace ops has the same ID
+    "#]].assert_eq(&entries.iter().map(line).collect::<String>());
+}
+
+#[test]
+fn handlers_get_their_secrets_and_stay_within_their_namespace() {
+    let entries = plan(&[
+        "Handler a/all {topic: cpu, kind: publish, options: {Topics: [b.pager]}}",
+        "Handler a/sum {topic: cpu, kind: aggregate, options: {topic: sums, interval: 1}}",
+        "Handler a/web {topic: cpu, kind: post, options: {url: 'http://a', headers: {X: {secretKeyRef: {name: s, key: k}}}}}",
+    ]);
+    let line = |entry: &Entry| match entry.change(|it| format!("{}:{}", it.name, it.key)) {
+        ManagedChange::Handler(spec) => spec.to_json() + "\n",
+        other => panic!("{other:?}"),
+    };
+    expect![[r#"
+        {"id":"a.all","topic":"a.cpu","kind":"publish","options":{"Topics":["a.b.pager"]},"match":"","managed":{"revision":"a/all/0","secrets":[]}}
+        {"id":"a.sum","topic":"a.cpu","kind":"aggregate","options":{"topic":"a.sums","interval":1},"match":"","managed":{"revision":"a/sum/0","secrets":[]}}
+        {"id":"a.web","topic":"a.cpu","kind":"post","options":{"url":"http://a","headers":{"X":"s:k"}},"match":"","managed":{"revision":"a/web/0","secrets":["s:k"]}}
+    "#]].assert_eq(&entries.iter().map(line).collect::<String>());
+}
+
+#[test]
+fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database() {
+    let entries = plan(&[
+        "Task a/broken {script: 'stream|'}",
+        "Task b/revoked {script: 'stream|'}",
+        "Handler a/moved {topic: new, kind: slack}",
+    ]);
+    let key = |kind: &str, id: &str, topic: &str| -> DefinitionKey {
+        serde_json::from_value(json!({"kind": kind, "id": id, "topic": topic})).expect("a key")
+    };
+    let state = |key: DefinitionKey, revision: &str, databases: &[&str]| {
+        let databases = databases.iter().map(|it| (*it).to_owned()).collect();
+        let (revision, error) = (revision.to_owned(), String::new());
+        (key.clone(), ManagedState { key, revision, is_ready: true, error, firing: 0, databases })
+    };
+    let mut inventory = sync::Inventory::from([
+        state(key("task", "a.broken", ""), "old", &["billing"]),
+        state(key("task", "b.revoked", ""), "old", &["billing"]),
+        state(key("task", "gone", ""), "old", &[]),
+        state(key("handler", "a.moved", "a.old"), "old", &[]),
+    ]);
+    let obsolete = |inventory: &sync::Inventory| {
+        let keys = sync::obsolete(&selection("ops", SHARED), &entries, inventory);
+        keys.iter().map(|key| format!("{}@{}", key.id, key.topic)).collect::<Vec<_>>()
+    };
+    assert_eq!(obsolete(&inventory), ["b.revoked@", "gone@"]);
+    inventory.extend([state(entries[2].key.clone(), &entries[2].revision, &[])]);
+    assert_eq!(obsolete(&inventory), ["b.revoked@", "gone@", "a.moved@a.old"]);
+}
+
+#[test]
+fn a_status_changes_only_with_its_verdict() {
+    let at = |second| Timestamp::from_second(second).expect("a time");
+    let failing = |error: &str| Verdict {
+        running: 3,
+        members: 3,
+        error: error.to_owned(),
+        ..DefinitionReason::InSync.because("fine")
+    };
+    let first = status::next(&DefinitionStatus::default(), 1, &failing("1 given up"), at(1));
+    assert_eq!((&*first.members, &*first.last_error), ("3/3", "1 given up"));
+    assert_eq!(status::next(&first, 1, &failing("2 given up"), at(2)), first);
+    assert_eq!(status::next(&first, 1, &failing(""), at(2)).last_error, "");
+    for (verdict, expect) in [
+        (failing(""), ["True", "True", "False"]),
+        (DefinitionReason::Pending.because(""), ["True", "False", "False"]),
+        (status::combine(&[]), ["False", "False", "False"]),
+        (DefinitionReason::InvalidSpec.because(""), ["False", "False", "True"]),
+    ] {
+        let conditions = status::next(&first, 2, &verdict, at(2)).conditions;
+        assert_eq!(conditions.iter().map(|it| &*it.status).collect::<Vec<_>>(), expect);
+    }
+}
