@@ -77,8 +77,11 @@ pub(crate) async fn serve(client: &Client, name: &str, address: SocketAddr) -> s
 async fn respond(acceptor: TlsAcceptor, stream: TcpStream) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     let stream = TokioIo::new(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??);
-    let validate =
-        async |body: Bytes| Json(review(&serde_json::from_slice(&body).unwrap_or_default()));
+    // Compiling a script can take long, and must not hold up the controllers.
+    let validate = async |body: Bytes| {
+        let review = move || review(&serde_json::from_slice(&body).unwrap_or_default());
+        Json(tokio::task::spawn_blocking(review).await.unwrap_or_default())
+    };
     let service = TowerToHyperService::new(Router::new().route("/validate", post(validate)));
     Ok(http1::Builder::new().timer(TokioTimer::new()).serve_connection(stream, service).await?)
 }

@@ -107,10 +107,12 @@ impl HandlerSpec {
         let mut secrets = self.secrets();
         // One secret may contain another.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        secrets.into_iter().fold(text.to_owned(), |text, secret| {
+        // Marked first: a secret that occurs in the replacement would multiply the text in each pass.
+        let marked = secrets.into_iter().fold(text.to_owned(), |text, secret| {
             let quoted = format!("{secret:?}");
-            text.replace(&quoted, secret).replace(secret, REDACTED)
-        })
+            text.replace(&quoted, secret).replace(secret, "\0")
+        });
+        marked.replace('\0', REDACTED)
     }
 }
 

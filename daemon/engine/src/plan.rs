@@ -228,6 +228,10 @@ impl Plan {
         self.all::<InfluxDbOut>().any(|node| *node.database == *database)
     }
 
+    pub fn has_sideload(&self) -> bool {
+        self.all::<SideloadDefinition>().next().is_some()
+    }
+
     /// The local directories that the script reads.
     pub fn directories(&self) -> impl Iterator<Item = &str> {
         self.all::<SideloadDefinition>().filter_map(|node| node.source.strip_prefix("file://"))

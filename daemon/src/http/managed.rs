@@ -136,6 +136,9 @@ pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes
 }
 
 fn check(mut spec: HandlerSpec, right: &HostRight) -> TaskResult<Arc<HandlerSpec>> {
+    if SpecKey::handler(&spec.topic, &spec.id).to_string().len() > member::specs::MAX_NAME_BYTES {
+        return Err(TaskError::Invalid("the topic and the name are too long".into()));
+    }
     spec.privileged = right.is_full;
     spec.managed.get_or_insert_default();
     let spec = Arc::new(spec);

@@ -76,6 +76,12 @@ impl Tasks {
             ManagedChange::Template { id, revision, script } => {
                 check_id("template", &id)?;
                 let mut new = self.build_template(&id, &script, right)?;
+                // Computed defaults must not take much more of the shared space than the controller has counted.
+                if serde_json::json!(new.vars).to_string().len() > 4 * script.len() + 4096 {
+                    return Err(TaskError::Invalid(
+                        "the default values of the vars are too large".into(),
+                    ));
+                }
                 new.created = self.template(&id).map_or(new.created, |old| old.created);
                 new.managed = Some(Management { revision, prefix: String::new() });
                 Edit::PutTemplate(new)
@@ -105,8 +111,8 @@ impl Tasks {
         let mut new = TaskDefinition { template_id, managed, ..self.build(request, right)? };
         if !new.prefix().is_empty() {
             let plan = self.check_script(&new)?.plan;
-            if plan.loops_back() || plan.kubernetes().next().is_some() {
-                let text = "kapacitorLoopback and k8sAutoscale are allowed only in the cluster's namespace";
+            if plan.loops_back() || plan.has_sideload() || plan.kubernetes().next().is_some() {
+                let text = "kapacitorLoopback, sideload and k8sAutoscale are allowed only in the cluster's namespace";
                 return Err(TaskError::Forbidden(text.into()));
             }
         }

@@ -33,9 +33,13 @@ async fn a_managed_task_uses_its_prefix_and_shows_a_change_by_hand() {
         task("typo", SCRIPT, json!({"limt": 80})),
         task("exec", "stream|from()|alert().exec('true')", json!({})),
         task("loop", loopback, json!({})),
+        task("side", "stream|from()|sideload().source('http://127.0.0.1:1').order('a').field('f', 1)", json!({})),
     ]);
     let rejected = change(&member, changes).await;
-    assert_eq!(rejected, ["conflict", "conflict", "invalid", "forbidden", "forbidden"]);
+    assert_eq!(
+        rejected,
+        ["conflict", "conflict", "invalid", "forbidden", "forbidden", "forbidden"]
+    );
     assert_eq!(member.tasks().await, ["mine", "team.cpu"]);
 
     member.write("cpu,host=a value=90\ncpu,host=b value=70").await;
@@ -50,6 +54,27 @@ async fn a_managed_task_uses_its_prefix_and_shows_a_change_by_hand() {
         change(&member, json!([{"delete": {"kind": "task", "id": "team.cpu"}}])).await.is_empty()
     );
     assert_eq!(member.tasks().await, ["mine"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_team_cannot_inhibit_the_alerts_of_others() {
+    let member = Daemon::start().await;
+    member.define("mine", ALERT).await;
+    let script =
+        "stream|from().measurement('mute')|alert().crit(lambda: TRUE).inhibit('').topic('mute')";
+    assert!(change(&member, json!([task("team.mute", script, json!({}))])).await.is_empty());
+    member.write("mute value=1").await;
+    until("the team's alert fires", async || {
+        same(&member.get("/managed").await["managed"][0]["firing"], &json!(1))
+    })
+    .await;
+    member.write("cpu,host=a value=99").await;
+    let history = until("the other alert is recorded", async || {
+        let history = member.get("/history?task=mine").await.to_string();
+        if history.contains("a is CRITICAL") { Ok(history) } else { Err(history) }
+    })
+    .await;
+    assert!(!history.contains("inhibited"), "{history}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

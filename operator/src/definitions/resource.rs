@@ -163,6 +163,12 @@ fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
         secrets.push(reference);
         "secret".to_owned()
     })?;
+    if !secrets.is_empty() && matches!(&*spec.kind, "publish" | "aggregate") {
+        return Err(format!(
+            "spec.options of {} cannot come from Secrets: topics are visible",
+            spec.kind
+        ));
+    }
     if secrets.len() > MAX_SECRETS {
         return Err(format!("spec.options has more than {MAX_SECRETS} values from Secrets"));
     }

@@ -115,11 +115,11 @@ pub(crate) struct Alert {
 impl Alert {
     /// Puts `prefix` before the names that tasks share: the topic and the categories.
     pub(crate) fn add_prefix(&mut self, prefix: &str) {
+        // Without a prefix, `inhibit('')` would reach every alert that has no category.
         let inhibited = self.inhibits.iter_mut().map(|(category, _)| category);
-        for name in inhibited.chain([&mut self.topic, &mut self.category]) {
-            if !name.is_empty() {
-                *name = format!("{prefix}{name}").into();
-            }
+        let own = [&mut self.topic, &mut self.category].into_iter().filter(|it| !it.is_empty());
+        for name in inhibited.chain(own) {
+            *name = format!("{prefix}{name}").into();
         }
     }
 
