@@ -161,7 +161,8 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
     member.run();
     member.write("good value=1").expect("written");
     receiver.wait_for(1, SOON);
-    member.process().wait(SOON);
+    // The retry waits five seconds, and then for its backoff.
+    member.process().wait(SOON * 2);
     member.run();
     until(SOON, "it is set aside", || {
         match member.metric("kapacitor_alert_deliveries_set_aside_total")? {
