@@ -249,10 +249,11 @@ impl Summary {
     }
 
     pub(crate) fn passed(&self) -> bool {
-        // Fifty seeds yield about ten such events, so allow for two standard deviations of sampling noise.
+        // The rate of overtaken events is close to its limit, so it gets two standard deviations for sampling noise.
         let is_rare = |(name, max)| {
             let allowed: u64 = max * self.events / 1000;
-            self.irregular.get(name) <= allowed + 2 * allowed.isqrt()
+            let noise = if name == "overtaken" { 2 * allowed.isqrt() } else { 0 };
+            self.irregular.get(name) <= allowed + noise
         };
         self.failures.is_empty()
             && self.unused.is_empty()
