@@ -38,9 +38,10 @@ Every configuration option can also be set with an environment variable: KAPACIT
 ";
 
 /// Runs the command in `args` (without the program name). `serve` runs a member until it is stopped. It is
-/// called with a validated configuration and an open log.
+/// called with a validated configuration and an open log. `commit` is the Git commit that `version` shows.
 pub fn run(
     args: impl IntoIterator<Item = String>,
+    commit: Option<&str>,
     serve: impl FnOnce(Config, Log) -> anyhow::Result<()>,
 ) -> ExitCode {
     match parse(args) {
@@ -50,7 +51,7 @@ pub fn run(
         },
         Ok(Command::Config { flags }) => print_config(&flags),
         Ok(Command::Health { flags, question }) => health::ask_configured(&flags, question),
-        Ok(Command::Version) => print(&version()),
+        Ok(Command::Version) => print(&version(commit)),
         Ok(Command::Help) => print(USAGE),
         Err(invalid) => {
             let _ = writeln!(std::io::stderr(), "{invalid}\nRun 'kapacitord help' for usage.");
@@ -59,13 +60,12 @@ pub fn run(
     }
 }
 
-/// `Kapacitor OSS version V (git: B C)`.
-pub fn version() -> String {
+/// The original's format. The branch is always `HEAD`, so that a commit builds to the same bytes on any branch.
+fn version(commit: Option<&str>) -> String {
     format!(
-        "Kapacitor OSS version {} (git: {} {})\n",
-        env!("CARGO_PKG_VERSION"),
-        option_env!("KAPACITOR_GIT_BRANCH").unwrap_or("unknown"),
-        option_env!("KAPACITOR_GIT_COMMIT").unwrap_or("unknown"),
+        "Kapacitor OSS version {} (git: HEAD {})\n",
+        crate::VERSION,
+        commit.unwrap_or("unknown")
     )
 }
 

@@ -6,5 +6,6 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    kapacitord::command::run(std::env::args().skip(1), kapacitord::serve)
+    let commit = option_env!("KAPACITOR_GIT_COMMIT");
+    kapacitord::command::run(std::env::args().skip(1), commit, kapacitord::serve)
 }

@@ -12,14 +12,16 @@ pub(crate) struct Environment {
     pub(crate) zone: TimeZone,
     /// Default locations of `kapacitor.conf`. The first file that is not empty is used.
     pub(crate) config_places: Vec<PathBuf>,
+    /// The Git commit that the program was built from.
+    pub(crate) commit: Option<&'static str>,
 }
 
 impl Environment {
-    pub(crate) fn of_process() -> Self {
+    pub(crate) fn of_process(commit: Option<&'static str>) -> Self {
         let vars = std::env::vars_os();
         let vars = vars.filter_map(|(k, v)| Some((k.into_string().ok()?, v.into_string().ok()?)));
         let mut this =
-            Self { vars: vars.collect(), zone: TimeZone::system(), config_places: vec![] };
+            Self { vars: vars.collect(), zone: TimeZone::system(), config_places: vec![], commit };
         this.config_places.extend(this.home().map(|home| home.join("kapacitor.conf")));
         this.config_places.push("/etc/kapacitor/kapacitor.conf".into());
         this

@@ -103,7 +103,8 @@ fn respond(stream: TcpStream, responder: Responder, log: &Mutex<Vec<ReceivedRequ
 /// Runs a tool with only these environment variables.
 pub(crate) fn run(tool: &'static Tool, words: &[&str], vars: &[(&str, &str)]) -> Outcome {
     let vars = vars.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    let environment = Environment { vars, zone: TimeZone::UTC, config_places: Vec::new() };
+    let environment =
+        Environment { vars, zone: TimeZone::UTC, config_places: Vec::new(), commit: None };
     let words = words.iter().map(|w| (*w).to_owned()).collect();
     tool.run(words, environment)
 }

@@ -144,7 +144,7 @@ mod tests {
 
     fn environment(vars: &[(&str, &str)], places: &[PathBuf]) -> Environment {
         let vars = vars.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-        Environment { vars, zone: TimeZone::UTC, config_places: places.to_vec() }
+        Environment { vars, zone: TimeZone::UTC, config_places: places.to_vec(), commit: None }
     }
 
     #[test]

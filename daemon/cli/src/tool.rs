@@ -49,11 +49,11 @@ impl Outcome {
 }
 
 impl Tool {
-    /// Runs the command line of this process.
-    pub fn main(&'static self) -> ExitCode {
+    /// Runs the command line of this process. `commit` is the Git commit that `version` shows.
+    pub fn main(&'static self, commit: Option<&'static str>) -> ExitCode {
         let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         terminal::start_progress();
-        let outcome = self.run(words.collect(), Environment::of_process());
+        let outcome = self.run(words.collect(), Environment::of_process(commit));
         terminal::stop_progress();
         terminal::print_error(&outcome.err);
         match terminal::print(&outcome.out) {

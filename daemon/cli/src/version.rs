@@ -11,7 +11,6 @@ pub(crate) const COMMAND: Command = Command {
 };
 
 fn version(call: &Call) -> String {
-    let branch = option_env!("KAPACITOR_GIT_BRANCH").unwrap_or("unknown");
-    let commit = option_env!("KAPACITOR_GIT_COMMIT").unwrap_or("unknown");
-    format!("{} {} (git: {branch} {commit})\n", call.tool.product, env!("CARGO_PKG_VERSION"))
+    let commit = call.environment.commit.unwrap_or("unknown");
+    format!("{} {} (git: HEAD {commit})\n", call.tool.product, env!("CARGO_PKG_VERSION"))
 }

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    cli::KAPACITORCTL.main()
+    cli::KAPACITORCTL.main(option_env!("KAPACITOR_GIT_COMMIT"))
 }
