@@ -5,7 +5,7 @@ SHELL := bash
 
 TARGET   := x86_64-unknown-linux-musl
 RELEASE  := target/$(TARGET)/release
-# The build for development and tests. `make programs` and `make images` build the shipped programs.
+# The build for development and tests. `make programs` and `make release` build the shipped programs.
 DEBUG    := target/$(TARGET)/debug
 ARCHS    ?= amd64 arm64
 
@@ -19,15 +19,21 @@ setup: ## install the prerequisites for building and testing (Debian packages, R
 
 .PHONY: programs
 programs: setup ## build the static release programs
-	@e2e/programs.sh
-
-.PHONY: images
-images: setup ## build images as OCI archives in target/images, with buildah, podman, docker or a built-in script; ARCHS="amd64 arm64" (both by default)
-	@for arch in $(ARCHS); do programs=$$(e2e/programs.sh $$arch); e2e/images.sh "$$programs" target/images $$arch; done
+	@release/programs.sh
 
 .PHONY: package
 package: setup ## build Debian packages in target/packages; ARCHS="amd64 arm64" (both by default)
-	@for arch in $(ARCHS); do programs=$$(e2e/programs.sh $$arch); daemon/package/build.sh "$$programs" target/packages $$arch; done
+	@for arch in $(ARCHS); do programs=$$(release/programs.sh $$arch); daemon/package/build.sh "$$programs" target/packages $$arch; done
+
+.PHONY: release
+release: setup ## set VERSION=X.Y.Z everywhere and build all files of a release in target/release-X.Y.Z; ARCHS as above
+	@release/version.sh "$(VERSION)"
+	@for arch in $(ARCHS); do folder=$$(release/programs.sh $$arch); programs+=("$$arch=$$folder"); done; release/assemble.sh target/release-$(VERSION) "$${programs[@]}"
+	@echo "The release is in target/release-$(VERSION). Next: make publish REGISTRY=HOST/PATH"
+
+.PHONY: publish
+publish: ## push and sign the images and charts of that release at REGISTRY=HOST/PATH, and print how to install them
+	@release/publish.sh "$(REGISTRY)"
 
 .PHONY: demo
 demo: setup ## run a demo with three members; INFLUX=1 gets the points from a real influxd
@@ -37,7 +43,7 @@ demo: setup ## run a demo with three members; INFLUX=1 gets the points from a re
 .PHONY: demo-arm64
 demo-arm64: setup ## run the demo with the cross-built arm64 programs, under qemu
 	@e2e/setup.sh qemu-user-static
-	@programs=$$(e2e/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")"
+	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")"
 
 .PHONY: kube-demo
 kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a local one-node Kubernetes, or on the cluster in KUBECONFIG
@@ -50,6 +56,10 @@ check: setup ## run this while working: format, lints, unit tests, a few simulat
 .PHONY: test
 test: setup ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
 	@e2e/test.sh
+
+.PHONY: test-release
+test-release: ## after `make release`: publish to a registry on this machine, and install from there on a real Kubernetes
+	@e2e/release.sh
 
 .PHONY: soak
 soak: programs ## before a release: load, scenarios on Kubernetes, new seeds, fuzzing, for MINUTES (30)

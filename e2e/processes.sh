@@ -6,6 +6,9 @@ set -uo pipefail
 cd "$(dirname "$0")/.."
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
+# The upgrade tests begin with the previous release.
+UPGRADE_FROM=${UPGRADE_FROM:-$(e2e/previous.sh)} || exit 1
+[ -z "$UPGRADE_FROM" ] || export UPGRADE_FROM
 # Tests cut networks and fill small disks.
 as_root=()
 [ "$(id -u)" = 0 ] || as_root=(e2e/rootless.sh)

@@ -56,7 +56,7 @@ fi
 
 # The first time, compiling the Kubernetes programs and downloading the chart checkers take several minutes,
 # so start them in the background.
-{ nice -n 15 e2e/kube/build.sh helm && nice -n 15 e2e/checkers.sh; } >"$log/kube-build" 2>&1 &
+{ nice -n 15 e2e/kube/build.sh helm actionlint && nice -n 15 e2e/checkers.sh; } >"$log/kube-build" 2>&1 &
 kube_build=$!
 
 tier "format" cargo fmt --all --check
@@ -72,7 +72,8 @@ if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx
     # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
     if wait "$kube_build"; then
-        tier "charts, alerts, images" tests --test charts
+        tier "charts, alerts, release files" tests --test charts
+        tier "GitHub workflows" "${KUBE_BIN:-e2e/kube/bin}/actionlint"
         tier "a real Kubernetes" e2e/kube/smoke.sh "$programs"
     else tier "a real Kubernetes" bash -c "cat '$log/kube-build'; echo the Kubernetes programs or the chart checkers could not be built; exit 1"; fi
     wait "$lints"

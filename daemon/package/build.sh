@@ -5,7 +5,7 @@
 set -euo pipefail
 programs=$1 out=$2 arch=${3:-amd64}
 here=$(cd "$(dirname "$0")" && pwd)
-version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$here/../../Cargo.toml" | head -1)
+version=$("$here/../../release/version.sh")
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
@@ -29,7 +29,7 @@ Architecture: $arch
 Maintainer: The Kapacitor cluster project
 Section: admin
 Priority: optional
-Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
+Installed-Size: $(($(find "$root"/{etc,usr} -type f -exec cat {} + | wc -c) / 1024))
 Depends: passwd
 Recommends: ca-certificates, logrotate, tzdata
 Description: alerting on time series for InfluxDB, as a cluster

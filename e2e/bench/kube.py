@@ -118,10 +118,11 @@ class Table:
 
 def images(table, programs):
     with tempfile.TemporaryDirectory() as folder:
-        run(os.path.join(ROOT, 'e2e', 'images.sh'), programs, folder, 'amd64')
-        for name, target in [('kapacitord', 25), ('kapacitor-operator', 20)]:
-            archive = next(f for f in os.listdir(folder) if re.fullmatch(name + r'-\d.*\.tar', f))
-            mb = os.path.getsize(os.path.join(folder, archive)) / 1e6
+        for name, source, target in [('kapacitord', 'daemon', 25), ('kapacitor-operator', 'operator', 20)]:
+            archive = os.path.join(folder, name)
+            run('python3', os.path.join(ROOT, 'release', 'mkimage.py'), archive, name + ':bench', '--gzip',
+                '--containerfile', os.path.join(ROOT, source, 'Containerfile'), '--context', 'amd64=' + programs)
+            mb = os.path.getsize(archive) / 1e6
             table.row('image %s, packed' % name, mb, '%.1f MB' % mb, target, '≤ %d MB' % target)
 
 

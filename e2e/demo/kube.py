@@ -4,7 +4,7 @@
 Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks
 passed. Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes
 it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY
-is where it finds the images kapacitor-operator and kapacitord (`make images` builds them), INFLUXDB_IMAGE an InfluxDB 1.x.
+is where it finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
 import argparse, http.server, json, os, re, shutil, signal, subprocess, sys, tempfile, threading, time, urllib.parse
 

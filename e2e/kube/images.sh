@@ -6,12 +6,12 @@ set -euo pipefail
 programs=$1 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 load() { # NAME USER ENTRYPOINT FILES...
-    python3 "$here/images/mkimage.py" "$work/image.tar" "$1" --user "$2" --entrypoint "$3" "${@:4}"
+    python3 "$here/../../release/mkimage.py" "$work/image.tar" "$1" --user "$2" --entrypoint "$3" "${@:4}"
     ctr -a "$RUN/containerd.sock" -n k8s.io images import "$work/image.tar" >/dev/null
 }
 for image in kapacitord:daemon kapacitor-operator:operator; do
-    python3 "$here/images/mkimage.py" "$work/image.tar" "localhost/${image%:*}:e2e" \
-        --containerfile "$here/../../${image#*:}/Containerfile" --context "$programs"
+    python3 "$here/../../release/mkimage.py" "$work/image.tar" "localhost/${image%:*}:e2e" \
+        --containerfile "$here/../../${image#*:}/Containerfile" --context "amd64=$programs"
     ctr -a "$RUN/containerd.sock" -n k8s.io images import "$work/image.tar" >/dev/null
 done
 # The members' image under another name, for changes of image.

@@ -111,7 +111,7 @@ own_id() { members "$1" | sed -n 's/^Local Member ID: //p'; }
 id_is() { local got; got=$(own_id "$1"); echo "$got"; [ "$got" = "$2" ]; }
 id_differs() { local got; got=$(own_id "$1"); echo "$got"; [ -n "$got" ] && [ "$got" != "$2" ]; }
 lose() { k delete pvc "data-demo-$1" --wait=false && k delete pod "demo-$1"; }
-image() { python3 "$here/images/mkimage.py" "$work/$1.tar" "localhost/$1:smoke" --containerfile "$root/$2/Containerfile" --context "$programs" && ctr -a $RUN/containerd.sock -n k8s.io images import "$work/$1.tar"; }
+image() { python3 "$root/release/mkimage.py" "$work/$1.tar" "localhost/$1:smoke" --containerfile "$root/$2/Containerfile" --context "amd64=$programs" && ctr -a $RUN/containerd.sock -n k8s.io images import "$work/$1.tar"; }
 install() {
     helm upgrade --install kapacitor-operator "$root/charts/kapacitor-operator" -n $system --wait --timeout 60s \
         --set image.repository=localhost/kapacitor-operator --set image.tag=smoke \

@@ -1,10 +1,10 @@
-//! The charts and images, from outside: renders as recorded, lint, schemas and security, READMEs as the comments say, alerts and
-//! dashboards as promtool reads them, what is in the images. Needs helm (`e2e/kube/build.sh helm`), promtool
-//! (Debian's prometheus), `e2e/checkers.sh` and, for the images, the release programs.
+//! The charts and releases, from outside: renders as recorded, lint, schemas and security, READMEs as the comments say, alerts and
+//! dashboards as promtool reads them, the files of a release. Needs helm (`e2e/kube/build.sh helm`), promtool
+//! (Debian's prometheus) and `e2e/checkers.sh`.
 
 mod alerts;
 mod checkers;
-mod images;
 mod readme;
+mod release;
 mod renders;
 mod tool;

@@ -18,3 +18,4 @@ mod replays;
 mod rules;
 mod sealed;
 mod udf;
+mod upgrade;

@@ -17,7 +17,7 @@ for line in lines:
     words = package.split()
     # Our own crates have no registry: they are the program itself.
     if len(words) < 2 or "(/" in package: continue
-    found[(words[0], words[1].lstrip("v"))] = licence.removesuffix(" (*)").strip()
+    found[(words[0], words[1].lstrip("v"))] = licence.removesuffix(" (*)").strip().replace(" / ", "/").replace("/", " OR ")
 components = [
     {"type": "library", "name": crate, "version": number, "purl": f"pkg:cargo/{crate}@{number}",
      **({"licenses": [{"expression": licence}]} if licence else {})}

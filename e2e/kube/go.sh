@@ -1,0 +1,17 @@
+# Puts Go on the PATH and sets its flags. Sourced after lib.sh, never run.
+# Go of the version that the tools ask for, or newer; else any Go (Debian's) fetches that one as a module, pinned, beside the programs.
+go_version=1.26.8 go_sha256=30c2b1bf7dcc88d3eb0a1364e47ddd9128edb3110a30e8a0ef61cd5856b31de7
+have=$( (go version 2>/dev/null || :) | sed -n 's/.* go\([0-9.]*\) .*/\1/p')
+if [ "$(printf '%s\n' 1.26.0 "${have:-0}" | sort -V | head -1)" != 1.26.0 ]; then
+    toolchain=golang.org/toolchain@v0.0.1-go$go_version.linux-amd64
+    go_root=$KUBE_BIN/go/$toolchain
+    if [ ! -x "$go_root/bin/go" ]; then
+        [ "$have" ] || "$here/../setup.sh" golang-go >&2
+        (cd / && GOMODCACHE=$KUBE_BIN/go GOFLAGS=-modcacherw GO111MODULE=on GONOSUMDB=golang.org/toolchain go mod download "$toolchain")
+        echo "$go_sha256  $KUBE_BIN/go/cache/download/golang.org/toolchain/@v/${toolchain#*@}.zip" | sha256sum -c --quiet
+        find "$go_root/pkg/tool" -type f -exec chmod +x {} +; chmod +x "$go_root"/bin/*
+    fi
+    PATH=$go_root/bin:$PATH
+fi
+# The same tags for all: with others half of Kubernetes' packages would be built twice.
+export CGO_ENABLED=0 GOFLAGS="-mod=readonly -buildvcs=false -trimpath -tags=selinux,notest,grpcnotrace" GOTOOLCHAIN=local
