@@ -1,4 +1,4 @@
-//! A rolling upgrade from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`; `e2e/processes.sh`
+//! Upgrades from the previous release, and back. `UPGRADE_FROM` names its `kapacitord`; `e2e/processes.sh`
 //! sets that from the last tag. Without it, the members only restart.
 
 use std::path::PathBuf;
@@ -32,7 +32,7 @@ fn has_the_definitions(member: &Member) {
 }
 
 #[test]
-fn a_rolling_upgrade_and_downgrade_keep_all_state_and_send_each_alert_once() {
+fn upgrades_and_a_downgrade_keep_all_state_and_send_each_alert_once() {
     let Some(new) = need("kapacitord") else { return };
     let old = std::env::var_os("UPGRADE_FROM").map_or(new.clone(), PathBuf::from);
     let Some(mut members) = cluster_of(3, |member| {
@@ -65,7 +65,15 @@ fn a_rolling_upgrade_and_downgrade_keep_all_state_and_send_each_alert_once() {
         assert_eq!(sent, hosts);
     };
     step(&members);
-    for program in [&new, &old] {
+    // First all at once, so that the state can only come from the old release's files.
+    for member in &mut members {
+        assert!(member.stop(SOON).success());
+    }
+    for member in &mut members {
+        member.set_program(&new).run();
+    }
+    step(&members);
+    for program in [&old, &new] {
         for n in 0..members.len() {
             assert!(members[n].stop(SOON).success());
             members[n].set_program(program).run();
