@@ -32,14 +32,15 @@ pub use effect::{
     Scale, Token, Write, WriteCounters,
 };
 pub use node::Edge;
+pub use node::alert::{JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use plan::{Definition, Plan, PlanError};
 pub use series::{Series, SeriesList};
 pub use tag_filter::TagFilter;
 pub use task::{
-    EdgeStats, Failure, NoSideloads, NodeStats, Outage, Settings, Sideload, Sideloads, Task,
-    TaskStats, World,
+    EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline, NodeStats, Outage, Settings,
+    Sideload, Sideloads, Task, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

@@ -295,6 +295,11 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
+    /// For `alert`: the recent values of the alert with this id, if it is firing.
+    fn judged_values(&self, _alert: &str) -> Option<alert::JudgedValues> {
+        None
+    }
+
     /// For `httpOut` with this name: the JSON body of `GET …/tasks/ID/NAME`.
     fn served(&self, _name: &str) -> Option<String> {
         None

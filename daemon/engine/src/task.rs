@@ -7,6 +7,7 @@
 
 mod dot;
 mod failure;
+mod outline;
 mod stats;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use model::{Batch, Duration, Group, Point, Str, Time, Value};
 
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
+pub use self::outline::{NodeActivity, NodeOutline};
 use self::stats::Throughput;
 pub use self::stats::{EdgeStats, NodeStats, TaskStats};
 use crate::effect::{Answer, Effect, Token};

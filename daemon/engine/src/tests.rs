@@ -12,6 +12,7 @@ mod inputs;
 mod k8s_autoscale;
 mod mistakes;
 mod nodes;
+mod outline;
 mod pace;
 mod query;
 mod recorded;

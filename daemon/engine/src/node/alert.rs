@@ -2,11 +2,13 @@
 //!
 //! This file has the definition. `levels` evaluates the conditions, `history` decides when an event
 //! fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
-//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, and `run` ties them together.
+//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, `judged` keeps the last
+//! values of firing alerts, and `run` ties them together.
 
 mod forward;
 mod handlers;
 mod history;
+mod judged;
 mod levels;
 mod outage;
 mod run;
@@ -17,6 +19,7 @@ use tick::{ArgType, Lambda, Shape, Signature};
 
 use self::forward::Additions;
 use self::handlers::InlineHandler;
+pub use self::judged::{JudgedField, JudgedValues};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 
 pub(super) static KIND: NodeKind = NodeKind {

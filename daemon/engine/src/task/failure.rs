@@ -41,6 +41,10 @@ impl FailedMessages {
         (self.last, self.until) = (number, now);
     }
 
+    pub(super) fn last_error(&self) -> Option<(Time, String)> {
+        (!self.error.is_empty()).then(|| (self.until, self.error.clone()))
+    }
+
     /// Returns the length of the run if the node fails on every message. `done` is the number of
     /// its last message.
     fn count(&self, done: u64) -> Option<u64> {

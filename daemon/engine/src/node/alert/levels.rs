@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use alert::Level;
+use model::Str;
 use tick::Lambda;
 
 use super::Alert;
@@ -49,6 +50,11 @@ impl Conditions {
                 alert.resets[i].as_ref().map(|it| compile(it, "Reset")).transpose()?;
         }
         Ok(conditions)
+    }
+
+    /// The fields and tags that the conditions refer to, highest level first, with repetitions.
+    pub(super) fn references(&self) -> impl Iterator<Item = &Str> {
+        self.enter.iter().rev().flatten().flat_map(Expression::references)
     }
 
     /// Returns the level after a point. Returns `None` if the condition or reset of the current level

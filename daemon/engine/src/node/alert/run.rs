@@ -11,6 +11,7 @@ use rustc_hash::FxHashMap;
 
 use super::forward::Additions;
 use super::history::{History, Rules};
+use super::judged::{JudgedValues, ValueLog};
 use super::levels::{ConditionState, Conditions};
 use super::outage::OutageWatch;
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
@@ -51,6 +52,7 @@ struct AlertState {
     history: History,
     texts: GroupTexts,
     inhibitors: Vec<Inhibitor>,
+    values: ValueLog,
 }
 
 /// The part of the node that all groups share.
@@ -211,6 +213,13 @@ impl RunningNode for AlertNode {
         ]
     }
 
+    fn judged_values(&self, alert: &str) -> Option<JudgedValues> {
+        let by_id = self.states.ids.iter().filter_map(|(_, ids)| ids.get(alert));
+        let slots = self.states.groups.iter().map(|(_, slot)| slot).chain(by_id);
+        let state = slots.flatten().find(|state| state.values.is_of(alert))?;
+        Some(state.values.explain(&self.evaluator.alert.conditions))
+    }
+
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
         Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.clone()))
     }
@@ -261,6 +270,7 @@ impl Evaluator {
             history: History::new(&self.rules, restored),
             texts: GroupTexts::new(point.group),
             inhibitors: inhibitors.collect(),
+            values: ValueLog::default(),
         })
     }
 
@@ -298,6 +308,8 @@ impl Evaluator {
         out: &mut Out<'_>,
     ) -> Option<Arc<Body>> {
         let (state, time) = (slot.as_mut()?, out.plausible(subject.point.time));
+        let (point, names) = (subject.point, self.conditions.references());
+        state.values.record(level, point, names, || self.id(point));
         let change = state.history.step(&self.rules, time, level);
         let fires = if subject.batch.is_some() {
             change.fires_on_batch()

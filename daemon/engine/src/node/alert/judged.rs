@@ -1,0 +1,151 @@
+//! The last values that the conditions judged, kept for each alert while it is not OK.
+
+use std::collections::VecDeque;
+
+use alert::Level;
+use model::{Str, Time};
+use serde::{Deserialize, Serialize};
+use tick::Lambda;
+use tick::ast::{BinaryOp, Expr, ExprKind, UnaryOp};
+
+use crate::message::PointView;
+
+/// Values kept per field.
+const MAX_VALUES: usize = 60;
+
+/// Fields kept per alert.
+const MAX_FIELDS: usize = 3;
+
+/// The conditions of an alert node, and the values that they judged for one alert.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct JudgedValues {
+    /// The text of each condition, highest level first.
+    pub conditions: Vec<(Level, String)>,
+    pub fields: Vec<JudgedField>,
+}
+
+/// A numeric field that a condition refers to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct JudgedField {
+    pub name: Str,
+    /// Finite, oldest first, and never empty. A batch contributes the value of its worst point.
+    pub values: Vec<(Time, f64)>,
+    /// The numbers that conditions compare the field with.
+    pub thresholds: Vec<(Level, f64)>,
+}
+
+/// The recent values of one alert. Empty while it is OK.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct ValueLog {
+    id: Option<Str>,
+    fields: Vec<(Str, VecDeque<(Time, f64)>)>,
+}
+
+impl ValueLog {
+    /// Records an evaluation. `names` are the references of the conditions. `id` renders the alert's id.
+    pub(super) fn record<'a>(
+        &mut self,
+        level: Level,
+        point: PointView<'_>,
+        names: impl Iterator<Item = &'a Str>,
+        id: impl FnOnce() -> Str,
+    ) {
+        if level == Level::Ok {
+            *self = Self::default();
+            return;
+        }
+        if self.id.is_none() {
+            self.id = Some(id());
+        }
+        for name in names {
+            if self.fields.len() < MAX_FIELDS
+                && self.fields.iter().all(|(known, _)| known != name)
+                && number_in(point, name).is_some()
+            {
+                self.fields.reserve_exact(1);
+                self.fields.push((name.clone(), VecDeque::new()));
+            }
+        }
+        for (name, values) in &mut self.fields {
+            let Some(value) = number_in(point, name) else { continue };
+            if values.len() >= MAX_VALUES {
+                values.pop_front();
+            }
+            values.push_back((point.time, value));
+        }
+    }
+
+    pub(super) fn is_of(&self, id: &str) -> bool {
+        self.id.as_deref() == Some(id)
+    }
+
+    /// `conditions` are those for INFO, WARNING and CRITICAL.
+    pub(super) fn explain(&self, conditions: &[Option<Lambda>; 3]) -> JudgedValues {
+        let conditions = conditions.iter().zip(&Level::ALL[1..]).rev();
+        let conditions = conditions.filter_map(|(lambda, level)| Some((*level, lambda.as_ref()?)));
+        let field = |(name, values): &(Str, VecDeque<(Time, f64)>)| {
+            let of = |(level, lambda): (Level, &Lambda)| {
+                thresholds(&lambda.expr, name).into_iter().map(move |number| (level, number))
+            };
+            let thresholds = conditions.clone().flat_map(of).collect();
+            JudgedField { name: name.clone(), values: values.clone().into(), thresholds }
+        };
+        JudgedValues {
+            fields: self.fields.iter().map(field).collect(),
+            conditions: conditions.map(|(level, lambda)| (level, lambda.to_string())).collect(),
+        }
+    }
+}
+
+fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
+    point.fields.get(field)?.as_float().filter(|value| value.is_finite())
+}
+
+/// The numbers in comparisons such as `"field" > 90`, also within `AND` and `OR`.
+fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
+    use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
+    let is_field = |it: &Expr| matches!(&it.kind, ExprKind::Reference(name) if **name == *field);
+    let (mut open, mut found) = (vec![condition], Vec::new());
+    while let Some(expr) = open.pop() {
+        match &expr.kind {
+            ExprKind::Lambda(inner) => open.push(inner),
+            ExprKind::Binary { op: And | Or, left, right, .. } => open.extend([&**right, &**left]),
+            ExprKind::Binary {
+                op: Less | LessEqual | Greater | GreaterEqual, left, right, ..
+            } => {
+                found.extend(constant(right).filter(|_| is_field(left)));
+                found.extend(constant(left).filter(|_| is_field(right)));
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+fn constant(expr: &Expr) -> Option<f64> {
+    match &expr.kind {
+        ExprKind::Int { value, .. } => Some(*value as f64),
+        ExprKind::Float(value) => Some(*value).filter(|value| value.is_finite()),
+        ExprKind::Unary { op: UnaryOp::Minus, operand } => constant(operand).map(|value| -value),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn thresholds_are_the_numbers_that_a_field_is_compared_with() {
+        for (condition, expect) in [
+            (r#""v" > 90"#, vec![90.0]),
+            (r#"-1.5 >= "v" OR ("v" > 7 AND "other" > 8)"#, vec![-1.5, 7.0]),
+            (r#""v" * 2 > 90"#, vec![]),
+            (r#""v" > "other""#, vec![]),
+            (r#""v" != 0"#, vec![]),
+        ] {
+            let lambda = tick::parse_lambda(condition).expect("a lambda");
+            assert_eq!(thresholds(&lambda.expr, "v"), expect, "{condition}");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! A task as plain data, for explaining it to people: its nodes, and the values behind an alert.
+
+use model::{Str, Time};
+use serde::{Deserialize, Serialize};
+
+use super::Task;
+use crate::node::alert::JudgedValues;
+use crate::plan::Plan;
+
+/// A node and its edges. Edges are indexes in the list of nodes, and always lead to a later node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeOutline {
+    /// `eval2`
+    pub name: Str,
+    /// `eval`
+    pub kind: String,
+    pub children: Vec<usize>,
+    /// The `stats` nodes that count its output.
+    pub watchers: Vec<usize>,
+    /// `None` if the task is not running.
+    pub activity: Option<NodeActivity>,
+}
+
+/// The counts of a node since the task started. A batch counts as one message.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct NodeActivity {
+    pub received: u64,
+    /// Messages sent to each child.
+    pub emitted: u64,
+    pub errors: u64,
+    /// The events of an `alert` node.
+    pub alerts: Option<u64>,
+    /// The wall-clock time and the text of the last error. `None` for a node with `.quiet()`.
+    pub last_error: Option<(Time, String)>,
+}
+
+impl Plan {
+    /// The nodes in order of id, without activity.
+    pub fn outline(&self) -> Vec<NodeOutline> {
+        let nodes = self.nodes.iter().map(|node| NodeOutline {
+            name: node.name.clone(),
+            kind: node.kind.label.to_owned(),
+            children: node.children.iter().map(|child| child.node).collect(),
+            watchers: node.watchers.clone(),
+            activity: None,
+        });
+        nodes.collect()
+    }
+}
+
+impl Task {
+    /// The nodes in order of id, with their activity.
+    pub fn outline(&self) -> Vec<NodeOutline> {
+        let mut nodes = self.plan.outline();
+        for (node, slot) in nodes.iter_mut().zip(&self.graph.slots) {
+            let alerts = slot.node.counters().into_iter().find(|it| it.0 == "alerts_triggered");
+            node.activity = Some(NodeActivity {
+                received: slot.info.collected,
+                emitted: slot.info.emitted,
+                errors: slot.info.errors,
+                alerts: alerts.map(|(_, count)| count as u64),
+                last_error: slot.info.failed.last_error(),
+            });
+        }
+        nodes
+    }
+
+    /// The recent values of an alert of this node. `None` unless the alert is firing.
+    pub fn judged_values(&self, node: &str, alert: &str) -> Option<JudgedValues> {
+        let slot = self.graph.slots.iter().find(|slot| *slot.info.name == *node)?;
+        slot.node.judged_values(alert)
+    }
+}
