@@ -164,7 +164,7 @@ fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
 /// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.
 fn log(update: &AlertUpdate) {
     let body = &*update.body;
-    let (task, node) = (&body.data.task, body.source.0.rsplit(':').next().unwrap_or_default());
+    let (task, node) = (&body.data.task, body.source.node());
     let (id, level) = (&body.id, body.level);
     if update.is_raised {
         tracing::debug!(

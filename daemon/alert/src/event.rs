@@ -76,9 +76,17 @@ pub struct Data {
     pub series: Series,
 }
 
+/// The node and the data that an event came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventOrigin {
+    pub source: Source,
+    pub task: Str,
+    pub tags: Tags,
+}
+
 /// The alert node that raised an event, written as its anonymous topic: `main:TASK:NODE`, or
 /// `main:REPLAY/TASK:NODE` in a replay.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Source(pub Str);
 
 impl Source {
@@ -96,6 +104,16 @@ impl Source {
     /// The source of an aggregate handler's summaries.
     pub fn of_handler(topic: &str, handler: &str) -> Self {
         Self(format!("aggregate:{topic}:{handler}").into())
+    }
+
+    /// True for the source of an aggregate handler's summaries.
+    pub fn is_handler(&self) -> bool {
+        self.0.starts_with("aggregate:")
+    }
+
+    /// The name of the alert node.
+    pub fn node(&self) -> &str {
+        self.0.rsplit(':').next().unwrap_or_default()
     }
 }
 
@@ -158,7 +176,13 @@ impl Body {
             time: self.time,
             duration: self.duration,
             level: self.level,
+            origin: self.origin(),
         }
+    }
+
+    pub fn origin(&self) -> EventOrigin {
+        let Data { task, tags, .. } = &self.data;
+        EventOrigin { source: self.source.clone(), task: task.clone(), tags: tags.clone() }
     }
 
     /// The event's rows. For a stream point, the row is built here.

@@ -211,6 +211,8 @@ pub struct HistoryQuery {
     pub tags: BTreeMap<String, String>,
     /// Only alerts of this level.
     pub level: Option<Level>,
+    /// Leaves out alerts that repeat the previous level of their id.
+    pub changes_only: bool,
     /// The maximum number of alerts; the newest are kept.
     pub limit: usize,
 }
@@ -247,11 +249,19 @@ impl History {
     pub fn collect(query: &HistoryQuery, records: impl IntoIterator<Item = AlertRecord>) -> Self {
         let (mut found, mut more) = (BTreeMap::new(), false);
         let asked = query.since..=query.until;
+        let mut latest = BTreeMap::new();
+        let mut is_change = |record: &AlertRecord| {
+            let (id, new) = ((record.task.clone(), record.id.clone()), (record.time, record.level));
+            // An older record only reports a delivery of an alert that was left out.
+            let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= record.time);
+            is_news && latest.insert(id, new).is_none_or(|(_, level)| level != record.level)
+        };
         for record in records.into_iter().filter(|record| query.matches(record)) {
             match found.entry(record.key()) {
                 Entry::Occupied(mut known) => AlertRecord::merge(known.get_mut(), record),
                 Entry::Vacant(new) => {
-                    if asked.contains(&record.raised) {
+                    if asked.contains(&record.raised) && (!query.changes_only || is_change(&record))
+                    {
                         new.insert(record);
                     }
                 }
@@ -349,6 +359,22 @@ mod tests {
             assert_eq!(times, expect, "{query:?}");
             assert_eq!(History::collect(&query, records).more, query.limit == 1);
         }
+    }
+
+    #[test]
+    fn repeated_levels_can_be_left_out() {
+        let alert =
+            |time, level, state| AlertRecord { level, ..record(time, &[("a", state, time)]) };
+        let records = [
+            alert(1, Level::Critical, Waiting),
+            alert(2, Level::Critical, Waiting),
+            alert(3, Level::Ok, Waiting),
+            alert(1, Level::Critical, Sent),
+            alert(2, Level::Critical, Sent),
+            alert(4, Level::Critical, Waiting),
+        ];
+        let changes = found(&HistoryQuery { changes_only: true, ..query() }, &records);
+        assert_eq!(changes, [(1, vec![Sent]), (3, vec![Waiting]), (4, vec![Waiting])]);
     }
 
     #[test]

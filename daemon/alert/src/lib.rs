@@ -46,7 +46,7 @@ pub use delivery::{
     Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, Outcome, Token,
 };
 pub use details::{Details, ServerInfo};
-pub use event::{Body, Data, Event, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source};
+pub use event::{Body, Data, Event, EventOrigin, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source};
 pub use glob::{BadPattern, Glob};
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
 pub use inhibit::{Inhibitor, Inhibitors};
@@ -58,4 +58,4 @@ pub use series::{RowValues, Series, SeriesRow};
 pub use silence::{InvalidSilence, Silence, Silences};
 pub use spec::{HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED};
 pub use topic_handler::{Handler, HandlerError};
-pub use topics::{Collected, EventState, Firing, FiringEntry, FiringEvent, TopicStatus, Topics};
+pub use topics::{Collected, CurrentAlert, EventState, TopicStatus, Topics};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{Str, Time};
+use model::{Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Event, Topics};
+use crate::{CurrentAlert, Event, Level, Topics};
 
 /// Maximum size of each string in a silence, in bytes.
 const MAX_TEXT: usize = 1_000;
@@ -71,17 +71,29 @@ impl Silence {
         Ok(())
     }
 
-    /// The number of firing alerts that it matches, except those restored after a restart.
+    /// The number of firing alerts that it matches.
     pub fn count(&self, topics: &Topics) -> usize {
-        let mut steps = 16 * MAX_STEPS;
-        topics.firing_events().filter(|event| self.matches(event, &mut steps)).count()
+        let mut matches = self.matcher();
+        topics.alerts(Level::Info).filter(|alert| matches(alert)).count()
     }
 
-    fn matches(&self, event: &Event, steps: &mut usize) -> bool {
-        let (body, tags) = (&event.body, &event.body.data.tags);
-        fits(&self.topic, &event.topic, steps)
-            && fits(&self.task, &body.data.task, steps)
-            && fits(&self.alert, &body.id, steps)
+    /// Returns a test for the alerts that it matches. All calls share one limit on their work.
+    pub fn matcher(&self) -> impl FnMut(&CurrentAlert) -> bool {
+        let mut steps = 16 * MAX_STEPS;
+        move |CurrentAlert { topic, id, origin, .. }| {
+            self.matches(topic, &origin.task, id, &origin.tags, &mut steps)
+        }
+    }
+
+    /// True from its beginning until its end.
+    pub fn is_active(&self, now: Time) -> bool {
+        (self.begin..self.end).contains(&now)
+    }
+
+    fn matches(&self, topic: &str, task: &str, id: &str, tags: &Tags, steps: &mut usize) -> bool {
+        fits(&self.topic, topic, steps)
+            && fits(&self.task, task, steps)
+            && fits(&self.alert, id, steps)
             && self.tags.iter().all(|(name, pattern)| {
                 tags.get(name).is_some_and(|text| fits(pattern, text, steps))
             })
@@ -144,7 +156,10 @@ impl Silences {
         };
         let mut steps = MAX_STEPS;
         let holding = self.0.values().filter(holds);
-        holding.filter(|silence| silence.matches(event, &mut steps)).map(|s| s.end).max()
+        let (topic, id, data) = (&event.topic, &event.body.id, &event.body.data);
+        let matching =
+            holding.filter(|it| it.matches(topic, &data.task, id, &data.tags, &mut steps));
+        matching.map(|silence| silence.end).max()
     }
 }
 
@@ -184,7 +199,6 @@ pub(crate) fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Level;
     use crate::data::tests::event;
 
     fn silence(json: &str) -> Silence {

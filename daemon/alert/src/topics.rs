@@ -3,7 +3,7 @@
 //! Call [`Topics::collect`] for each event. A topic is *open* while it is listed by the API, and
 //! *closed* while its task is stopped. Lists are sorted by id.
 
-mod firing;
+mod current;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{Event, Glob, Level};
-pub use firing::{Firing, FiringEntry, FiringEvent};
+use crate::{Event, EventOrigin, Glob, Level};
+pub use current::CurrentAlert;
 
 /// Maximum number of OK states per topic. Beyond it, the older half is forgotten.
 const MAX_OK_STATES: usize = 10_000;
@@ -37,6 +37,8 @@ pub struct EventState {
     pub details: Str,
     /// How long the alert has been active.
     pub duration: Duration,
+    /// Empty for a state that was imported from another Kapacitor.
+    pub origin: EventOrigin,
 }
 
 /// The result of [`Topics::collect`].

@@ -67,6 +67,7 @@ fn state() -> TopicState {
             message: "m".into(),
             details: "d".into(),
             duration: Duration(2),
+            origin: event().body.origin(),
         },
     }
 }
@@ -257,7 +258,7 @@ fn the_bytes_of_this_version_do_not_change() {
             155  bc1e88960de7ae7a
             62   289b98a2a0e536f8
             60   8cc8dd57d89a7797
-            161  cf6b96b6a4c5a22d
+            185  d5c53e88b8708351
             95   50a6a16a4fb40d49
             66   cfc24e8491e9ced1"#]],
     );
@@ -268,7 +269,7 @@ fn the_bytes_of_this_version_do_not_change() {
             75   25a405fe1b8a7a39
             75   db901d6a78d8eca7
             9    6ae1955bebe84c4c
-            111  da61d6a0a0353918
+            135  3ca9bcb52ae1c782
             6    857dae8c70573206
             4    4ee6b1804449074e
             4    0c63f2287b067770

@@ -1,11 +1,10 @@
 //! `/managed`: the definitions that a controller keeps up to date. [`client::managed`] describes the requests.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::handler::KindError;
-use alert::{FiringEntry, Handler, HandlerError, HandlerSpec};
+use alert::{Handler, HandlerError, HandlerSpec, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
@@ -83,19 +82,12 @@ fn handlers(member: &Member) -> Vec<model::Str> {
 }
 
 fn count_firing(member: &Member) -> FiringCounts {
-    let counts = RefCell::new(FiringCounts::default());
-    let count = |FiringEntry { topic, event, .. }: FiringEntry<'_>| {
-        let mut counts = counts.borrow_mut();
-        *counts.by_topic.entry(topic.to_owned()).or_default() += 1;
-        // A state from before a restart has no event, but an anonymous topic names its task.
-        let of_topic = || Some(topic.strip_prefix("main:")?.rsplit_once(':')?.0);
-        if let Some(task) = event.map(|event| &*event.body.data.task).or_else(of_topic) {
-            *counts.by_task.entry(task.to_owned()).or_default() += 1;
-        }
-        false
-    };
-    member.topics().firing(0, |_| false, count);
-    counts.into_inner()
+    let mut counts = FiringCounts::default();
+    for alert in member.topics().alerts(Level::Info) {
+        *counts.by_topic.entry(alert.topic.to_string()).or_default() += 1;
+        *counts.by_task.entry(alert.origin.task.to_string()).or_default() += 1;
+    }
+    counts
 }
 
 pub(super) async fn change(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {

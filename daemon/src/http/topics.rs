@@ -109,7 +109,8 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     let key = (topic.clone(), id.clone());
     let known = app.member.look(move |m| m.topics().event(&key.0, &key.1)).await?;
     if known.is_none_or(|known| known.time < time) {
-        let state = EventState { message, details, time, duration, level };
+        let origin = alert::EventOrigin::default();
+        let state = EventState { message, details, time, duration, level, origin };
         app.member.tell(member::Input::RestoreState { topic, id, state });
         app.member.command(Command::Barrier).await?;
     }

@@ -91,6 +91,7 @@ fn state(n: usize) -> TopicState {
             message: "m".into(),
             details: "".into(),
             duration: Duration(0),
+            origin: alert::EventOrigin::default(),
         },
     }
 }

@@ -127,6 +127,7 @@ impl Known {
             time: Time(at),
             duration: Duration(0),
             level,
+            origin: alert::EventOrigin::default(),
         };
         self.0.insert((topic.to_owned(), "m:k=a".to_owned()), state);
         self

@@ -153,7 +153,8 @@ impl Events {
         let (position, level) = *version;
         let state = self.topics.stored(topic, id).or_else(|| {
             let (message, details, duration) = ("".into(), "".into(), model::Duration(0));
-            let state = EventState { time: position.time, level, message, details, duration };
+            let (time, origin) = (position.time, alert::EventOrigin::default());
+            let state = EventState { time, level, message, details, duration, origin };
             (level == Level::Ok).then_some(state)
         })?;
         Some(TopicState::new(topic, id, position, state))

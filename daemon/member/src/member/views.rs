@@ -6,7 +6,7 @@ use std::sync::Arc;
 use alert::{Event, Handler, HandlerName, HandlerSpec, Topics};
 use dedup::{Cluster as _, PendingEvent};
 use gossip::Key;
-use model::{BootGeneration, ClusterId, MemberId, Str, Time};
+use model::{BootGeneration, ClusterId, MemberId, Str};
 use rpc::{ClusterState, SpecKey};
 
 use super::Member;
@@ -137,11 +137,6 @@ impl Member {
     /// All silences, including expired ones, ordered by id.
     pub fn silences(&self) -> impl Iterator<Item = &alert::Silence> {
         self.events.order.silences.iter()
-    }
-
-    /// The end of the silence that currently holds the event back.
-    pub fn silenced_until(&self, event: &Event) -> Option<Time> {
-        self.events.order.silenced_until(event)
     }
 
     pub fn roster(&self) -> &gossip::Roster {

@@ -1,0 +1,85 @@
+//! The current state of each alert across all topics, without the details, which are costly to render.
+
+use model::{Str, Time};
+
+use super::{Entry, Topics};
+use crate::{EventOrigin, Level};
+
+/// The last event of an id in one topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CurrentAlert {
+    pub topic: Str,
+    pub id: Str,
+    pub level: Level,
+    pub message: Str,
+    /// The event time at which it left OK or, if it is OK, at which it recovered.
+    pub since: Time,
+    /// The time of its last event.
+    pub time: Time,
+    pub origin: EventOrigin,
+}
+
+impl Entry {
+    fn current(&self, topic: &Str, id: &Str) -> CurrentAlert {
+        let (message, duration, origin) = match self {
+            Self::Event(event) => (&event.body.message, event.body.duration, event.body.origin()),
+            Self::Restored(state) => (&state.message, state.duration, state.origin.clone()),
+        };
+        let (level, time, message) = (self.level(), self.time(), message.clone());
+        let since = if level == Level::Ok { time } else { time.minus(duration) };
+        CurrentAlert { topic: topic.clone(), id: id.clone(), level, message, since, time, origin }
+    }
+}
+
+impl Topics {
+    /// The alerts of at least level `min` in all open topics, highest level first.
+    pub fn alerts(&self, min: Level) -> impl Iterator<Item = CurrentAlert> {
+        let levels = Level::ALL.into_iter().rev().filter(move |level| *level >= min);
+        levels.flat_map(move |level| {
+            let topics = self.open.iter().filter(move |(_, it)| it.levels[level as usize] > 0);
+            topics.flat_map(move |(name, topic)| {
+                let states = topic.states.iter().filter(move |(_, entry)| entry.level() == level);
+                states.map(move |(id, entry)| entry.current(name, id))
+            })
+        })
+    }
+
+    /// One alert in an open topic.
+    pub fn alert(&self, topic: &str, id: &str) -> Option<CurrentAlert> {
+        let (name, topic) = self.open.get_key_value(topic)?;
+        topic.states.get_key_value(id).map(|(id, entry)| entry.current(name, id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::tests::event;
+
+    #[test]
+    fn the_highest_levels_come_first() {
+        let mut topics = Topics::new(true);
+        for (topic, id, level) in [
+            ("a", "fine", Level::Ok),
+            ("a", "warm", Level::Warning),
+            ("b", "hot", Level::Critical),
+            ("closed", "gone", Level::Critical),
+        ] {
+            topics.collect(event(topic, id, level, 1));
+        }
+        topics.close("closed");
+        let ids = |min| topics.alerts(min).map(|it| it.id.to_string()).collect::<Vec<_>>();
+        assert_eq!(ids(Level::Ok), ["hot", "warm", "fine"]);
+        assert_eq!(ids(Level::Info), ["hot", "warm"]);
+    }
+
+    #[test]
+    fn a_restored_alert_keeps_its_task_and_tags() {
+        let (mut raised, mut restored) = (Topics::new(true), Topics::new(true));
+        let event = raised.collect(event("a", "hot", Level::Critical, 1)).event;
+        restored.restore(&event.topic, event.body.id.clone(), event.body.state());
+        let alert = restored.alert("a", "hot").expect("restored");
+        assert_eq!((&*alert.origin.task, alert.origin.tags.len()), ("al", 1));
+        assert_eq!(Some(alert), raised.alert("a", "hot"));
+    }
+}
