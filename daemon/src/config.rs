@@ -5,6 +5,7 @@
 //! the environment over the file. All errors are reported together, each with its location.
 
 pub mod address;
+mod alert_link;
 mod build;
 mod draft;
 mod environment;
@@ -31,6 +32,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::string::FromUtf8Error;
 
+pub use alert_link::AlertLink;
 pub use error::{ConfigError, ConfigErrors, Origin};
 pub(crate) use influxdb::check_protocols;
 pub use sample::{SAMPLE_DATA_DIR, render, sample};

@@ -5,6 +5,7 @@
 
 pub(crate) mod definition;
 pub(crate) mod findings;
+pub(crate) mod inspect;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod put;

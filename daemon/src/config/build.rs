@@ -10,6 +10,7 @@ use template::{Mode, Template};
 
 use super::Flags;
 use super::address::{Advertise, Listen, parse_origin, parse_seed};
+use super::alert_link::AlertLink;
 use super::draft::{Draft, Element};
 use super::error::{ConfigError, Origin};
 use super::influxdb::{build_influxdb, names_cluster_mode};
@@ -90,6 +91,7 @@ fn build_http(v: &Element<'_>, auth: &Auth) -> Http {
         advertise: v.parse("advertise-address", Advertise::parse),
         auth_enabled: v.get("auth-enabled"),
         allowed_origins: v.parse_each("allowed-origins", parse_origin),
+        alert_link: v.parse("alert-link", AlertLink::parse),
         log_enabled: v.get("log-enabled"),
         https,
         shutdown_timeout: v.duration("shutdown-timeout"),

@@ -10,6 +10,7 @@ use alert::handler::Sections;
 use connect::Guard;
 
 use super::address::{Advertise, Listen};
+use super::alert_link::AlertLink;
 use super::keys::{AdminKey, ClusterKey};
 use super::kubernetes::Kubernetes;
 use super::settings::Settings;
@@ -72,6 +73,7 @@ pub struct Http {
     pub auth_enabled: bool,
     /// Web origins that may use the API, such as `http://host:port`.
     pub allowed_origins: Vec<String>,
+    pub alert_link: Option<AlertLink>,
     pub log_enabled: bool,
     /// `Some` if `https-enabled` is set.
     pub https: Option<Https>,

@@ -95,6 +95,9 @@ pub(super) fn error_for(uri: &Uri, error: ApiError) -> Response {
     if matches!(uri.path(), "/write" | "/kapacitor/v1/write") {
         return raw(error.status, error.text + "\n");
     }
+    if page::is_at(uri.path()) {
+        return page::PageError(error).into_response();
+    }
     error.into_response()
 }
 

@@ -11,6 +11,7 @@ use rpc::Question;
 use super::AppState;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, ok};
+use crate::app::App;
 use crate::clock;
 use crate::net::ask::{HISTORY, ask_others};
 
@@ -24,6 +25,11 @@ const MAX_LIMIT: usize = 5_000;
 /// `GET /history?since=24h&until=…&topic=…&task=…&alert=…&tag=host=web1&level=CRITICAL&limit=…`
 pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     let query = parse(&params.0, clock::now()).map_err(ApiError::bad)?;
+    Ok(ok(&read(&app, query).await?))
+}
+
+/// Queries all members.
+pub(super) async fn read(app: &App, query: HistoryQuery) -> ApiResult<History> {
     let json = serde_json::to_string(&query).expect("plain data").into();
     let question = Question { about: HISTORY.into(), json };
     let me = app.member_id.to_string();
@@ -40,7 +46,7 @@ pub(super) async fn get(app: AppState, params: Params) -> ApiResult {
     }
     let members = app.member.look(Member::cluster_view).await?.members.into_iter();
     let addresses = members.map(|m| (m.id.to_string().into(), m.addresses.api)).collect();
-    Ok(ok(&merge(&query, responses, &addresses)))
+    Ok(merge(&query, responses, &addresses))
 }
 
 /// Merges the responses of all members, and replaces member ids with addresses.
@@ -53,7 +59,9 @@ fn merge(
     let unanswered = unanswered.map(|(_, address)| address.to_string()).collect();
     let more = responses.values().any(|response| response.more);
     let records = responses.into_values().flat_map(|response| response.history);
-    let mut merged = History::collect(query, records);
+    // Changes are relative to one member's records, which are not interleaved here.
+    let mut merged =
+        History::collect(&HistoryQuery { changes_only: false, ..query.clone() }, records);
     for delivery in merged.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
         if let Some(address) = addresses.get(&delivery.member) {
             delivery.member = address.clone();

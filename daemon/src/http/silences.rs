@@ -23,7 +23,20 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 
 /// `POST /silences`: begins now by default. `alerts` in the response counts the matching alerts.
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
-    let mut silence: Silence = read(&body)?;
+    let silence = add(&app, &caller, read(&body)?).await?;
+    let mut response = json!(silence);
+    response["alerts"] = app.member.look(move |m| silence.count(m.topics())).await?.into();
+    Ok(ok(&response))
+}
+
+/// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
+pub(super) async fn end(app: AppState, Path(id): Path<String>) -> ApiResult {
+    end_now(&app, id).await?;
+    Ok(no_content())
+}
+
+/// Validates a new silence and shares it. Returns it with its id and author.
+pub(super) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> ApiResult<Silence> {
     silence.id = uuid::Uuid::new_v4().to_string();
     if silence.begin == Time::default() {
         silence.begin = clock::now();
@@ -32,21 +45,18 @@ pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes
         caller.name().clone_into(&mut silence.author);
     }
     silence.validate().map_err(ApiError::bad)?;
-    put(&app, &silence).await?;
-    let mut response = json!(silence);
-    response["alerts"] = app.member.look(move |m| silence.count(m.topics())).await?.into();
-    Ok(ok(&response))
+    put(app, &silence).await?;
+    Ok(silence)
 }
 
-/// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
-pub(super) async fn end(app: AppState, Path(id): Path<String>) -> ApiResult {
+pub(super) async fn end_now(app: &App, id: String) -> ApiResult<()> {
     let (unknown, now) = (ApiError::missing(format!("unknown silence: {id:?}")), clock::now());
     let look = move |member: &Member| member.silences().find(|s| s.id == id).cloned();
     let silence = app.member.look(look).await?.ok_or(unknown)?;
     if silence.end > now {
-        put(&app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
+        put(app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
     }
-    Ok(no_content())
+    Ok(())
 }
 
 async fn put(app: &App, silence: &Silence) -> ApiResult<()> {

@@ -108,7 +108,7 @@ async fn every_request_needs_authentication() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
     let daemon = running(USERS).await;
-    for path in ["/", "/?q=cpu", "/ui/tasks/t", "/ui/page.js"] {
+    for path in ["/", "/ui/alerts?q=cpu", "/ui/task?id=t", "/ui/page.js"] {
         let answer = request(daemon.http(), "GET", path, &[], b"").await;
         let asks = answer.headers.get("www-authenticate").map(String::as_str);
         assert_eq!((answer.status, asks), (401, Some("Basic realm=\"Kapacitor\"")), "{path}");
@@ -116,7 +116,7 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
     for (login, status) in [("adm:pw", 200), ("adm:wrong", 401), ("a:b", 403)] {
         let login = basic(login);
         let headers = [("Authorization", &*login)];
-        for path in ["/", "/kapacitor/v1/alerts/topics"] {
+        for path in ["/ui/alerts", "/kapacitor/v1/alerts/topics"] {
             let answer = request(daemon.http(), "GET", path, &headers, b"").await;
             assert_eq!(answer.status, status, "{path}: the same permission");
         }

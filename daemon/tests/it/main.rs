@@ -13,7 +13,6 @@ mod join;
 mod limits;
 mod load;
 mod managed;
-mod page;
 mod permission;
 mod problems;
 mod restart;

@@ -27,6 +27,11 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// only the member's own address, as an IP address, localhost or `hostname`. Does not
         /// affect other clients.
         "allowed-origins" = List(&[]);
+        /// Template for the link from an alert on the status page to its dashboard, such as
+        /// https://grafana/d/hosts?var-host={{ index .Tags "host" }}&from={{ .From }}. It can use
+        /// .ID, .TaskName, .Topic and .Tags, which are already URL-encoded, and .From, an hour
+        /// before the alert began in Unix milliseconds. Empty: no link.
+        "alert-link" = Text("");
         /// Log one line per request.
         "log-enabled" = Bool(true);
         /// Serve the API over HTTPS.

@@ -1,43 +1,64 @@
-// Fetches the page again every few seconds and changes only what differs: open rows, the scroll position, the focus and
-// a selection stay as they are.
+// Keeps the page up to date and shows times in the reader's zone. The page works without this script.
+// A refresh changes only what differs, so open groups, typed text, the focus and the scroll position stay.
 "use strict";
 
-const PAUSE = 5000; // milliseconds between an answer and the next request
-const PATIENCE = 10000; // milliseconds until a request is given up
+const MIN_PAUSE = 5000; // milliseconds between refreshes
+const PAUSE_FACTOR = 10; // a slow response lengthens the pause, to spare a busy member
+const TIMEOUT = 15000; // milliseconds until a request counts as failed
+const TYPING_PAUSE = 250; // milliseconds between a keystroke and the search
 
-let next;
+const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+const formats = {
+  minute: new Intl.DateTimeFormat("en", clock),
+  second: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit" }),
+  moment: new Intl.DateTimeFormat("en", { ...clock, second: "2-digit", month: "short", day: "numeric", timeZoneName: "short" }),
+};
 
-// The address of the page without a login that was typed into it, which `fetch` refuses.
-function here() {
+let timer;
+
+function localizeTimes(root) {
+  for (const time of root.querySelectorAll("time")) {
+    time.textContent = formats[time.dataset.style].format(new Date(time.dateTime));
+  }
+}
+
+// Leaves out a login in the address, which `fetch` would refuse.
+function currentAddress() {
   return location.origin + location.pathname + location.search;
 }
 
-async function refresh() {
-  clearTimeout(next);
-  const address = here();
-  const away = document.getElementById("away");
-  try {
-    if (!document.hidden) {
-      const answer = await fetch(address, { signal: AbortSignal.timeout(PATIENCE) });
-      if (!answer.ok) throw new Error(answer.statusText);
-      const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-      // Something else may have been asked for meanwhile.
-      if (address !== here()) return;
-      document.title = page.title;
-      update(document.querySelector("main"), page.querySelector("main"));
-      away.hidden = true;
-    }
-  } catch {
-    away.hidden = false;
-  }
-  clearTimeout(next);
-  next = setTimeout(refresh, PAUSE);
+function schedule(pause) {
+  clearTimeout(timer);
+  timer = setTimeout(refresh, pause);
 }
 
-// Makes an element like a new one of the same name. Children are the same if they have the same id, or none and the
-// same place: what may come and go needs an id.
+async function refresh() {
+  if (document.hidden) return;
+  const [address, start] = [currentAddress(), performance.now()];
+  const stale = document.getElementById("stale");
+  try {
+    const response = await fetch(address, { signal: AbortSignal.timeout(TIMEOUT) });
+    // With 404, the alert or task is gone, and the page says so.
+    if (!response.ok && response.status !== 404) throw new Error(response.statusText);
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    // The reader has typed in the meantime, and another refresh is under way.
+    if (address !== currentAddress()) return;
+    localizeTimes(page);
+    for (const part of ["main", "header nav", "footer"]) {
+      const fresh = page.querySelector(part);
+      if (fresh || part === "main") update(document.querySelector(part), fresh);
+    }
+    document.title = page.title;
+    stale.hidden = true;
+  } catch {
+    stale.hidden = false;
+  }
+  schedule(Math.max(MIN_PAUSE, PAUSE_FACTOR * Math.min(performance.now() - start, 3000)));
+}
+
+// Makes `old` equal to `fresh`. Children are paired by id or, without one, by position.
 function update(old, fresh) {
-  if (old.isEqualNode(fresh)) return;
+  if (old.isEqualNode(fresh) || old.nodeName === "NOSCRIPT") return;
   if (old.nodeType === Node.TEXT_NODE) {
     old.data = fresh.data;
     return;
@@ -48,30 +69,33 @@ function update(old, fresh) {
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
-  const known = new Map([...old.children].filter((child) => child.id).map((child) => [child.id, child]));
-  let at = old.firstChild;
-  for (const child of [...fresh.childNodes]) {
-    const same = child.id ? known.get(child.id) : at && !at.id && at.nodeName === child.nodeName && at;
-    if (!same) {
-      old.insertBefore(child, at);
-      continue;
-    }
-    if (same === at) at = at.nextSibling;
-    else old.insertBefore(same, at);
-    update(same, child);
+  // Removing first keeps the remaining children in place, and with them the focus.
+  const wanted = new Set([...fresh.children].map((child) => child.id));
+  const known = new Map();
+  for (const child of [...old.children].filter((child) => child.id)) {
+    if (wanted.has(child.id)) known.set(child.id, child);
+    else child.remove();
   }
-  while (at) {
-    const last = at;
-    at = at.nextSibling;
-    last.remove();
+  let next = old.firstChild;
+  for (const child of [...fresh.childNodes]) {
+    const same = child.id ? known.get(child.id) : next && !next.id && next.nodeName === child.nodeName && next;
+    if (same && same === next) next = next.nextSibling;
+    else old.insertBefore(same || child, next);
+    if (same) update(same, child);
+  }
+  while (next) {
+    const surplus = next;
+    next = next.nextSibling;
+    surplus.remove();
   }
 }
 
-document.addEventListener("visibilitychange", refresh);
-document.getElementById("q")?.addEventListener("input", (event) => {
-  const query = event.target.value;
-  history.replaceState(null, "", query ? `?q=${encodeURIComponent(query)}` : location.pathname);
-  clearTimeout(next);
-  next = setTimeout(refresh, 300);
+document.addEventListener("input", ({ target: { form } }) => {
+  if (form?.id !== "search") return;
+  const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
+  history.replaceState(null, "", location.pathname + (query && `?${query}`));
+  schedule(TYPING_PAUSE);
 });
-next = setTimeout(refresh, PAUSE);
+document.addEventListener("visibilitychange", () => schedule(0));
+localizeTimes(document);
+schedule(MIN_PAUSE);

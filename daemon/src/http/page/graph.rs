@@ -1,0 +1,190 @@
+//! Draws the nodes of a task from top to bottom, and marks those where points get lost.
+
+use engine::{NodeActivity, NodeOutline};
+use maud::{Markup, html};
+
+use super::text::{count, cut, number};
+
+/// Nodes drawn, in the order of the script.
+const MAX_NODES: usize = 60;
+
+// Sizes in pixels.
+const WIDTH: usize = 152;
+const HEIGHT: usize = 52;
+const GAP: usize = 12;
+const COLUMN: usize = WIDTH + GAP;
+const ROW: usize = HEIGHT + 38;
+const MARGIN: usize = 2;
+
+/// Characters of a name that fit into a node.
+const LABEL: usize = 16;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Cell {
+    row: usize,
+    column: usize,
+}
+
+pub(super) fn graph(all: &[NodeOutline]) -> Markup {
+    let nodes = &all[..all.len().min(MAX_NODES)];
+    let cells = arrange(nodes);
+    let width =
+        cells.iter().map(|cell| cell.column * COLUMN).max().unwrap_or(0) + WIDTH + 2 * MARGIN;
+    let height = cells.iter().map(|cell| cell.row * ROW).max().unwrap_or(0) + HEIGHT + 2 * MARGIN;
+    let corner = |id: usize| (MARGIN + cells[id].column * COLUMN, MARGIN + cells[id].row * ROW);
+    html! {
+        div .graph tabindex="0" role="group" aria-label="Nodes of the task" {
+            svg width=(width) height=(height) role="list" {
+                g aria-hidden="true" {
+                    @for (id, node) in nodes.iter().enumerate() {
+                        @for next in successors(node, nodes.len()) {
+                            (edge(node, next, corner(id), corner(next)))
+                        }
+                    }
+                }
+                @for (id, node) in nodes.iter().enumerate() {
+                    @let ((x, y), (tone, summary)) = (corner(id), assess(node));
+                    g .node .(tone) id={ "node-" (node.name) } role="listitem"
+                        aria-label=(describe(node, &summary, all)) transform=(format!("translate({x} {y})")) {
+                        rect width=(WIDTH) height=(HEIGHT) rx="8" {}
+                        text .name x="12" y=(if summary.is_empty() { 31 } else { 22 }) { (cut(&node.name, LABEL)) }
+                        text x="12" y="40" { (summary) }
+                    }
+                }
+            }
+        }
+        @if all.len() > nodes.len() {
+            p .meta { "The first " (nodes.len()) " of " (all.len()) " nodes. " code { "kapacitor show" } " lists all." }
+        }
+    }
+}
+
+/// The children and watchers among the first `limit` nodes.
+fn successors(node: &NodeOutline, limit: usize) -> impl Iterator<Item = usize> {
+    node.children.iter().chain(&node.watchers).copied().filter(move |id| *id < limit)
+}
+
+/// Puts each node one row below its lowest parent. The first child of a node stays in its column.
+fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
+    let (mut cells, mut above) = (vec![Cell::default(); nodes.len()], vec![None; nodes.len()]);
+    for (id, node) in nodes.iter().enumerate() {
+        for next in successors(node, nodes.len()).filter(|next| *next > id) {
+            if cells[next].row <= cells[id].row {
+                (cells[next].row, above[next]) = (cells[id].row + 1, Some(id));
+            }
+        }
+    }
+    let below =
+        |parent| (0..nodes.len()).rev().filter(|id| above[*id] == parent).collect::<Vec<_>>();
+    let (mut open, mut column) = (below(None), 0);
+    while let Some(id) = open.pop() {
+        cells[id].column = column;
+        let children = below(Some(id));
+        column += usize::from(children.is_empty());
+        open.extend(children);
+    }
+    cells
+}
+
+/// An arrow between the nodes with these corners, with the number of messages that passed.
+fn edge(node: &NodeOutline, next: usize, from: (usize, usize), to: (usize, usize)) -> Markup {
+    let is_watcher = !node.children.contains(&next);
+    let is_direct = to.1 == from.1 + ROW && to.0 >= from.0;
+    let (x1, y1, y2) = (from.0 + WIDTH / 2, from.1 + HEIGHT, to.1 - 1);
+    // An arrow from further away arrives beside the direct one.
+    let x2 = to.0 + if is_direct { WIDTH / 2 } else { WIDTH - 20 };
+    let path = if to.0 == from.0 && !is_direct {
+        // It passes the nodes in between on their right.
+        let side = from.0 + WIDTH + GAP / 2;
+        format!("M{} {}H{side}V{}H{x2}V{y2}", from.0 + WIDTH, y1 - HEIGHT / 2, y2 - 12)
+    } else {
+        let turn = if is_direct { y1 + 12 } else { y2 - 12 };
+        format!("M{x1} {y1}V{turn}H{x2}V{y2}")
+    };
+    html! {
+        path .edge .watches[is_watcher] d=(path) {}
+        path .arrow d=(format!("M{x2} {y2}l-4 -7h8z")) {}
+        @if let Some(activity) = node.activity.as_ref().filter(|_| !is_watcher && is_direct) {
+            text x=(x2 - 8) y=(y2 - 8) text-anchor="end" { (number(activity.emitted)) }
+        }
+    }
+}
+
+/// Returns the CSS class and the second line of a node. A class marks a node that loses points.
+fn assess(node: &NodeOutline) -> (&'static str, String) {
+    let Some(NodeActivity { received, emitted, errors, alerts, last_error }) = &node.activity
+    else {
+        return ("", String::new());
+    };
+    let is_filter = ["from", "where", "sample"].contains(&&*node.kind);
+    let flow = format!("{} in", number(*received));
+    match (&*node.kind, *received, *emitted) {
+        _ if last_error.is_some() => ("critical", count(*errors as usize, "error")),
+        _ if let Some(alerts) = alerts => ("", count(*alerts as usize, "event")),
+        ("batch", ..) => ("", String::new()),
+        ("stream", 0, _) => ("warning", "no points yet".to_owned()),
+        ("query", _, 0) => ("warning", "no results yet".to_owned()),
+        ("query" | "stats", _, emitted) => ("", format!("{} out", number(emitted))),
+        (_, 1.., 0) if !node.children.is_empty() => ("warning", "passes nothing on".to_owned()),
+        (_, received, emitted) if is_filter && emitted < received => {
+            ("", format!("filters out {}", number(received - emitted)))
+        }
+        _ => ("", flow),
+    }
+}
+
+/// A node and its edges, for screen readers.
+fn describe(node: &NodeOutline, summary: &str, all: &[NodeOutline]) -> String {
+    let next: Vec<_> =
+        successors(node, all.len()).take(MAX_NODES).map(|id| &*all[id].name).collect();
+    let sends = match &node.activity {
+        _ if next.is_empty() => String::new(),
+        Some(activity) => format!("; sends {} to {}", activity.emitted, next.join(", ")),
+        None => format!("; leads to {}", next.join(", ")),
+    };
+    format!("{}: {summary}{sends}", node.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(kind: &str, children: &[usize]) -> NodeOutline {
+        let (name, kind, children) = (kind.into(), kind.to_owned(), children.to_vec());
+        NodeOutline { name, kind, children, watchers: Vec::new(), activity: None }
+    }
+
+    #[test]
+    fn each_node_has_its_own_cell_below_its_parents() {
+        // The children of each node, and its row and column.
+        let cases: [&[(&[usize], usize, usize)]; 3] = [
+            &[(&[1], 0, 0), (&[2, 3], 1, 0), (&[], 2, 0), (&[], 2, 1)],
+            &[(&[1, 2], 0, 0), (&[4], 1, 0), (&[3], 1, 1), (&[4], 2, 1), (&[], 3, 1)],
+            &[(&[1, 2], 0, 0), (&[2], 1, 0), (&[99], 2, 0)],
+        ];
+        for case in cases {
+            let nodes: Vec<_> = case.iter().map(|(children, ..)| node("eval", children)).collect();
+            let expect = case.iter().map(|(_, row, column)| Cell { row: *row, column: *column });
+            assert_eq!(arrange(&nodes), expect.collect::<Vec<_>>());
+        }
+    }
+
+    #[test]
+    fn nodes_that_lose_points_are_marked() {
+        for (kind, received, emitted, errors, expect) in [
+            ("stream", 0, 0, 0, ("warning", "no points yet")),
+            ("query", 0, 0, 0, ("warning", "no results yet")),
+            ("where", 0, 0, 0, ("", "0 in")),
+            ("where", 9, 0, 0, ("warning", "passes nothing on")),
+            ("where", 9, 2, 0, ("", "filters out 7")),
+            ("window", 9, 2, 0, ("", "9 in")),
+            ("eval", 9, 2, 7, ("critical", "7 errors")),
+        ] {
+            let last_error = (errors > 0).then(Default::default);
+            let activity = NodeActivity { received, emitted, errors, alerts: None, last_error };
+            let (tone, text) =
+                assess(&NodeOutline { activity: Some(activity), ..node(kind, &[1]) });
+            assert_eq!((tone, &*text), expect, "{kind}");
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Groups alerts by a tag or by their task, and finds the grouping that explains most.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use alert::{CurrentAlert, Level};
+use model::Time;
+
+use super::snapshot::ListedAlert;
+
+/// Tags of one alert that are considered for grouping.
+const MAX_TAGS: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Grouping<'a> {
+    None,
+    Task,
+    /// Alerts without the tag are grouped by their task.
+    Tag(&'a str),
+}
+
+/// The property that the alerts of a group share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum GroupKey<'a> {
+    Tag(&'a str, &'a str),
+    Task(&'a str),
+    /// An alert by itself, with its place in the list.
+    Single(usize),
+}
+
+pub(super) struct AlertGroup<'a> {
+    pub(super) key: GroupKey<'a>,
+    /// Worst and newest first; never empty.
+    pub(super) alerts: Vec<ListedAlert<'a>>,
+}
+
+/// The number of alerts by tag name and value.
+pub(super) struct TagCounts<'a>(BTreeMap<&'a str, BTreeMap<&'a str, usize>>);
+
+impl<'a> TagCounts<'a> {
+    pub(super) fn of(alerts: &[ListedAlert<'a>]) -> Self {
+        let mut counts: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
+        let tags = alerts.iter().flat_map(|it| it.alert.origin.tags.iter().take(MAX_TAGS));
+        // Addresses name a tag as NAME=VALUE, which would be ambiguous.
+        for (name, value) in tags.filter(|(name, _)| !name.contains('=')) {
+            *counts.entry(name).or_default().entry(value).or_default() += 1;
+        }
+        Self(counts)
+    }
+
+    /// Each tag with its most frequent value and that value's count, most frequent first.
+    pub(super) fn most_frequent(&self) -> Vec<(&'a str, &'a str, usize)> {
+        let top = self.0.iter().filter_map(|(name, values)| {
+            let (value, count) = values.iter().max_by_key(|(_, count)| **count)?;
+            Some((*name, *value, *count))
+        });
+        let mut top: Vec<_> = top.collect();
+        top.sort_by_key(|(_, _, count)| Reverse(*count));
+        top
+    }
+}
+
+impl<'a> Grouping<'a> {
+    /// Parses the parameter `group`.
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        match text {
+            "none" => Some(Self::None),
+            "task" => Some(Self::Task),
+            _ => text.strip_prefix("tag:").map(Self::Tag),
+        }
+    }
+
+    /// The grouping that makes the largest group. Tags that come within a tenth of it count as equal,
+    /// and the most specific of them wins: 300 alerts of one switch say more than 303 of its site.
+    pub(super) fn best(alerts: &[ListedAlert<'a>], tags: &TagCounts<'a>) -> Self {
+        let by_task = Self::Task.apply(alerts).iter().map(|group| group.alerts.len()).max();
+        let top = tags.most_frequent();
+        let largest = top.first().map(|(_, _, count)| *count).max(by_task).unwrap_or(0);
+        let close = top.iter().filter(|(_, _, count)| *count > 1 && count * 10 >= largest * 9);
+        let best = close.min_by_key(|(name, _, count)| (*count, Reverse(tags.0[name].len())));
+        best.map_or(Self::Task, |(name, ..)| Self::Tag(name))
+    }
+
+    /// Groups sorted alerts. The worst and newest groups come first.
+    pub(super) fn apply(self, alerts: &[ListedAlert<'a>]) -> Vec<AlertGroup<'a>> {
+        let mut groups: BTreeMap<GroupKey<'a>, Vec<ListedAlert<'a>>> = BTreeMap::new();
+        for (place, listed) in alerts.iter().enumerate() {
+            groups.entry(self.key(place, listed.alert)).or_default().push(*listed);
+        }
+        let groups = groups.into_iter().map(|(key, alerts)| AlertGroup { key, alerts });
+        let mut groups: Vec<_> = groups.collect();
+        groups.sort_by_cached_key(|group| (Reverse(group.level()), Reverse(group.since())));
+        groups
+    }
+
+    fn key(self, place: usize, CurrentAlert { origin, .. }: &'a CurrentAlert) -> GroupKey<'a> {
+        match self {
+            Self::Tag(name) if let Some(value) = origin.tags.get(name) => {
+                GroupKey::Tag(name, value)
+            }
+            Self::Tag(_) | Self::Task if !origin.task.is_empty() => GroupKey::Task(&origin.task),
+            _ => GroupKey::Single(place),
+        }
+    }
+}
+
+impl AlertGroup<'_> {
+    pub(super) fn level(&self) -> Level {
+        self.alerts[0].alert.level
+    }
+
+    /// The start of its oldest alert of the highest level.
+    pub(super) fn since(&self) -> Time {
+        let worst = self.alerts.iter().filter(|it| it.alert.level == self.level());
+        worst.map(|it| it.alert.since).min().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::snapshot::tests::alert;
+    use super::*;
+
+    #[test]
+    fn the_default_grouping_names_the_common_cause() {
+        // Each line stands for several alerts of one task, with a host each.
+        type Line = (usize, &'static str, &'static str);
+        let cases: [(&[Line], _, &[usize]); 6] = [
+            (
+                &[(300, "ping", "dc=fra switch=7"), (3, "disk", "dc=fra switch=1")],
+                Grouping::Tag("switch"),
+                &[3, 300],
+            ),
+            (
+                &[(200, "ping", "switch=7 role=web"), (100, "ping", "switch=7 role=db")],
+                Grouping::Tag("switch"),
+                &[300],
+            ),
+            (&[(50, "ping", "dc=fra"), (2, "disk", "")], Grouping::Tag("dc"), &[50, 2]),
+            (&[(50, "cpu", ""), (40, "disk", "")], Grouping::Task, &[50, 40]),
+            (&[(1, "cpu", ""), (1, "disk", "")], Grouping::Tag("host"), &[2]),
+            (&[], Grouping::Task, &[]),
+        ];
+        for (lines, expect, sizes) in cases {
+            let hosts = lines.iter().flat_map(|(count, task, tags)| {
+                (0..*count).map(move |n| alert(task, &format!("host={n} {tags}")))
+            });
+            let alerts: Vec<_> = hosts.collect();
+            let listed = alerts.iter().map(|alert| ListedAlert { alert, silenced_until: None });
+            let listed: Vec<_> = listed.collect();
+            let best = Grouping::best(&listed, &TagCounts::of(&listed));
+            let found: Vec<_> = best.apply(&listed).iter().map(|it| it.alerts.len()).collect();
+            assert_eq!((best, &*found), (expect, sizes), "{lines:?}");
+        }
+    }
+}

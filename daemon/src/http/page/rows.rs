@@ -1,0 +1,127 @@
+//! The rows of a list of alerts: single alerts, and groups that open.
+
+use alert::{CurrentAlert, Level};
+use maud::{Markup, html};
+use model::Time;
+
+use super::filter::{AlertFilter, Shown};
+use super::groups::{AlertGroup, GroupKey, TagCounts};
+use super::snapshot::ListedAlert;
+use super::text::{
+    LINE, NAME, address, badge, count, cut, element_id, level_word, literal, number, pair, period,
+};
+
+/// Alerts shown in an open group. A link leads to all of them.
+const GROUP_PREVIEW: usize = 5;
+
+/// Tags shown in a row.
+const ROW_TAGS: usize = 4;
+
+/// `is_actionable` adds the button that silences it.
+pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
+    let ListedAlert { alert, silenced_until } = *listed;
+    let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
+    html! {
+        li .row id=(element_id(&own)) {
+            div .line {
+                span .state { (badge(alert.level)) }
+                span .what {
+                    a .title href=(own) { (headline(alert)) }
+                    span .meta {
+                        @if let Some(end) = silenced_until.filter(|_| alert.level > Level::Ok) {
+                            span { "silenced for " (period(end.since(now))) } " "
+                        }
+                        @for (name, value) in alert.origin.tags.iter().take(ROW_TAGS) {
+                            span .tag { (pair(name, value)) } " "
+                        }
+                    }
+                }
+                (age(alert.level, alert.since, now))
+            }
+            @if is_actionable && Shown::Firing.includes(listed) {
+                (silence_button(&silence_address(alert), &cut(&alert.id, NAME)))
+            }
+        }
+    }
+}
+
+pub(super) fn group_row(group: &AlertGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
+    let AlertGroup { key, alerts } = group;
+    let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
+    let (name, value) = match *key {
+        GroupKey::Tag(name, value) if alerts.len() > 1 => {
+            all.tags.push(format!("{name}={value}"));
+            (name, value)
+        }
+        GroupKey::Task(task) if alerts.len() > 1 => {
+            task.clone_into(&mut all.task);
+            ("task", task)
+        }
+        _ => return alert_row(&alerts[0], now, true),
+    };
+    let shared = TagCounts::of(alerts).most_frequent().into_iter();
+    let shared = shared.filter(|(tag, _, count)| *tag != name && *count == alerts.len());
+    let patterns = all.fixed().filter(|(name, _)| *name != "show");
+    let patterns: Vec<_> = patterns.map(|(name, value)| (name, literal(value))).collect();
+    let silence = address("new-silence", patterns.iter().map(|(name, value)| (*name, &**value)));
+    let label = cut(&format!("{name}={value}"), NAME);
+    html! {
+        li .row .group id=(element_id(&format!("{key:?}"))) {
+            details {
+                summary .line {
+                    span .state { (level_counts(alerts)) }
+                    span .what {
+                        span .title { (pair(name, value)) }
+                        span .meta {
+                            span { (headline(alerts[0].alert)) ", and " (number(alerts.len() as u64 - 1)) " more" } " "
+                            @for (name, value, _) in shared.take(ROW_TAGS) {
+                                span .tag { (pair(name, value)) } " "
+                            }
+                        }
+                    }
+                    (age(group.level(), group.since(), now))
+                }
+                ul .rows {
+                    @for listed in alerts.iter().take(GROUP_PREVIEW) { (alert_row(listed, now, true)) }
+                    @if alerts.len() > GROUP_PREVIEW {
+                        li .more { a href=(all.address()) { "Show all " (count(alerts.len(), "alert")) } }
+                    }
+                }
+            }
+            @if Shown::Firing.includes(&alerts[0]) { (silence_button(&silence, &label)) }
+        }
+    }
+}
+
+/// A badge for each level that occurs, with its number of alerts.
+pub(super) fn level_counts(alerts: &[ListedAlert<'_>]) -> Markup {
+    html! {
+        @for level in Level::ALL.into_iter().rev() {
+            @let count = alerts.iter().filter(|it| it.alert.level == level).count();
+            @if count > 0 {
+                span .badge .(level_word(level)) { (number(count as u64)) " " (level.name()) } " "
+            }
+        }
+    }
+}
+
+/// The message, or the id if the message is empty.
+pub(super) fn headline(alert: &CurrentAlert) -> String {
+    cut(if alert.message.trim().is_empty() { &alert.id } else { &alert.message }, LINE)
+}
+
+/// The address of the preview of a silence for one alert, in all of its topics.
+pub(super) fn silence_address(alert: &CurrentAlert) -> String {
+    let task = &*alert.origin.task;
+    let scope = if task.is_empty() { ("topic", &*alert.topic) } else { ("task", task) };
+    address("new-silence", [(scope.0, &*literal(scope.1)), ("alert", &*literal(&alert.id))])
+}
+
+fn silence_button(address: &str, subject: &str) -> Markup {
+    html! { a .button .action href=(address) aria-label={ "Silence " (subject) } { "Silence" } }
+}
+
+fn age(level: Level, since: Time, now: Time) -> Markup {
+    let period = period(now.since(since));
+    html! { span .age { @if level == Level::Ok { (period) " ago" } @else { "for " (period) } } }
+}

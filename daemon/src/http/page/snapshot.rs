@@ -1,0 +1,122 @@
+//! A copy of the member's alerts and silences, so that views do their work outside the member's thread.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use alert::{CurrentAlert, Level, Silence, Topics};
+use member::Member;
+use model::Time;
+
+use super::PageResult;
+use crate::app::App;
+use crate::clock;
+
+/// Maximum number of alerts that the page reads, highest level first.
+pub(super) const MAX_ALERTS: usize = 50_000;
+
+pub(super) struct AlertSnapshot {
+    pub(super) now: Time,
+    /// One for each topic of an alert, including recovered alerts.
+    pub(super) alerts: Vec<CurrentAlert>,
+    pub(super) silences: Vec<Silence>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ListedAlert<'a> {
+    pub(super) alert: &'a CurrentAlert,
+    /// The latest end of the active silences that match it.
+    pub(super) silenced_until: Option<Time>,
+}
+
+impl AlertSnapshot {
+    pub(super) async fn take(app: &App) -> PageResult<Self> {
+        let look = |member: &Member| {
+            // Summaries of `aggregate` never recover, and their alerts are listed anyway.
+            let alerts = member.topics().alerts(Level::Ok);
+            let alerts = alerts.filter(|alert| !alert.origin.source.is_handler());
+            (alerts.take(MAX_ALERTS).collect(), member.silences().cloned().collect())
+        };
+        let (alerts, silences) = app.member.look(look).await?;
+        Ok(Self { now: clock::now(), alerts, silences })
+    }
+
+    /// True if firing alerts may be missing.
+    pub(super) fn is_cut(&self) -> bool {
+        self.alerts.get(MAX_ALERTS - 1).is_some_and(|last| last.level > Level::Ok)
+    }
+
+    /// All alerts, worst and newest first.
+    pub(super) fn listed(&self) -> Vec<ListedAlert<'_>> {
+        let active = self.silences.iter().filter(|silence| silence.is_active(self.now));
+        let mut tests: Vec<_> = active.map(|silence| (silence.end, silence.matcher())).collect();
+        once_each(self.alerts.iter().map(|alert| {
+            let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
+            ListedAlert { alert, silenced_until: ends.max() }
+        }))
+    }
+
+    /// The firing alerts that a silence matches, worst and newest first.
+    pub(super) fn matching(&self, silence: &Silence) -> Vec<ListedAlert<'_>> {
+        let mut matches = silence.matcher();
+        let found = self.alerts.iter().filter(|alert| alert.level > Level::Ok && matches(alert));
+        once_each(found.map(|alert| ListedAlert { alert, silenced_until: None }))
+    }
+}
+
+/// Sorts alerts, and keeps one of those that are in several topics: the one with the latest event.
+/// It counts as silenced only if it is silenced in all of them.
+fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAlert<'a>> {
+    let mut alerts: Vec<_> = alerts.collect();
+    alerts.sort_by_key(|ListedAlert { alert, silenced_until }| {
+        (Reverse(alert.time), silenced_until.is_some(), Topics::is_anonymous(&alert.topic))
+    });
+    let mut seen = BTreeSet::new();
+    alerts.retain(|ListedAlert { alert, .. }| {
+        let source = &alert.origin.source.0;
+        seen.insert((if source.is_empty() { &alert.topic } else { source }, &alert.id))
+    });
+    alerts.sort_by_key(|it| (Reverse(it.alert.level), Reverse(it.alert.since), &it.alert.id));
+    alerts
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use alert::{EventOrigin, Source};
+
+    use super::*;
+
+    /// A critical alert with tags such as `host=a dc=fra`, which are also its id.
+    pub(in crate::http::page) fn alert(task: &str, tags: &str) -> CurrentAlert {
+        let pairs = tags.split(' ').filter_map(|tag| tag.split_once('='));
+        CurrentAlert {
+            topic: "t".into(),
+            id: tags.into(),
+            level: Level::Critical,
+            message: "Disk is full".into(),
+            since: Time(1),
+            time: Time(1),
+            origin: EventOrigin {
+                source: Source::of_node(None, task, "alert2"),
+                task: task.into(),
+                tags: pairs.map(|(name, value)| (name.into(), value.into())).collect(),
+            },
+        }
+    }
+
+    #[test]
+    fn an_alert_in_several_topics_is_listed_once() {
+        let in_topic = |topic: &str| CurrentAlert { topic: topic.into(), ..alert("cpu", "host=a") };
+        let recovered = CurrentAlert { level: Level::Ok, time: Time(2), ..in_topic("b") };
+        for (alerts, silenced, expect) in [
+            (vec![in_topic("main:cpu:alert2"), in_topic("a")], "none", ("a", false)),
+            (vec![in_topic("a"), in_topic("b")], "a", ("b", false)),
+            (vec![in_topic("a"), in_topic("b")], "*", ("a", true)),
+            (vec![in_topic("a"), recovered], "none", ("b", false)),
+        ] {
+            let silence = Silence { topic: silenced.into(), end: Time(9), ..Silence::default() };
+            let snapshot = AlertSnapshot { now: Time(5), alerts, silences: vec![silence] };
+            let [one] = snapshot.listed()[..] else { panic!("listed twice") };
+            assert_eq!((&*one.alert.topic, one.silenced_until.is_some()), expect);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Formats texts, numbers, times and addresses for the views.
+
+use alert::Level;
+use maud::{Markup, html};
+use model::{Duration, Time};
+
+/// Characters shown of a name or a tag.
+pub(super) const NAME: usize = 80;
+/// Characters shown of a message in a list.
+pub(super) const LINE: usize = 200;
+/// Characters shown of a message or an error by itself. Also the limit of a value in an address.
+pub(super) const PARAGRAPH: usize = 2_000;
+
+/// Truncates a text, which may be megabytes long, to `most` characters.
+pub(super) fn cut(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// The relative address of a view. Empty values are left out.
+pub(super) fn address<'a>(
+    view: &str,
+    query: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> String {
+    let mut encoded = form_urlencoded::Serializer::new(String::new());
+    for (name, value) in query.into_iter().filter(|(_, value)| !value.is_empty()) {
+        encoded.append_pair(name, &cut(value, PARAGRAPH));
+    }
+    let query = encoded.finish();
+    if query.is_empty() { view.to_owned() } else { format!("{view}?{query}") }
+}
+
+/// The narrowest pattern of a silence that matches `text`. Patterns have no escapes, and forms
+/// would change line breaks.
+pub(super) fn literal(text: &str) -> String {
+    text.replace(|c: char| c == '*' || c.is_control(), "?")
+}
+
+/// A short element id, by which `page.js` recognizes a row after a refresh.
+pub(super) fn element_id(key: &str) -> String {
+    format!("r{:x}", xxhash_rust::xxh3::xxh3_64(key.as_bytes()))
+}
+
+/// `12 345`
+pub(super) fn number(n: u64) -> String {
+    match n {
+        0..1000 => n.to_string(),
+        _ => format!("{}\u{202f}{:03}", number(n / 1000), n % 1000),
+    }
+}
+
+/// `1 alert`, `2 alerts`
+pub(super) fn count(n: usize, noun: &str) -> String {
+    format!("{} {noun}{}", number(n as u64), if n == 1 { "" } else { "s" })
+}
+
+/// A duration, precise enough for a glance.
+pub(super) fn period(duration: Duration) -> String {
+    let seconds = duration.0.max(0) / 1_000_000_000;
+    match (seconds / 3600, seconds / 60 % 60) {
+        (0, 0) => format!("{seconds} s"),
+        (0, minutes) => format!("{minutes} min"),
+        (hours @ ..10, minutes @ 1..) => format!("{hours} h {minutes} min"),
+        (hours @ ..48, _) => format!("{hours} h"),
+        (hours, _) => format!("{} days", hours / 24),
+    }
+}
+
+/// Date and time in UTC. `page.js` converts this and the next two to the reader's zone.
+pub(super) fn moment(time: Time) -> Markup {
+    stamp(time, "moment", "%b %-d, %H:%M:%S UTC")
+}
+
+pub(super) fn hour_and_minute(time: Time) -> Markup {
+    stamp(time, "minute", "%H:%M")
+}
+
+pub(super) fn time_of_day(time: Time) -> Markup {
+    stamp(time, "second", "%H:%M:%S")
+}
+
+fn stamp(time: Time, style: &str, format: &str) -> Markup {
+    let time = time.to_timestamp();
+    html! { time datetime=(format!("{time:.0}")) data-style=(style) { (time.strftime(format)) } }
+}
+
+/// The level in running text, and its CSS class.
+pub(super) fn level_word(level: Level) -> &'static str {
+    ["ok", "info", "warning", "critical"][level as usize]
+}
+
+pub(super) fn badge(level: Level) -> Markup {
+    html! { span .badge .(level_word(level)) { (level.name()) } }
+}
+
+/// A tag or a pattern.
+pub(super) fn pair(name: &str, value: &str) -> Markup {
+    html! { span .key { (cut(name, NAME)) "=" } (cut(value, NAME)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn periods_and_numbers_are_short() {
+        for (seconds, expect) in [
+            (-5, "0 s"),
+            (59, "59 s"),
+            (61, "1 min"),
+            (3600, "1 h"),
+            (5400, "1 h 30 min"),
+            (41_400, "11 h"),
+            (300_000, "3 days"),
+        ] {
+            assert_eq!(period(Duration::from_secs(seconds)), expect);
+        }
+        assert_eq!(count(1, "alert"), "1 alert");
+        assert_eq!(count(1_002_030, "alert"), "1\u{202f}002\u{202f}030 alerts");
+    }
+
+    #[test]
+    fn addresses_encode_their_values() {
+        assert_eq!(address("alerts", [("q", "")]), "alerts");
+        assert_eq!(address("alert", [("id", "a&b=#\" c")]), "alert?id=a%26b%3D%23%22+c");
+        assert_eq!(literal("a*\nb?"), "a??b?");
+        assert_eq!(cut("äöü", 2), "äö…");
+    }
+
+    #[test]
+    fn the_most_distant_times_can_be_shown() {
+        assert!(moment(Time(i64::MIN)).0.contains("1677-09-21T"));
+        assert!(moment(Time(i64::MAX)).0.contains("Apr 11, 23:47:16 UTC"));
+    }
+}

@@ -1,0 +1,52 @@
+//! Everything that the status page reads from a running task, as one serializable request and result.
+
+use engine::{JudgedValues, NodeOutline, Plan};
+use model::Str;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
+
+use super::definition::TaskDefinition;
+use super::{TaskResult, Tasks, vars};
+use crate::workers::RunningTask;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct InspectionRequest {
+    pub(crate) task: String,
+    /// The node and the id of an alert whose values are wanted.
+    pub(crate) alert: Option<(Str, Str)>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct TaskInspection {
+    /// The reason why the task is stopped or failing.
+    pub(crate) error: Option<String>,
+    /// Empty if the task is not running.
+    pub(crate) nodes: Vec<NodeOutline>,
+    /// `None` unless the requested alert is firing.
+    pub(crate) judged: Option<JudgedValues>,
+}
+
+impl Tasks {
+    /// Inspects a task on this member. The result is empty for an unknown task.
+    pub(crate) async fn inspect(&self, request: InspectionRequest) -> TaskInspection {
+        let InspectionRequest { task: id, alert } = request;
+        let look = move |RunningTask { task, .. }: &RunningTask| {
+            (task.outline(), alert.and_then(|(node, alert)| task.judged_values(&node, &alert)))
+        };
+        let (nodes, judged) = self.runner.look(&id, look).await.unwrap_or_default();
+        let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
+        let error = error.or_else(|| self.problems.lock().get(&id).cloned());
+        TaskInspection { error, nodes, judged }
+    }
+
+    /// Plans a task without running it. The vars are the script's defaults and the task's own values.
+    pub(crate) fn plan_with_vars(
+        &self,
+        task: &TaskDefinition,
+    ) -> TaskResult<(Plan, Map<String, Json>)> {
+        let plan = self.runner.plan(task)?;
+        let mut vars = vars::to_json(plan.vars(), false);
+        vars.extend(task.vars.clone());
+        Ok((plan, vars))
+    }
+}
