@@ -36,14 +36,14 @@ publish: ## push and sign the images and charts of that release at REGISTRY=HOST
 	@release/publish.sh "$(REGISTRY)"
 
 .PHONY: demo
-demo: setup ## run a demo with three members; INFLUX=1 gets the points from a real influxd
+demo: setup ## run a demo with three members, until Ctrl-C; EXIT=1 ends by itself; INFLUX=1 gets the points from a real influxd
 	cargo build --quiet -p kapacitord -p cli
-	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx)
+	@e2e/demo/demo.py --programs $(DEBUG) $(if $(INFLUX),--influx) $(if $(EXIT),--exit)
 
 .PHONY: demo-arm64
 demo-arm64: setup ## run the demo with the cross-built arm64 programs, under qemu
 	@e2e/setup.sh qemu-user-static
-	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")"
+	@programs=$$(release/programs.sh arm64); e2e/demo/demo.py --programs "$$(e2e/emulated.sh "$$programs")" --exit
 
 .PHONY: kube-demo
 kube-demo: $(if $(KUBECONFIG),,programs) ## run a demo of the operator on a local one-node Kubernetes, or on the cluster in KUBECONFIG
@@ -96,6 +96,11 @@ fuzz: setup ## fuzz every decoder of untrusted input for 10 minutes each; FUZZ_S
 generated: ## regenerate crds/, chart copies, renders and READMEs, sample configuration
 	e2e/kube/build.sh helm
 	UPDATE=1 cargo test --quiet -p kapacitord -p kapacitor-operator -p e2e generated
+
+.PHONY: pictures
+pictures: setup ## run the browser tests, and update the pictures in docs/pictures
+	cargo build --quiet -p kapacitord -p cli
+	UPDATE=1 e2e/browser/run.sh $(DEBUG)
 
 .PHONY: kube-up kube-down
 kube-up: setup ## start a one-node Kubernetes for experiments, with the operator and an InfluxDB (state below e2e/kube)

@@ -68,8 +68,9 @@ if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "members in one process" tests --test it
     simulated 50
     tier "processes, a real InfluxDB, recorded cases, faults" e2e/processes.sh
-    tier "demo" e2e/demo/demo.py --programs "$programs"
-    tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx
+    tier "demo" e2e/demo/demo.py --programs "$programs" --exit
+    tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
+    tier "the status page in a browser" e2e/browser/run.sh "$programs"
     # Wait here, because a tier runs in a subshell and cannot wait for this shell's child.
     if wait "$kube_build"; then
         tier "charts, alerts, release files" tests --test charts

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Receives alerts over HTTP and appends a line per delivery to a file: time of arrival, event id, event time, level.
+"""Receives alerts over HTTP and appends a line per delivery to a file: time of arrival, event id, event time, level, texts.
 
 receiver.py FILE [--address HOST:PORT]      prints the URL it listens on, then serves until it is stopped
 """
@@ -20,7 +20,7 @@ def main():
             arrived = time.time()
             alert = json.loads(self.rfile.read(int(self.headers.get('Content-Length') or 0)))
             with open(a.file, 'a') as f:      # one write: lines of two deliveries never mix
-                f.write(json.dumps({'arrived': arrived, **{k: alert[k] for k in ('id', 'time', 'level')}}) + '\n')
+                f.write(json.dumps({'arrived': arrived, **{k: alert[k] for k in ('id', 'time', 'level', 'message', 'details')}}) + '\n')
             self.send_response(200)
             self.send_header('Content-Length', '0')
             self.end_headers()

@@ -1,0 +1,76 @@
+"""Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the cluster's."""
+import contextlib, http.client, http.server, io, os, threading, urllib.parse
+
+from PIL import Image
+from playwright.sync_api import sync_playwright
+
+PHONE, DESKTOP = {'width': 390, 'height': 740}, {'width': 1000, 'height': 700}
+ZONE = 'Europe/Berlin'
+PICTURES = 'docs/pictures' if os.environ.get('UPDATE') else 'target/pictures'
+
+
+class Browser:
+    def __enter__(self):
+        self.playwright = sync_playwright().start()
+        # Only loopback addresses resolve.
+        self.chromium = self.playwright.chromium.launch(
+            executable_path='/usr/bin/chromium', args=['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'])
+        self.complaints = []  # errors of scripts, violations of the content security policy, dialogs
+        return self
+
+    def __exit__(self, *_):
+        self.chromium.close()
+        self.playwright.stop()
+
+    def open(self, url, viewport=DESKTOP, **options):
+        """Opens a page in a new profile. The options are those of Playwright's `new_context`."""
+        is_phone = viewport['width'] < 500
+        defaults = {'timezone_id': ZONE, 'is_mobile': is_phone, 'has_touch': is_phone, 'device_scale_factor': 1.5}
+        page = self.chromium.new_context(viewport=viewport, **{**defaults, **options}).new_page()
+        page.on('console', lambda message: message.type == 'error' and self.complaints.append(message.text))
+        page.on('pageerror', lambda error: self.complaints.append(str(error)))
+        page.on('dialog', lambda dialog: (self.complaints.append('dialog: ' + dialog.message), dialog.dismiss()))
+        page.goto(url)
+        return page
+
+    def close_pages(self):
+        for context in self.chromium.contexts:
+            context.close()
+        self.complaints.clear()
+
+    def picture(self, page, name):
+        """Saves the visible part of a page, with a palette to keep the file small."""
+        os.makedirs(PICTURES, exist_ok=True)
+        picture = Image.open(io.BytesIO(page.screenshot())).convert('RGB')
+        picture.quantize(256, Image.Quantize.MAXCOVERAGE, kmeans=1, dither=Image.Dither.NONE).save(os.path.join(PICTURES, name + '.png'), optimize=True)
+
+
+@contextlib.contextmanager
+def other_site(html, proxied):
+    """Serves `html` at the address that it yields, and the member at `proxied` below /kapacitor/."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            status, headers, body = 200, [('Content-Type', 'text/html')], html.encode()
+            if self.path.startswith('/kapacitor/'):
+                with contextlib.closing(http.client.HTTPConnection(urllib.parse.urlsplit(proxied).netloc)) as member:
+                    request = self.rfile.read(int(self.headers.get('Content-Length') or 0))
+                    member.request(self.command, self.path.removeprefix('/kapacitor'), request, dict(self.headers))
+                    response = member.getresponse()
+                    status, body = response.status, response.read()
+                    headers = [header for header in response.getheaders() if header[0] != 'transfer-encoding']
+            self.send_response(status)
+            for header in headers:
+                self.send_header(*header)
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_POST = do_GET
+        log_message = lambda self, *_: None
+
+    with http.server.ThreadingHTTPServer(('127.0.2.1', 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield 'http://%s:%d/' % server.server_address
+        finally:
+            server.shutdown()

@@ -1,0 +1,387 @@
+"""Tests the status page in chromium, against a cluster of three with the demo's sample data. Start it with run.sh.
+
+page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the words, or all
+
+The tests share one cluster and run in order. Those that change what the others see come last.
+"""
+import datetime, json, os, re, signal, sys, time, traceback, urllib.error, urllib.parse, urllib.request, zoneinfo
+
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import expect
+
+import sample
+from browser import DESKTOP, PHONE, ZONE, Browser, other_site
+from world import NAMES, World, check, until
+
+DB_1 = 'ui/alert?topic=servers&id=cpu/db-1'
+VIEWS = ['ui/alerts', 'ui/alerts?tag=switch=sw-07&group=none', DB_1, 'ui/new-silence?tag=switch=sw-07', 'ui/new-silence',
+         'ui/silences', 'ui/tasks', 'ui/task?id=requests', 'ui/members']
+TESTS = []
+
+
+def test(function):
+    TESTS.append(function)
+
+
+def is_on_first_screen(locator):
+    expect(locator).to_be_in_viewport(ratio=1)
+
+
+def silences(world, name):
+    return json.loads(world.api(name, '/silences'))['silences']
+
+
+def deliveries(world, alert):
+    with open(world.deliveries) as f:
+        return [it for it in map(json.loads, f) if it['id'] == alert]
+
+
+def post(url, fields, headers=None):
+    """Submits a form without a browser. Returns the status of the last response."""
+    try:
+        return urllib.request.urlopen(urllib.request.Request(url, urllib.parse.urlencode(fields).encode(), headers or {})).status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+@test
+def the_first_screen_of_a_phone_names_the_failed_switch(world, browser):
+    page = browser.open(world.page('one'), PHONE)
+    expect(page.get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
+    is_on_first_screen(page.get_by_text('300 alerts share switch=sw-07'))
+    is_on_first_screen(page.locator('#problems').filter(has_text='task requests fails'))
+    group = page.locator('.group summary').first
+    expect(group).to_contain_text(re.compile('300 CRITICAL.*switch=sw-07.*app-001 is unreachable'))
+    is_on_first_screen(group)
+    is_on_first_screen(page.get_by_role('link', name='CPU of db-1'))
+    height = page.evaluate('document.documentElement.scrollHeight')
+    check('the whole page is about one screen', height < 1.2 * PHONE['height'], height)
+    browser.picture(page, 'alerts-phone')
+    for tab, text in [('Members', '3 of 3 up'), ('Tasks', 'FAILING')]:
+        page.goto(world.page('one'))
+        is_on_first_screen(page.get_by_role('link', name=tab))
+        page.get_by_role('link', name=tab).tap()
+        is_on_first_screen(page.get_by_role('main').get_by_text(text))
+    browser.picture(browser.open(world.page('two'), {**DESKTOP, 'height': 620}), 'alerts')
+
+
+@test
+def groups_and_filters_are_in_the_address(world, browser):
+    page = browser.open(world.page('two'))
+    page.locator('.group summary').first.click()
+    page.get_by_role('link', name='Show all 300 alerts').click()
+    page.get_by_role('link', name='Next').click()
+    expect(page.get_by_role('navigation', name='Pages')).to_contain_text('51–100 of 300')
+    page.get_by_label('Group by').select_option('tag:rack')
+    expect(page.locator('.group')).to_have_count(10)
+    page.get_by_label('Search alerts').fill('APP-00')
+    expect(page.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
+    shared = browser.open(page.url.replace(world.page('two'), world.page('three')))
+    expect(shared.locator('.group summary')).to_have_text([re.compile('9 CRITICAL.*rack=r1')])
+    for query, rows in [('show=warning', ['Disk of cache-1', 'Disk of web-3']), ('show=recovered', ['CPU of web-2'])]:
+        page.goto(world.page('one') + '?group=none&' + query)
+        expect(page.locator('.row .title')).to_contain_text(rows)
+        expect(page.locator('.row')).to_have_count(len(rows))
+
+
+@test
+def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world, browser):
+    for name in NAMES:  # Only one of them has sent it.
+        page = browser.open(world.page(name), {**DESKTOP, 'height': 880})
+        page.get_by_role('link', name='CPU of db-1').click()
+        latest = page.locator('#events > li').first
+        expect(latest).to_contain_text('CRITICAL')
+        for handler in ['on-call', 'chat']:
+            expect(latest).to_contain_text(re.compile(handler + r' sent at \d\d:\d\d:\d\d by 127\.0\.1\.\d'))
+    expect(page.locator('#events > li').nth(1)).to_contain_text('on-call not sent: filtered')
+    expect(page.locator('.strip .critical')).to_have_count(2)
+    expect(page.locator('.strip .warning')).to_have_count(3)
+    start = float(page.locator('.strip .critical').first.get_attribute('x').rstrip('%'))
+    check('the first critical spell began about 18 hours ago', 24 < start < 27, start)
+    expect(page.get_by_role('img', name=re.compile(r'usage: 60 values between 8\d.* and 9\d'))).to_be_visible()
+    check('the line has 60 points', len(page.locator('polyline').get_attribute('points').split()) == 60)
+    expect(page.locator('.threshold')).to_have_count(2)
+    expect(page.get_by_text('CRITICAL if "usage" > 90.0')).to_be_visible()
+    expect(page.get_by_role('link', name='Dashboard')).to_have_attribute(
+        'href', re.compile(r'^https://grafana\.example\.com/d/hosts\?var-host=db-1&from=\d{13}$'))
+    browser.picture(page, 'alert')
+    browser.picture(browser.open(world.page('one') + DB_1, {**PHONE, 'height': 690}, color_scheme='dark'), 'alert-phone')
+
+
+@test
+def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
+    page = browser.open(world.page('one') + 'ui/tasks', {**DESKTOP, 'height': 800})
+    page.get_by_role('link', name='requests').click()
+    expect(page.locator('.node')).to_have_count(8)
+    expect(page.locator('.node.critical, .node.warning')).to_have_text([re.compile(r'eval6.*errors')])
+    graph = page.locator('.graph').bounding_box()
+    for heading, text in [('Last error', '"secs"'), ('Variables', 'slow_ms500.0'), ('Script', '|where(lambda: "status" >= 500)')]:
+        card = page.locator('section').filter(has=page.get_by_role('heading', name=heading))
+        expect(card).to_contain_text(text)
+        check(heading + ' is beside the graph', card.bounding_box()['x'] > graph['x'] + graph['width'])
+    browser.picture(page, 'task')
+    before = int(re.search(r'sends (\d+) to from1', page.locator('#node-stream0').get_attribute('aria-label')).group(1))
+    world.write(['requests status=200i,seconds=1'])
+    expect(page.locator('#node-stream0')).to_have_attribute('aria-label', re.compile('sends %d to' % (before + 1)))
+
+
+@test
+def every_view_is_accessible_and_small_in_both_themes(world, browser):
+    backgrounds = set()
+    for viewport, theme in [({**PHONE, 'width': 340}, 'light'), (DESKTOP, 'dark')]:
+        page = browser.open(world.page('one'), viewport, color_scheme=theme)
+        for view in VIEWS:
+            page.goto(world.page('one') + view)
+            loaded = page.evaluate('performance.getEntries().filter(e => e.initiatorType).map(e => [e.name, e.decodedBodySize])')
+            check(view + ' loads only from its member', all(url.startswith(world.page('one')) for url, _ in loaded), loaded)
+            check(view + ' is at most 100 KB', 10_000 < sum(dict(loaded).values()) <= 100_000, loaded)
+            page.evaluate('document.querySelectorAll("details").forEach(details => details.open = true)')
+            check(view + ' fits the width', page.evaluate('document.documentElement.scrollWidth') <= viewport['width'])
+            # The rows of a long list are all alike.
+            page.evaluate('document.querySelectorAll(".row:nth-child(n+6)").forEach(row => row.remove())')
+            results = Axe().run(page)
+            check('axe finds nothing in %s, %s' % (view, theme), results.violations_count == 0, results.generate_report())
+        backgrounds.add(page.evaluate('getComputedStyle(document.body).backgroundColor'))
+    check('the themes differ', len(backgrounds) == 2, backgrounds)
+
+
+@test
+def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser):
+    for options, zone in [({}, ZONE), ({'timezone_id': 'Asia/Kathmandu'}, 'Asia/Kathmandu'), ({'java_script_enabled': False}, 'UTC')]:
+        page = browser.open(world.page('one') + DB_1, **options)
+        since = page.locator('#heading time')
+        moment = datetime.datetime.fromisoformat(since.get_attribute('datetime').replace('Z', '+00:00'))
+        expect(since).to_contain_text(moment.astimezone(zoneinfo.ZoneInfo(zone)).strftime('%H:%M:%S'))
+    expect(since).to_contain_text('UTC')
+    expect(page.locator('polyline')).to_be_visible()
+    page.get_by_role('link', name='Alerts').click()
+    page.locator('.group summary').first.click()
+    expect(page.get_by_role('link', name='app-002 is unreachable')).to_be_visible()
+    page.get_by_label('Search alerts').fill('web-3')
+    page.get_by_role('button', name='Apply').click()
+    expect(page.locator('.row .title')).to_have_text([re.compile('Disk of web-3')])
+
+
+@test
+def a_flood_becomes_one_message(world, browser):
+    until('the summary arrives', lambda: deliveries(world, 'hosts-down'), 60)
+    for name in NAMES:
+        history = lambda: json.loads(world.api(name, '/alerts/topics/pager/events'))['events']
+        until('member %s has made the summary' % name, history)
+        until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
+    messages = deliveries(world, 'hosts-down')
+    check('one message', [it['message'] for it in messages] == ['Unreachable hosts: 300'], messages)
+    check('it lists each host', len(set(messages[0]['details'].splitlines())) == 300)
+    check('no single alert was sent', not deliveries(world, 'ping/app-001'))
+    expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
+
+
+@test
+def two_clicks_silence_a_group_on_all_members(world, browser):
+    page = browser.open(world.page('two'), PHONE, color_scheme='dark')
+    page.get_by_role('link', name='Silence switch=sw-07').tap()
+    is_on_first_screen(page.get_by_role('heading', name='Will be silenced 300 CRITICAL'))
+    is_on_first_screen(page.get_by_role('link', name='app-001 is unreachable'))
+    check('the first click changes nothing', not silences(world, 'two'))
+    browser.picture(page, 'silence-phone')
+    page.get_by_role('button', name='Silence 300 alerts').tap()
+    expect(page.locator('.row')).to_contain_text(re.compile('ACTIVE.*switch=sw-07.*300 firing alerts.*(2 h|1 h 59 min) left'))
+    for name in NAMES:
+        until('member %s has the silence' % name, lambda: silences(world, name))
+        page.goto(world.page(name))
+        expect(page.get_by_role('heading', level=1)).to_have_text('1 critical, 2 warnings')
+        expect(page.get_by_role('link', name='silenced 300')).to_be_visible()
+    page.get_by_role('link', name='Silences').tap()
+    page.get_by_role('button', name='End silence switch=sw-07').tap()
+    expect(page.locator('.row').first).to_contain_text('ENDED')
+    expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
+
+
+@test
+def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser):
+    page = browser.open(world.page('one'))
+
+    def tab_to(locator):
+        for _ in range(40):
+            page.keyboard.press('Tab')
+            if locator.evaluate('element => element === document.activeElement'):
+                return expect(locator).to_have_css('outline-style', 'solid')
+        check('the Tab key reaches it', False, locator)
+
+    group = page.locator('.group summary').first
+    tab_to(group)
+    page.keyboard.press('Enter')
+    updated = page.locator('footer time').get_attribute('datetime')
+    expect(page.locator('footer time')).not_to_have_attribute('datetime', updated)
+    expect(group).to_be_focused()  # A refresh neither moves the focus nor closes the group.
+    expect(page.get_by_role('link', name='app-001 is unreachable')).to_be_visible()
+    tab_to(page.get_by_role('link', name='Silence cpu/db-1'))
+    page.keyboard.press('Enter')
+    expect(page.locator('#preview .title')).to_have_text([re.compile('CPU of db-1')])
+    tab_to(page.get_by_label('Reason'))
+    page.keyboard.type('Rebuilding an index\n')
+    expect(page.locator('.row').first).to_contain_text(re.compile('alert=cpu/db-1.*Rebuilding an index'))
+    for name in NAMES:
+        until('member %s has the silence' % name, lambda: any(it['comment'] for it in silences(world, name)))
+    sent = len(deliveries(world, 'cpu/db-1'))
+    now = time.time_ns()
+    world.write(['cpu,%s usage=85 %d' % (host, now) for host in sample.HOSTS if 'db-' in host])
+    until('the alert of another host arrives', lambda: deliveries(world, 'cpu/db-2'))
+    page.goto(world.page('three') + DB_1)
+    expect(page.locator('#silenced')).to_contain_text('Rebuilding an index')
+    expect(page.locator('#events > li').first).to_contain_text('chat not sent: silenced')
+    check('the silenced alert is not sent', len(deliveries(world, 'cpu/db-1')) == sent)
+
+
+@test
+def hostile_texts_stay_text(world, browser):
+    attack = '"><img/src=x/onerror=alert(1)></svg></title><script>alert(2)</script>'
+    field, tag = '<i/id=injected>', '"><img>'
+    script = '''// %s
+        var note = '%s'
+        stream|from().measurement('evil').groupBy(*)
+            |alert().id('{{ index .Tags "host" }}').crit(lambda: "%s" > 0).details('%s').topic('evil')
+                .message('{{ index .Fields "text" }}')
+            |eval(lambda: int("text")).as('n')''' % (attack, attack, field, attack)
+    sample.define_task(world, 'evil', script)
+    escape = lambda text: text.replace('=', r'\=')
+    text = attack.replace('"', r'\"') + 'x' * 200_000
+    world.write(['evil,host=%s,%s=%s %s=1e308,text="%s"' % (escape(host), tag, escape(attack), escape(field), text)
+                 for host in ['javascript:alert(3)', attack, '*']])
+    page = browser.open(world.page('one') + '?' + urllib.parse.urlencode({'task': 'evil', 'q': attack, 'group': 'tag:' + tag}))
+
+    def is_harmless():
+        expect(page.get_by_role('main')).to_contain_text('<script>' if 'task?' in page.url else 'onerror')
+        expect(page.locator('main img, main script, #injected, a[href^=javascript]')).to_have_count(0)
+        check('long texts are cut', len(page.content()) < 60_000, len(page.content()))
+        check('the page fits the width', page.evaluate('document.documentElement.scrollWidth') <= DESKTOP['width'])
+
+    expect(page.locator('.group summary')).to_contain_text('3 CRITICAL')
+    is_harmless()
+    page.locator('.group > .action').click()
+    is_harmless()
+    page.get_by_label('Reason').fill(attack)
+    page.get_by_role('button', name='Silence 3 alerts').click()
+    is_harmless()
+    for host in ['javascript:alert(3)', attack, '*']:
+        page.goto(world.page('one') + 'ui/alert?' + urllib.parse.urlencode({'topic': 'evil', 'id': host}))
+        is_harmless()
+        link = page.get_by_role('link', name='Dashboard').get_attribute('href')
+        check('the tag stays one parameter', urllib.parse.parse_qs(urllib.parse.urlsplit(link).query)['var-host'] == [host], link)
+    page.goto(world.page('one') + 'ui/task?id=evil')
+    is_harmless()
+    page.goto(world.page('one') + '?task=evil&show=silenced&group=none')
+    expect(page.locator('.row')).to_have_count(3)
+    # Even if markup got through, the content security policy would not let it run.
+    page.evaluate('''() => { const script = document.createElement("script");
+                             script.textContent = "window.ran = true"; document.body.append(script); }''')
+    check('an inline script does not run', not page.evaluate('window.ran'))
+    until('the browser reports it', lambda: page.wait_for_timeout(10) or browser.complaints)
+    check('and nothing else', 'Content Security Policy' in browser.complaints.pop() and not browser.complaints, browser.complaints)
+
+
+@test
+def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
+    member, before = world.page('one'), silences(world, 'one')
+    token = browser.open(member + 'ui/new-silence?task=cpu').locator('[name=token]').get_attribute('value')
+    fields = {'token': token, 'task': 'forged', 'for': '1h'}
+    inputs = ''.join('<input name="%s" value="%s">' % field for field in fields.items())
+    html = '<a href="{0}">link</a> <form method="post" action="{0}ui/new-silence">{1}<button>submit</button></form>'.format(member, inputs)
+    with other_site(html, proxied=member) as site:
+        page = browser.open(site)
+        with page.expect_response(member + 'ui/alerts') as framed:
+            page.evaluate('src => document.body.append(Object.assign(document.createElement("iframe"), {src}))', member + 'ui/alerts')
+        check('a frame is refused', framed.value.status == 403, framed.value.status)
+        fetched = page.evaluate('url => fetch(url, {mode: "no-cors"}).then(() => true, () => false)', member + 'ui/alerts')
+        check('a fetch is refused', not fetched)
+        page.get_by_role('button').click()  # even with a stolen token
+        expect(page.get_by_role('heading')).to_have_text('Forbidden')
+        page.goto(site)
+        page.get_by_role('link').click()
+        expect(page.locator('#headline')).to_be_visible()
+        for change, status in [({'token': ''}, 403), ({'token': '9' + token}, 403), ({'for': '-1h'}, 400), ({'task': ''}, 400),
+                               ({'comment': 'x' * 100_000}, 413)]:
+            check('%.40s is refused' % change, post(member + 'ui/new-silence', {**fields, **change}) == status)
+        check('ending needs the token', post(member + 'ui/end-silence', {'id': 'any'}) == 403)
+        check('no silence was made', silences(world, 'one') == before)
+        browser.complaints.clear()
+        # Behind a load balancer, another member may get the form.
+        check('another member accepts the token', post(world.page('two') + 'ui/new-silence', fields) == 200)
+        page.goto(site + 'kapacitor/')
+        page.get_by_role('link', name='Silence switch=sw-07').click()
+        page.get_by_role('button', name='Silence 300 alerts').click()
+        page.get_by_role('button', name='End silence switch=sw-07').click()
+        expect(page).to_have_url(site + 'kapacitor/ui/silences')
+        expect(page.get_by_role('button', name='End silence switch=sw-07')).to_have_count(0)
+        page.close()
+
+
+@test
+def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
+    own, other = browser.open(world.page('three')), browser.open(world.page('one') + 'ui/members')
+    world.end('three', signal.SIGKILL)
+    expect(own.get_by_role('alert')).to_contain_text('This member is not responding')
+    expect(other.get_by_role('link', name='Members 1 down')).to_be_visible()
+    own.close()
+    users = os.path.join(world.dir, 'users.yaml')
+    with open(users, 'w') as f:
+        json.dump([{'name': 'ann', 'password': 'secret', 'permissions': ['api']},
+                   {'name': 'telegraf', 'password': 'secret', 'permissions': ['write_points']}], f)
+    world.start_member('three', {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': users, 'KAPACITOR_HTTP_AUTH_ENABLED': 'true'})
+    for user, password, status in [('ann', 'wrong', 401), ('telegraf', 'secret', 403), ('ann', 'secret', 200)]:
+        page = browser.open('about:blank', http_credentials={'username': user, 'password': password})
+        check('%s gets %d' % (user, status), page.goto(world.page('three') + 'ui/alerts').status == status)
+        if status != 200:
+            response = page.request.post(world.page('three') + 'ui/new-silence', form={'task': 'x', 'for': '1h'})
+            check('%s cannot silence' % user, response.status == status, response.status)
+    # No point has arrived since the restart, yet the member knows the tags of its alerts.
+    page.get_by_role('link', name='Silence switch=sw-07').click()
+    token = page.locator('[name=token]').get_attribute('value')
+    check("ann's token is hers alone", post(world.page('one') + 'ui/new-silence', {'token': token, 'task': 'x', 'for': '1h'}) == 403)
+    page.get_by_role('button', name='Silence 300 alerts').click()
+    expect(page.locator('.row').first).to_contain_text(re.compile('switch=sw-07.*by ann'))
+    browser.complaints.clear()
+
+
+def prepare(world):
+    receiver = world.start_receiver()
+    for name in NAMES:
+        world.start_member(name)
+    for name in NAMES[1:]:
+        world.add_member(name)
+    world.all_alive(NAMES)
+    sample.define(world, receiver)
+    world.write(sample.last_day(time.time()))
+    until('the flood fits into one interval of the summary', lambda: time.time() % 30 < 22)
+    world.write(sample.switch_failure(time.time()))
+    for name in NAMES:
+        until('member %s has the problem' % name, lambda: json.loads(world.api(name, '/problems'))['problems'], 60)
+
+
+def main():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    expect.set_options(timeout=45_000)
+    tests = [it for it in TESTS if any(word in it.__name__ for word in sys.argv[2:] or [''])]
+    world, failed = World(sys.argv[1], influx=False), 0
+    try:
+        with Browser() as browser:
+            prepare(world)
+            for run in tests:
+                start = time.time()
+                try:
+                    run(world, browser)
+                    check('the browser reports no errors', not browser.complaints, browser.complaints)
+                    outcome = 'ok'
+                except Exception:
+                    traceback.print_exc(limit=3)
+                    outcome, failed = 'FAILED', failed + 1
+                browser.close_pages()
+                print('%s: %s, %.1f s' % (run.__name__, outcome, time.time() - start), flush=True)
+    finally:
+        world.close()
+    print('%d passed, %d failed' % (len(tests) - failed, failed))
+    return 1 if failed or not tests else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())

@@ -1,0 +1,133 @@
+"""Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
+import json, math, os, random, re, subprocess
+
+from world import HERE, NAMES, check, until
+
+INTERVAL = 5                                  # seconds between two points of a host
+HEADLINE = '301 critical, 2 warnings'         # of the status page, once all data has arrived
+HOSTS = ['host=web-1,dc=lon,switch=sw-01', 'host=web-2,dc=lon,switch=sw-01', 'host=web-3,dc=lon,switch=sw-02',
+         'host=db-1,dc=fra,switch=sw-03', 'host=db-2,dc=fra,switch=sw-03', 'host=cache-1,dc=fra,switch=sw-04']
+MINUTE, HOUR = 60, 3600
+
+TASKS = {
+    'cpu': '''var warn = 80.0
+var crit = 90.0
+
+stream
+    |from()
+        .measurement('cpu')
+        .groupBy(*)
+    |alert()
+        .id('cpu/{{ index .Tags "host" }}')
+        .message('CPU of {{ index .Tags "host" }} is at {{ index .Fields "usage" }} %')
+        .warn(lambda: "usage" > warn)
+        .crit(lambda: "usage" > crit)
+        .stateChangesOnly()
+        .topic('servers')
+''',
+    'disk': '''stream
+    |from()
+        .measurement('disk')
+        .groupBy(*)
+    |alert()
+        .id('disk/{{ index .Tags "host" }}')
+        .message('Disk of {{ index .Tags "host" }} is {{ index .Fields "used" }} % full')
+        .warn(lambda: "used" > 85.0)
+        .stateChangesOnly()
+        .topic('servers')
+''',
+    'requests': '''var slow_ms = 500.0
+var period = 1m
+
+var requests = stream
+    |from()
+        .measurement('requests')
+
+requests
+    |where(lambda: "status" >= 500)
+    |window()
+        .period(period)
+        .every(period)
+    |count('status')
+    |alert()
+        .crit(lambda: "count" > 100)
+        .topic('servers')
+
+// The bug: the field is named "seconds".
+requests
+    |eval(lambda: "secs" * 1000.0)
+        .as('ms')
+    |alert()
+        .warn(lambda: "ms" > slow_ms)
+        .topic('servers')
+''',
+}
+
+
+def define(world, receiver):
+    for task, script in TASKS.items():
+        define_task(world, task, script)
+    for handler, match in [('chat', ''), ('on-call', 'level() == CRITICAL')]:
+        spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': receiver}}
+        world.api('one', '/alerts/topics/servers/handlers', json.dumps(spec).encode())
+    run_flood_recipe(world, receiver)
+    for name in NAMES:
+        for topic, count in [('servers', 2), ('hosts', 1), ('pager', 1)]:
+            handlers = lambda: json.loads(world.api(name, '/alerts/topics/%s/handlers' % topic))['handlers']
+            until('member %s has the handlers of %s' % (name, topic), lambda: len(handlers()) == count)
+    wait_for_task(world, 'ping')
+
+
+def define_task(world, task, script, vars=None):
+    request = {'id': task, 'script': script, 'vars': vars or {}, 'status': 'enabled', 'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}]}
+    world.api('one', '/tasks', json.dumps(request).encode())
+    wait_for_task(world, task)
+
+
+def wait_for_task(world, task):
+    for name in NAMES:
+        until('member %s runs task %s' % (name, task), lambda: json.loads(world.api(name, '/tasks/' + task))['executing'])
+
+
+def run_flood_recipe(world, receiver):
+    """Runs the commands that the documentation gives, with only the receiver's address replaced."""
+    with open(os.path.join(HERE, '../../docs/operate.md')) as f:
+        recipe = re.search(r'## One message for a flood\n.*?```sh\n(.*?)```', f.read(), re.S).group(1)
+    environment = {**os.environ, 'PATH': world.programs + ':' + os.environ['PATH'], 'KAPACITOR_URL': world.page('one').rstrip('/')}
+    done = subprocess.run(['sh', '-ec', recipe.replace('https://pager.example.com/alerts', receiver)],
+                          cwd=world.dir, env=environment, capture_output=True, text=True)
+    check('the recipe for a flood succeeds', done.returncode == 0, done.stderr)
+
+
+def cpu_usage(host, time, age):
+    """db-1 had two bad spells during the last day, and has been getting worse for ten minutes."""
+    noise = math.sin(time / 23) + random.uniform(-0.8, 0.8)
+    if 'db-1' not in host:
+        return 84 + noise if 'web-2' in host and 5 * HOUR < age < 6 * HOUR else 35 + 4 * noise
+    if age <= 10 * MINUTE:
+        return 90 + math.copysign(2 + 5 * math.tanh(abs(5 - age / MINUTE) / 3), 5 * MINUTE - age) + noise
+    if 17 * HOUR < age < 18 * HOUR:
+        return 94 + noise
+    return 84 + noise if 17 * HOUR < age < 19 * HOUR or 8 * HOUR < age < 8.7 * HOUR else 55 + noise
+
+
+def current(time, age=0):
+    """The points of all hosts at one time, which is `age` seconds ago."""
+    lines = []
+    for host in HOSTS:
+        fills = ('web-3' in host and age < 3 * HOUR) or ('cache-1' in host and age < 0.7 * HOUR)
+        lines += ['cpu,%s usage=%.1f' % (host, cpu_usage(host, time, age)),
+                  'disk,%s used=%.1f' % (host, 88.4 - age / HOUR if fills else 41),
+                  'requests,%s status=%di,seconds=%.3f' % (host, 503 if random.random() < 0.1 else 200, random.random() / 4)]
+    return ['%s %d' % (line, time * 1e9) for line in lines]
+
+
+def last_day(now):
+    ages = [*range(25 * HOUR, 10 * MINUTE, -10 * MINUTE), *range(10 * MINUTE, -1, -10)]
+    return [line for age in ages for line in current(now - age, age)]
+
+
+def switch_failure(now):
+    """300 hosts behind one switch have been unreachable for two minutes."""
+    return ['ping,host=app-%03d,dc=fra,switch=sw-07,rack=r%d percent_packet_loss=100 %d' % (n, (n + 29) // 30, (now - 2 * MINUTE) * 1e9)
+            for n in range(1, 301)]
