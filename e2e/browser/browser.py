@@ -4,7 +4,7 @@ import contextlib, http.client, http.server, io, os, threading, urllib.parse
 from PIL import Image
 from playwright.sync_api import sync_playwright
 
-PHONE, DESKTOP = {'width': 390, 'height': 740}, {'width': 1000, 'height': 700}
+PHONE, DESKTOP = {'width': 390, 'height': 760}, {'width': 1000, 'height': 700}
 ZONE = 'Europe/Berlin'
 PICTURES = 'docs/pictures' if os.environ.get('UPDATE') else 'target/pictures'
 

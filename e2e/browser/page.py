@@ -87,7 +87,7 @@ def groups_and_filters_are_in_the_address(world, browser):
 @test
 def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world, browser):
     for name in NAMES:  # Only one of them has sent it.
-        page = browser.open(world.page(name), {**DESKTOP, 'height': 880})
+        page = browser.open(world.page(name), {**DESKTOP, 'height': 830})
         page.get_by_role('link', name='CPU of db-1').click()
         latest = page.locator('#events > li').first
         expect(latest).to_contain_text('CRITICAL')
@@ -110,10 +110,11 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
 
 @test
 def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
-    page = browser.open(world.page('one') + 'ui/tasks', {**DESKTOP, 'height': 800})
+    page = browser.open(world.page('one') + 'ui/tasks', {**DESKTOP, 'height': 810})
     page.get_by_role('link', name='requests').click()
     expect(page.locator('.node')).to_have_count(8)
     expect(page.locator('.node.critical, .node.warning')).to_have_text([re.compile(r'eval6.*errors')])
+    expect(page.locator('.losses li')).to_have_text([re.compile(r'eval6: .*errors')])
     graph = page.locator('.graph').bounding_box()
     for heading, text in [('Last error', '"secs"'), ('Variables', 'slow_ms500.0'), ('Script', '|where(lambda: "status" >= 500)')]:
         card = page.locator('section').filter(has=page.get_by_role('heading', name=heading))

@@ -44,8 +44,8 @@ struct AlertFacts {
     alert: CurrentAlert,
     /// The details of its last event, as HTML for emails.
     details: String,
-    /// The matching silence that ends last.
-    silence: Option<Silence>,
+    /// The active silences.
+    silences: Vec<Silence>,
     /// The topics that `publish` and `aggregate` handlers of its topic lead to.
     next_topics: Vec<String>,
 }
@@ -65,7 +65,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
     let history = history?;
     let content = html! {
-        (heading(&app, &facts, now))
+        (tokio::task::block_in_place(|| heading(&app, &facts, now)))
         div #columns .columns {
             div {
                 (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
@@ -81,11 +81,11 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
 impl AlertFacts {
     fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
         let alert = member.topics().alert(topic, id)?;
-        let silences = member.silences().filter(|it| it.is_active(now) && it.matcher()(&alert));
+        let silences = member.silences().filter(|silence| silence.is_active(now));
         let targets = member.handlers_of(topic).flat_map(|handler| handler.action().targets());
         Some(Self {
             details: cut(&member.topics().event(topic, id)?.details, PARAGRAPH),
-            silence: silences.max_by_key(|silence| silence.end).cloned(),
+            silences: silences.cloned().collect(),
             next_topics: targets.map(str::to_owned).collect(),
             alert,
         })
@@ -121,7 +121,8 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
     changes
 }
 
-fn heading(app: &App, AlertFacts { alert, silence, .. }: &AlertFacts, now: Time) -> Markup {
+fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time) -> Markup {
+    let silence = silences.iter().filter(|it| it.matcher()(alert)).max_by_key(|it| it.end);
     let link = app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let age = period(now.since(alert.since));
     html! {
@@ -215,7 +216,7 @@ fn delivery(record: &DeliveryRecord, facts: &AlertFacts) -> Markup {
         DeliveryState::Refused => ("critical", html! { "refused by the receiver at " (at) }),
         DeliveryState::GivenUp => ("critical", html! { "given up at " (at) }),
         DeliveryState::Silenced => ("", html! { "not sent: silenced" }),
-        DeliveryState::Filtered => ("", html! { "not sent: filtered by the handler’s match" }),
+        DeliveryState::Filtered => ("", html! { "not sent: filtered by its match" }),
         DeliveryState::Inhibited => ("", html! { "not sent: inhibited by another alert" }),
         DeliveryState::Unhandled if is_passed_on => {
             ("", html! { "only forwards to topic " (cut(&facts.next_topics.join(", "), LINE)) })

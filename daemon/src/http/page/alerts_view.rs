@@ -12,7 +12,7 @@ use super::filter::{AlertFilter, Shown};
 use super::groups::{AlertGroup, GroupKey, Grouping, TagCounts};
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::group_row;
-use super::snapshot::{AlertSnapshot, ListedAlert, MAX_ALERTS};
+use super::snapshot::{AlertSnapshot, ListedAlert};
 use super::text::{NAME, PARAGRAPH, count, cut, element_id, level_word, number, pair, period};
 use crate::http::AppState;
 use crate::http::request::Params;
@@ -70,9 +70,7 @@ fn render(
             p { (explanation(&firing, silenced)) }
         }
         @if !problems.is_empty() { (problem_list(problems, now)) }
-        @if snapshot.is_cut() {
-            p #cut .notice .warning { "Only the worst " (count(MAX_ALERTS, "alert")) " are counted and shown." }
-        }
+        (snapshot.warning())
         (controls(&filter, &matching, &tags, best))
         div #list {
             @if groups.is_empty() {
@@ -127,7 +125,7 @@ fn problem_list(problems: &[ClusterProblem], now: Time) -> Markup {
         details #problems .notice .warning {
             summary {
                 b { (count(problems.len(), "problem")) } " "
-                span .sentence { (cut(&problems[0].problem.text, PARAGRAPH)) }
+                span { (cut(&problems[0].problem.text, PARAGRAPH)) }
             }
             ul {
                 @for ClusterProblem { problem, members } in problems.iter().take(MAX_PROBLEMS) {

@@ -3,17 +3,20 @@
 use engine::{NodeActivity, NodeOutline};
 use maud::{Markup, html};
 
-use super::text::{count, cut, number};
+use super::text::{NAME, count, cut, number};
 
 /// Nodes drawn, in the order of the script.
 const MAX_NODES: usize = 60;
+
+/// Marked nodes that are named above the graph.
+const MAX_MARKED: usize = 10;
 
 // Sizes in pixels.
 const WIDTH: usize = 152;
 const HEIGHT: usize = 52;
 const GAP: usize = 12;
 const COLUMN: usize = WIDTH + GAP;
-const ROW: usize = HEIGHT + 38;
+const ROW: usize = HEIGHT + 40;
 const MARGIN: usize = 2;
 
 /// Characters of a name that fit into a node.
@@ -28,17 +31,24 @@ struct Cell {
 pub(super) fn graph(all: &[NodeOutline]) -> Markup {
     let nodes = &all[..all.len().min(MAX_NODES)];
     let cells = arrange(nodes);
-    let width =
-        cells.iter().map(|cell| cell.column * COLUMN).max().unwrap_or(0) + WIDTH + 2 * MARGIN;
+    let width = cells.iter().map(|cell| cell.column * COLUMN).max().unwrap_or(0) + COLUMN;
     let height = cells.iter().map(|cell| cell.row * ROW).max().unwrap_or(0) + HEIGHT + 2 * MARGIN;
     let corner = |id: usize| (MARGIN + cells[id].column * COLUMN, MARGIN + cells[id].row * ROW);
+    // A wide graph scrolls, so the marked nodes are also named above it.
+    let marked =
+        all.iter().map(|node| (node, assess(node))).filter(|(_, (tone, _))| !tone.is_empty());
     html! {
+        ul .legend .losses {
+            @for (node, (tone, summary)) in marked.take(MAX_MARKED) {
+                li .(tone) { a href={ "#node-" (node.name) } { (cut(&node.name, NAME)) } ": " (summary) }
+            }
+        }
         div .graph tabindex="0" role="group" aria-label="Nodes of the task" {
             svg width=(width) height=(height) role="list" {
                 g aria-hidden="true" {
                     @for (id, node) in nodes.iter().enumerate() {
                         @for next in successors(node, nodes.len()) {
-                            (edge(node, next, corner(id), corner(next)))
+                            (arrow(corner(id), corner(next), node.watchers.contains(&next)))
                         }
                     }
                 }
@@ -49,6 +59,9 @@ pub(super) fn graph(all: &[NodeOutline]) -> Markup {
                         rect width=(WIDTH) height=(HEIGHT) rx="8" {}
                         text .name x="12" y=(if summary.is_empty() { 31 } else { 22 }) { (cut(&node.name, LABEL)) }
                         text x="12" y="40" { (summary) }
+                        @if let Some(sent) = sent(node) {
+                            text .sent x=(WIDTH / 2 - 6) y=(HEIGHT + 16) { (number(sent)) }
+                        }
                     }
                 }
             }
@@ -86,28 +99,24 @@ fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
     cells
 }
 
-/// An arrow between the nodes with these corners, with the number of messages that passed.
-fn edge(node: &NodeOutline, next: usize, from: (usize, usize), to: (usize, usize)) -> Markup {
-    let is_watcher = !node.children.contains(&next);
-    let is_direct = to.1 == from.1 + ROW && to.0 >= from.0;
+/// An arrow between the nodes with these corners.
+fn arrow(from: (usize, usize), to: (usize, usize), is_dashed: bool) -> Markup {
+    let is_next_row = to.1 == from.1 + ROW;
     let (x1, y1, y2) = (from.0 + WIDTH / 2, from.1 + HEIGHT, to.1 - 1);
-    // An arrow from further away arrives beside the direct one.
-    let x2 = to.0 + if is_direct { WIDTH / 2 } else { WIDTH - 20 };
-    let path = if to.0 == from.0 && !is_direct {
-        // It passes the nodes in between on their right.
-        let side = from.0 + WIDTH + GAP / 2;
-        format!("M{} {}H{side}V{}H{x2}V{y2}", from.0 + WIDTH, y1 - HEIGHT / 2, y2 - 12)
-    } else {
-        let turn = if is_direct { y1 + 12 } else { y2 - 12 };
-        format!("M{x1} {y1}V{turn}H{x2}V{y2}")
-    };
+    let x2 = to.0 + if is_next_row && to.0 >= from.0 { WIDTH / 2 } else { WIDTH - 20 };
+    // A longer arrow runs between two columns, so that it passes behind no node.
+    let lane = if is_next_row { x1 } else { from.0 + WIDTH + GAP / 2 };
+    let path = format!("M{x1} {y1}V{}H{lane}V{}H{x2}V{y2}", y1 + 10, y2 - 15);
     html! {
-        path .edge .watches[is_watcher] d=(path) {}
+        path .edge .watches[is_dashed] d=(path) {}
         path .arrow d=(format!("M{x2} {y2}l-4 -7h8z")) {}
-        @if let Some(activity) = node.activity.as_ref().filter(|_| !is_watcher && is_direct) {
-            text x=(x2 - 8) y=(y2 - 8) text-anchor="end" { (number(activity.emitted)) }
-        }
     }
+}
+
+/// The number of messages that a node has sent to each child. The root of a batch task sends none.
+fn sent(node: &NodeOutline) -> Option<u64> {
+    let sends = !node.children.is_empty() && node.kind != "batch";
+    node.activity.as_ref().filter(|_| sends).map(|activity| activity.emitted)
 }
 
 /// Returns the CSS class and the second line of a node. A class marks a node that loses points.
@@ -117,7 +126,6 @@ fn assess(node: &NodeOutline) -> (&'static str, String) {
         return ("", String::new());
     };
     let is_filter = ["from", "where", "sample"].contains(&&*node.kind);
-    let flow = format!("{} in", number(*received));
     match (&*node.kind, *received, *emitted) {
         _ if last_error.is_some() => ("critical", count(*errors as usize, "error")),
         _ if let Some(alerts) = alerts => ("", count(*alerts as usize, "event")),
@@ -129,7 +137,7 @@ fn assess(node: &NodeOutline) -> (&'static str, String) {
         (_, received, emitted) if is_filter && emitted < received => {
             ("", format!("filters out {}", number(received - emitted)))
         }
-        _ => ("", flow),
+        (_, received, _) => ("", format!("{} in", number(received))),
     }
 }
 
@@ -137,9 +145,9 @@ fn assess(node: &NodeOutline) -> (&'static str, String) {
 fn describe(node: &NodeOutline, summary: &str, all: &[NodeOutline]) -> String {
     let next: Vec<_> =
         successors(node, all.len()).take(MAX_NODES).map(|id| &*all[id].name).collect();
-    let sends = match &node.activity {
+    let sends = match sent(node) {
         _ if next.is_empty() => String::new(),
-        Some(activity) => format!("; sends {} to {}", activity.emitted, next.join(", ")),
+        Some(sent) => format!("; sends {sent} to {}", next.join(", ")),
         None => format!("; leads to {}", next.join(", ")),
     };
     format!("{}: {summary}{sends}", node.name)

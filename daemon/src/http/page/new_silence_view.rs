@@ -116,6 +116,7 @@ fn confirmation(
     let (total, from) = (count(alerts.len(), "alert"), first_row(params, alerts.len()));
     html! {
         h1 { "New silence" }
+        (snapshot.warning())
         div .columns .form-first {
             div .card .padded {
                 form #confirm method="post" action="new-silence" {

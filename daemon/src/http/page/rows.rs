@@ -29,7 +29,7 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool
                     a .title href=(own) { (headline(alert)) }
                     span .meta {
                         @if let Some(end) = silenced_until.filter(|_| alert.level > Level::Ok) {
-                            span { "silenced for " (period(end.since(now))) } " "
+                            span { "silence ends in " (period(end.since(now))) } " "
                         }
                         @for (name, value) in alert.origin.tags.iter().take(ROW_TAGS) {
                             span .tag { (pair(name, value)) } " "

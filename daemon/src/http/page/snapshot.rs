@@ -4,15 +4,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use alert::{CurrentAlert, Level, Silence, Topics};
+use maud::{Markup, html};
 use member::Member;
 use model::Time;
 
 use super::PageResult;
+use super::text::count;
 use crate::app::App;
 use crate::clock;
 
 /// Maximum number of alerts that the page reads, highest level first.
-pub(super) const MAX_ALERTS: usize = 50_000;
+const MAX_ALERTS: usize = 50_000;
 
 pub(super) struct AlertSnapshot {
     pub(super) now: Time,
@@ -40,9 +42,15 @@ impl AlertSnapshot {
         Ok(Self { now: clock::now(), alerts, silences })
     }
 
-    /// True if firing alerts may be missing.
-    pub(super) fn is_cut(&self) -> bool {
-        self.alerts.get(MAX_ALERTS - 1).is_some_and(|last| last.level > Level::Ok)
+    /// A notice if firing alerts may be missing.
+    pub(super) fn warning(&self) -> Markup {
+        html! {
+            @if self.alerts.get(MAX_ALERTS - 1).is_some_and(|last| last.level > Level::Ok) {
+                p #cut .notice .warning {
+                    "Only the worst " (count(MAX_ALERTS, "alert")) " are counted and shown."
+                }
+            }
+        }
     }
 
     /// All alerts, worst and newest first.

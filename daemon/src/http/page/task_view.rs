@@ -41,7 +41,10 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
         inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None }).await;
-    let plan = tokio::task::block_in_place(|| app.tasks.plan_with_vars(&task));
+    let (plan, script) = tokio::task::block_in_place(|| {
+        let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
+        (app.tasks.plan_with_vars(&task), script)
+    });
     let (planned, vars) = match &plan {
         Ok((plan, vars)) => (plan.outline(), vars),
         Err(_) => (Vec::new(), &task.vars),
@@ -67,7 +70,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
             a .button href=(alerts.address()) { "Alerts of this task" }
         }
         @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
-        div #columns .columns .even {
+        div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
                 @if let Some((time, text, node)) = latest {
@@ -86,7 +89,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                         }
                     }))
                 }
-                (card("Script", &html! { pre { code { (highlight(&cut(&task.script, MAX_SCRIPT))) } } }))
+                (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
             }
         }
     };
