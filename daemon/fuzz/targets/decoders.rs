@@ -36,7 +36,7 @@ impl Decoder {
 /// All decoders.
 pub(crate) const DECODERS: &[Decoder] = &[
     Decoder { factor: alert::MEMORY_FACTOR, ..Decoder::wire("request", request) },
-    Decoder::wire("answer", answer),
+    Decoder { factor: alert::MEMORY_FACTOR, ..Decoder::wire("answer", answer) },
     Decoder::wire("roster", roster),
     Decoder { allowance: 64 * 1024, ..Decoder::wire("envelope", envelope) },
     Decoder { allowance: 64 * 1024, ..Decoder::wire("packet", packet) },

@@ -68,7 +68,9 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
 /// Decodes the response to `call`. A response in an unknown version counts as [`Refusal::Version`].
 pub fn decode_answer(call: Call, body: &[u8]) -> Result<Answer, WireError> {
     check_size(body, call.answer_limit())?;
-    match decode(body, model::wire::FACTOR) {
+    // States have tags, and short tags need the higher factor.
+    let factor = if call == Call::Pull { alert::MEMORY_FACTOR } else { model::wire::FACTOR };
+    match decode(body, factor) {
         Err(WireError::Version(VersionError::Unsupported(got))) => {
             Ok(Err(Refusal::Version { got }))
         }

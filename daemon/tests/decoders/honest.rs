@@ -91,7 +91,10 @@ fn state(n: usize) -> TopicState {
             message: "m".into(),
             details: "".into(),
             duration: Duration(0),
-            origin: alert::EventOrigin::default(),
+            origin: alert::EventOrigin {
+                tags: ('a'..='z').map(|name| (name.to_string().into(), "1".into())).collect(),
+                ..alert::EventOrigin::default()
+            },
         },
     }
 }

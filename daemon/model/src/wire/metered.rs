@@ -8,7 +8,7 @@ use serde::de::{
 };
 
 /// The size of the largest list element. Preallocation assumes that all elements have this size.
-const LARGEST: usize = 144;
+const LARGEST: usize = 184;
 /// Elements up to this size may be copied once more, into an `Arc`.
 const SHARED: usize = 40;
 /// The overhead of an `Arc` in bytes, including rounding.
