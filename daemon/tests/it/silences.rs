@@ -53,8 +53,8 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
     for member in &members {
         assert_eq!(member.events("hosts").await["a1"], "CRITICAL", "its topic shows it");
     }
-    let page = request(members[0].http(), "GET", "/", &[], b"").await.text();
-    assert!(page.contains("silenced") && page.contains("host=a*"), "{page}");
+    let page = request(members[0].http(), "GET", "/ui/silences", &[], b"").await.text();
+    assert!(page.contains("2 firing alerts") && page.contains("new disks"), "{page}");
     // The receiver never got the original alert.
     write(&members, "m,host=a2 v=1 2").await;
     let id = made["id"].as_str().expect("an id");
