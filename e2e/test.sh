@@ -37,6 +37,7 @@ simulated() {
         tier "$1 simulated clusters of $members" "$programs/simulate" chaos --members $members --seeds "0..$1" --minutes 10 "${twice[@]}"
         twice=()
     done
+    tier "$1 simulated clusters of 5, each task on 2" "$programs/simulate" chaos --members 5 --task-members 2 --seeds "0..$1" --minutes 10
 }
 
 finish() {

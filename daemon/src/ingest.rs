@@ -9,6 +9,7 @@ use engine::{Index, TaskKey};
 use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
 use model::{Point, Str, Time};
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::loopback_quota::LoopbackQuota;
@@ -38,6 +39,8 @@ pub(crate) struct Ingest {
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
+    /// Signalled whenever `received` gets a new key.
+    first_points: watch::Sender<()>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
 }
 
@@ -233,8 +236,27 @@ impl Ingest {
             if received.len() >= COUNTED && !received.contains_key(&key) {
                 key.2 = "".into();
             }
-            *received.entry(key).or_default() += number as u64;
+            let count = received.entry(key).or_insert_with(|| {
+                self.first_points.send_replace(());
+                0
+            });
+            *count += number as u64;
         }
+    }
+
+    /// True if points for any of these databases and retention policies have arrived since the start.
+    pub(crate) fn has_received(&self, dbrps: &[(Str, Str)]) -> bool {
+        let received = self.received.lock();
+        dbrps.iter().any(|(database, policy)| {
+            let first = received.range((database.clone(), policy.clone(), "".into())..).next();
+            first.is_some_and(|((db, rp, _), _)| (db, rp) == (database, policy))
+        })
+    }
+
+    /// Waits until [`Self::has_received`] is true.
+    pub(crate) async fn wait_for_points(&self, dbrps: &[(Str, Str)]) {
+        let mut changes = self.first_points.subscribe();
+        while !self.has_received(dbrps) && changes.changed().await.is_ok() {}
     }
 
     /// Points received by (database, retention policy, measurement).

@@ -14,7 +14,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use member::{Command, CommandError, Done, InboundId, Input, Member, Now, Output, Raise, Ticket};
+use alert::Event;
+use member::{Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
 use rpc::{Answer, Header, Request};
 use tokio::sync::oneshot;
 
@@ -54,7 +55,7 @@ pub(crate) trait Executor: Send + 'static {
 enum Message {
     Input(Input),
     Packet(SocketAddr, Vec<u8>),
-    Raise(Vec<Raise>, Arc<Backlog>),
+    Raise(Vec<Event>, Arc<Backlog>),
     Raised(oneshot::Sender<()>),
     Command(Command, oneshot::Sender<Result<Done, CommandError>>),
     Request(Header, Request, oneshot::Sender<Answer>),
@@ -130,7 +131,7 @@ impl MemberHandle {
     }
 
     /// Queues a task's events.
-    pub(crate) fn raise(&self, events: Vec<Raise>, backlog: Arc<Backlog>) {
+    pub(crate) fn raise(&self, events: Vec<Event>, backlog: Arc<Backlog>) {
         backlog.0.fetch_add(events.len(), Ordering::Relaxed);
         let _ = self.mail.send(Message::Raise(events, backlog));
     }
@@ -233,7 +234,7 @@ pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
 }
 
 enum Waiting {
-    Events(std::vec::IntoIter<Raise>, Arc<Backlog>),
+    Events(std::vec::IntoIter<Event>, Arc<Backlog>),
     Marker(oneshot::Sender<()>),
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod credentials;
 pub(crate) mod datagram;
 pub(crate) mod forward;
 pub(crate) mod probe;
+pub(crate) mod remote_log;
 pub(crate) mod seeds;
 pub(crate) mod stream;
 

@@ -91,6 +91,7 @@ impl Executor for OutputExecutor {
                     shared.add(key);
                 }
             }
+            Output::PlacementChanged => self.shared.iter().for_each(|it| it.placement.notify_one()),
             Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
             Output::ClusterKey(key) => {
                 // The next calls must already use this key.

@@ -13,6 +13,7 @@ use axum::routing::any;
 use member::{Command, Input};
 use model::{MemberId, Str};
 use rpc::{Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request};
+use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
@@ -24,12 +25,15 @@ use crate::listener::rejections::Rejections;
 use crate::member_handle::MemberHandle;
 use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
+use crate::net::remote_log::{LOG, RemoteFollowers};
 use crate::problems::{PROBLEMS, Problems};
+use crate::tasks::live::LIVE;
 
 #[derive(Clone)]
 pub(crate) struct Port {
     pub(crate) app: Arc<App>,
     pub(crate) problems: Arc<Problems>,
+    pub(crate) followers: Arc<RemoteFollowers>,
 }
 
 struct Caller {
@@ -105,44 +109,41 @@ impl Port {
     /// Handles a call. The member always checks the caller first, even if the daemon does the actual work.
     async fn answered(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
         let path = request.call().path();
-        let (mut write, mut joiner, mut question) = (None, None, None);
-        match &request {
-            Request::Write(given) => write = Some(given.clone()),
-            Request::AddMe(address) => joiner = Some((header.from, address.clone())),
-            Request::Ask(given) => question = Some((header.from, given.clone())),
-            _ => {}
-        }
+        let for_daemon =
+            matches!(request.call(), Call::Write | Call::AddMe | Call::Ask | Call::State)
+                .then(|| request.clone());
         let answer = self.app.member.request(header, request).await;
         let answer = answer.unwrap_or_else(|_| Err(Refusal::NotNow("going down".into())));
         if let Err(Refusal::Removed { .. }) = &answer {
             self.app.refused.note("removed", &caller.address, path);
         }
-        if let (Ok(_), Some(write)) = (&answer, write) {
-            let taken = take(&self.app.bodies, &self.app.ingest, write).await;
-            taken.map_err(|refusal| Refusal::NotNow(refusal.text.into()))?;
+        let reply = answer?;
+        match for_daemon {
+            Some(Request::Write(write)) => {
+                let taken = take(&self.app.bodies, &self.app.ingest, write).await;
+                taken.map(|_| reply).map_err(|refusal| Refusal::NotNow(refusal.text.into()))
+            }
+            Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
+            Some(Request::Ask(question)) => self.answer_question(header.from, question).await,
+            Some(Request::State(request)) => {
+                Ok(Reply::State(self.app.tasks.runner.state(request).await))
+            }
+            _ => Ok(reply),
         }
-        if let (Ok(_), Some((from, address))) = (&answer, joiner) {
-            self.add(from, address).await?;
-        }
-        if let (Ok(_), Some((from, question))) = (&answer, question) {
-            return self.answer_question(from, question).await;
-        }
-        answer
     }
 
     async fn answer_question(&self, from: MemberId, question: Question) -> rpc::Answer {
-        let Question { about, json } = question;
-        let malformed = |why: String| Refusal::Malformed(why.into());
-        match &*about {
-            PROBLEMS => self.problems.take(from, &json),
+        let (Question { about, json }, app) = (question, &self.app);
+        let answer = match &*about {
+            PROBLEMS => return self.problems.take(from, &json),
             HISTORY => {
-                let query = serde_json::from_str(&json).map_err(|e| malformed(e.to_string()))?;
-                let history =
-                    self.app.services.history.read(query, &self.app.member_id.to_string()).await;
-                Ok(Reply::Text(serde_json::to_string(&history).expect("plain data").into()))
+                json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
-            _ => Err(malformed(format!("unknown query {about:?}"))),
-        }
+            LIVE => app.tasks.answer(parse(&json)?).await,
+            LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
+            _ => return Err(Refusal::Malformed(format!("unknown query {about:?}").into())),
+        };
+        Ok(Reply::Text(answer.to_string().into()))
     }
 
     /// Adds a member at its own request.
@@ -160,6 +161,10 @@ impl Port {
         let added = self.app.member.command(Command::AddMember { rpc_address }).await;
         added.map(drop).map_err(|why| Refusal::NotNow(why.to_string().into()))
     }
+}
+
+fn parse<T: serde::de::DeserializeOwned>(json: &str) -> Result<T, Refusal> {
+    serde_json::from_str(json).map_err(|error| Refusal::Malformed(error.to_string().into()))
 }
 
 /// Decodes the body of an admitted call.

@@ -126,7 +126,7 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
 }
 
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to date.
-async fn start_tasks(app: &App) -> [JoinHandle<()>; 3] {
+async fn start_tasks(app: &App) -> [JoinHandle<()>; 5] {
     let context = &app.tasks.runner.common;
     context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
@@ -134,7 +134,9 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 3] {
     let loaded = load::fingerprint(&app.config.load);
     load::load(&app.loader).await;
     let files = tokio::spawn(load::watch(app.loader.clone(), loaded));
-    [functions, files, tokio::spawn(context.sideloads.clone().watch())]
+    let placement = tokio::spawn(app.tasks.clone().follow_placement());
+    let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
+    [functions, files, placement, snapshots, tokio::spawn(context.sideloads.clone().watch())]
 }
 
 fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
@@ -149,7 +151,11 @@ fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
 type Server = (watch::Sender<bool>, JoinHandle<()>);
 
 fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> Server {
-    let router = rpc_port::router(rpc_port::Port { app: app.clone(), problems: problems.clone() });
+    let router = rpc_port::router(rpc_port::Port {
+        app: app.clone(),
+        problems: problems.clone(),
+        followers: Arc::default(),
+    });
     let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
     let (tls, grace) = (Some(app.credentials.acceptor()), Duration::from_secs(1));
     let (stop, stops) = watch::channel(false);
@@ -204,13 +210,14 @@ impl Handle {
         let _ = tokio::task::block_in_place(|| self.app.tasks.runner.common.sideloads.reload());
     }
 
-    /// Stops accepting requests, drains the tasks, hands over pending events and finishes deliveries, all within
+    /// Stops accepting requests, saves the tasks, hands over pending events and finishes deliveries, all within
     /// `[http] shutdown-timeout`. Each step has a share of that time, so one that hangs cannot starve the rest.
     pub async fn stop(self) {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
         let by = |tenths| began + timeout * tenths / 10;
         self.app.services.crashes.stop();
+        let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();
         drop(self.inputs);
@@ -219,7 +226,7 @@ impl Handle {
             self.app.recordings.runs.stop_all(timeout / 20);
             self.app.replays.runs.stop_all(timeout / 20);
         });
-        let _ = tokio::time::timeout_at(by(6), self.app.tasks.stop_all()).await;
+        let _ = tokio::time::timeout_at(by(6), self.app.tasks.suspend_all(by(5))).await;
         let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
         self.app.writer.stop(by(7)).await;
         self.app.member.tell(Input::Stop);

@@ -5,11 +5,12 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use alert::{AlertUpdate, DeliveryRecord, DeliveryState, EventState};
+use alert::{AlertUpdate, DeliveryRecord, DeliveryState, Event, EventState};
 use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
-use member::{Input, Raise};
+use member::Input;
 use model::{Str, Time};
+use rpc::TaskProgress;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
@@ -24,8 +25,6 @@ use crate::ingest::Ingest;
 use crate::ingest::loopback_quota::LoopbackQuota;
 use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
-use crate::store::{Change, Store};
-use crate::workers::alive;
 use crate::workers::{Host, Job, LoopbackPoints, RequestId, RunningTask};
 
 /// How often a blocked replay checks the write queues.
@@ -40,7 +39,6 @@ pub(crate) struct TaskHost {
     runtime: Handle,
     written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
-    alive: mpsc::UnboundedSender<Change>,
 }
 
 impl TaskHost {
@@ -50,7 +48,6 @@ impl TaskHost {
         influxdbs: Arc<InfluxDbs>,
         cluster_writer: Arc<ClusterWriter>,
         ingest: &Arc<Ingest>,
-        store: &Arc<Store>,
     ) -> Self {
         let runtime = Handle::current();
         // Bounded by the loopback quota.
@@ -59,19 +56,7 @@ impl TaskHost {
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
-        // Bounded in practice: a deadman node reports at most once per interval.
-        let (alive, changes) = mpsc::unbounded_channel();
-        runtime.spawn(alive::write(changes, Arc::downgrade(store)));
-        Self {
-            member,
-            services,
-            influxdbs,
-            cluster_writer,
-            runtime,
-            written,
-            loopback_quota,
-            alive,
-        }
+        Self { member, services, influxdbs, cluster_writer, runtime, written, loopback_quota }
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
@@ -117,7 +102,7 @@ impl TaskHost {
     }
 
     /// Raises an event, and waits if the backlog is full.
-    pub(crate) fn wait_to_raise(&self, event: Raise, backlog: &Arc<Backlog>) {
+    pub(crate) fn wait_to_raise(&self, event: Event, backlog: &Arc<Backlog>) {
         self.member.raise(vec![event], Arc::clone(backlog));
         if !backlog.has_room() {
             self.wait_until_raised();
@@ -199,7 +184,7 @@ impl Host for TaskHost {
         task.backlog.has_room()
     }
 
-    fn raise(&self, task: &RunningTask, events: Vec<Raise>) {
+    fn raise(&self, task: &RunningTask, events: Vec<Event>) {
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {
@@ -226,20 +211,11 @@ impl Host for TaskHost {
         self.cluster_writer.create_database(to);
     }
 
-    fn remember(&self, task: &RunningTask) {
-        match alive::keep(&task.id, task.version, &task.alive) {
-            Ok(change) => _ = self.alive.send(change),
-            Err(error) => {
-                tracing::warn!(service = "task_store", task = %task.id, %error, "failed to save the groups that deadman watches");
-            }
-        }
-    }
-
     fn restore(&self, topic: Str, id: Str, state: EventState) {
         self.member.tell(Input::RestoreState { topic, id, state });
     }
 
-    fn warm(&self, task: &Str) {
-        self.member.tell(Input::TaskReady(task.clone()));
+    fn progressed(&self, task: &Str, progress: TaskProgress) {
+        self.member.tell(Input::TaskProgressed(task.clone(), progress));
     }
 }

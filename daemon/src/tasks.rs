@@ -6,32 +6,39 @@
 pub(crate) mod definition;
 pub(crate) mod findings;
 pub(crate) mod inspect;
+pub(crate) mod live;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod put;
 mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
+pub(crate) mod snapshots;
+mod spread;
+mod takeover;
 mod templates;
 mod vars;
 pub(crate) mod view;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use member::Input;
 use model::Str;
 use parking_lot::Mutex;
 
 use self::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
+use self::runner::StopReason;
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::script::CheckedScript;
 use self::shared::SharedChanges;
+use self::spread::LocalTies;
 use crate::auth::host::HostRight;
 use crate::clock;
 use crate::store::{Change, Store, StoreError, Table};
-use crate::workers::alive;
 
 const TASKS: Table<TaskDefinition> = Table::new("tasks");
 const TEMPLATES: Table<TaskTemplate> = Table::new("templates");
@@ -71,9 +78,22 @@ impl From<StoreError> for TaskError {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunState {
+    /// It runs on this member.
     pub(crate) executing: bool,
+    /// It is enabled, and other members run it instead.
+    is_elsewhere: bool,
+    /// It runs on only some members.
+    is_spread: bool,
+    /// Set for an enabled task if tasks are spread.
+    ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
+}
+
+impl RunState {
+    fn is_started(&self) -> bool {
+        self.executing || self.is_elsewhere
+    }
 }
 
 /// One part of an atomic change.
@@ -91,11 +111,15 @@ struct Definitions {
 
 pub(crate) struct Tasks {
     store: Arc<Store>,
-    pub(crate) runner: Runner,
+    pub(crate) runner: Arc<Runner>,
     known: Mutex<Definitions>,
     changing: tokio::sync::Mutex<()>,
     /// `None` without `[cluster] share-definitions`.
     shared: Option<Arc<SharedChanges>>,
+    /// True with `[cluster] task-members`.
+    spreads: bool,
+    /// The tasks that [`Self::start_enabled`] started hold this until they have their state.
+    first_start: Mutex<Weak<()>>,
     /// Texts from the list of problems, by task id.
     problems: Mutex<BTreeMap<String, String>>,
 }
@@ -106,26 +130,52 @@ impl Tasks {
         store: Arc<Store>,
         runner: Runner,
         shared: Option<Arc<SharedChanges>>,
+        spreads: bool,
     ) -> Result<Self, StoreError> {
         let tasks = store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t, RunState::default())));
         let templates = store.list(TEMPLATES)?.into_iter().collect();
         let known = Mutex::new(Definitions { tasks: tasks.collect(), templates });
-        Ok(Self { store, runner, known, changing: ().into(), shared, problems: Mutex::default() })
+        let (runner, changing) = (Arc::new(runner), ().into());
+        let (first_start, problems) = Default::default();
+        Ok(Self { store, runner, known, changing, shared, spreads, first_start, problems })
     }
 
     /// Starts every enabled task. A task that fails to start shows its error.
     pub(crate) async fn start_enabled(&self) {
         let _changing = self.changing.lock().await;
+        let first_start = Arc::new(());
+        *self.first_start.lock() = Arc::downgrade(&first_start);
         for task in self.enabled() {
-            self.start_or_log(&task.id).await;
+            log_failure(&task.id, self.start_holding(&task.id, first_start.clone()).await);
         }
     }
 
-    /// Stops every task after it has emitted its buffered data. Definitions do not change.
-    pub(crate) async fn stop_all(&self) {
-        let _changing = self.changing.lock().await;
-        for id in self.ids() {
-            self.runner.stop(&id, false).await;
+    /// True while tasks that started with the member are still waiting for their state.
+    pub(crate) fn is_taking_over(&self) -> bool {
+        self.first_start.lock().strong_count() > 0
+    }
+
+    /// Stops every task, and saves its state. No change is possible afterwards.
+    pub(crate) async fn suspend_all(&self, deadline: tokio::time::Instant) {
+        std::mem::forget(self.changing.lock().await);
+        self.runner.suspend_all(deadline).await;
+    }
+
+    /// Saves the state of all tasks once per interval, unless that is zero.
+    pub(crate) async fn save_periodically(self: Arc<Self>, interval: Duration) {
+        if interval.is_zero() {
+            // The tasks have read their snapshots by then. A later crash must not bring those back.
+            tokio::time::sleep(Duration::from_mins(1)).await;
+            let _changing = self.changing.lock().await;
+            return self.runner.snapshots.retain(&[]);
+        }
+        let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + interval, interval);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            let mut kept = self.ids();
+            kept.retain(|id| !self.is_elsewhere(id));
+            self.runner.save_all(kept).await;
         }
     }
 
@@ -143,7 +193,7 @@ impl Tasks {
         while functions.changed().await.is_ok() {
             let _changing = self.changing.lock().await;
             for (task, state) in self.tasks() {
-                let is_waiting = task.status == TaskStatus::Enabled && !state.executing;
+                let is_waiting = task.status == TaskStatus::Enabled && !state.is_started();
                 let calls = || tick::parse(&task.script).is_ok_and(|p| !p.udfs().is_empty());
                 if is_waiting && calls() && self.start(&task.id).await.is_ok() {
                     tracing::info!(service = "task_store", task = %task.id, "started the task: its function is available");
@@ -370,9 +420,7 @@ impl Tasks {
         for edit in &edits {
             match edit {
                 Edit::PutTask(task) => changes.push(Change::put(TASKS, &task.id, task)?),
-                Edit::DeleteTask(id) => {
-                    changes.extend([Change::delete(TASKS, id), alive::forget(id)]);
-                }
+                Edit::DeleteTask(id) => changes.push(Change::delete(TASKS, id)),
                 Edit::PutTemplate(it) => changes.push(Change::put(TEMPLATES, &it.id, it)?),
                 Edit::DeleteTemplate(id) => changes.push(Change::delete(TEMPLATES, id)),
             }
@@ -387,7 +435,7 @@ impl Tasks {
                 }
                 Edit::DeleteTask(id) => {
                     self.known.lock().tasks.remove(&id);
-                    self.runner.stop(&id, true).await;
+                    self.runner.stop(&id, StopReason::Deleted).await;
                 }
                 Edit::PutTemplate(it) => {
                     self.known.lock().templates.insert(it.id.clone(), it);
@@ -404,31 +452,59 @@ impl Tasks {
         if task.status == TaskStatus::Enabled {
             return if before == task.status { Ok(()) } else { self.start(id).await };
         }
-        if state.executing {
-            self.runner.stop(id, false).await;
+        if state.is_started() || !state.error.is_empty() {
+            self.runner.stop(id, StopReason::Disabled).await;
         }
-        self.set_run_state(id, RunState::default());
+        self.update_run_state(id, |state| *state = RunState::default());
         Ok(())
     }
 
-    /// Starts or restarts a task with its current definition.
+    /// Starts or restarts a task with its current definition, or leaves it to other members.
     async fn start(&self, id: &str) -> TaskResult {
+        self.start_holding(id, ()).await
+    }
+
+    /// Drops `has_state` once the task has its state.
+    async fn start_holding(&self, id: &str, has_state: impl Send + 'static) -> TaskResult {
         let Some((task, _)) = self.task(id) else { return Ok(()) };
-        let started = self.runner.run(&task, &self.store).await;
-        let error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();
-        self.set_run_state(id, RunState { executing: started.is_ok(), error });
+        let runs_here = self.runs_here(&task).await;
+        self.place(id, runs_here, has_state).await
+    }
+
+    async fn place(&self, id: &str, runs_here: bool, has_state: impl Send + 'static) -> TaskResult {
+        let Some((task, state)) = self.task(id) else { return Ok(()) };
+        let started = if runs_here {
+            self.runner.run(&task, has_state).await
+        } else {
+            if state.executing || !state.error.is_empty() {
+                self.runner.stop(id, StopReason::Moved).await;
+            }
+            self.runner.check(&task)
+        };
+        if started.is_err() {
+            self.runner.member.tell(Input::TaskFailed(id.into()));
+        }
+        self.update_run_state(id, |state| {
+            state.executing = started.is_ok() && runs_here;
+            state.is_elsewhere = started.is_ok() && !runs_here;
+            state.error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        });
         started
     }
 
     async fn start_or_log(&self, id: &str) {
-        if let Err(error) = self.start(id).await {
-            tracing::error!(service = "task_store", task = %id, %error, "failed to start the task");
-        }
+        log_failure(id, self.start(id).await);
     }
 
-    fn set_run_state(&self, id: &str, state: RunState) {
-        if let Some((_, known)) = self.known.lock().tasks.get_mut(id) {
-            *known = state;
+    fn update_run_state(&self, id: &str, update: impl FnOnce(&mut RunState)) {
+        if let Some((_, state)) = self.known.lock().tasks.get_mut(id) {
+            update(state);
         }
+    }
+}
+
+fn log_failure(task: &str, started: TaskResult) {
+    if let Err(error) = started {
+        tracing::error!(service = "task_store", %task, %error, "failed to start the task");
     }
 }

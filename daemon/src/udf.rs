@@ -126,6 +126,11 @@ impl Functions {
         specs.into_iter().filter_map(start).collect()
     }
 
+    /// Stores the snapshot that the next agent of a node starts with.
+    pub(crate) fn put_snapshot(&self, task: &str, node: &str, snapshot: Vec<u8>) {
+        SnapshotStore::new(self.store.clone(), self.snapshot_interval, task, node).save(snapshot);
+    }
+
     /// Deletes the snapshots of a deleted task.
     pub(crate) fn forget(&self, task: &str) {
         if self.configured.is_empty() {

@@ -4,9 +4,10 @@
 //! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
 //! tasks cost nothing.
 
-pub(crate) mod alive;
 pub(crate) mod feed;
 mod log;
+mod recent;
+mod running;
 mod written;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,19 +16,21 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use alert::Event;
 use connect::response::MemoryReservation;
-use engine::{Answer, Destination, Effect, NodeRequest, Task, TaskKey, Token, World, Write};
-use member::Raise;
+use engine::{Answer, Destination, Effect, NodeRequest, Snapshot, TaskKey, Token, World, Write};
 use model::{Point, Str, Time};
+use rpc::TaskProgress;
 use tokio::sync::oneshot;
 
 pub(crate) use log::log_line;
+pub(crate) use recent::RecentWrites;
+pub(crate) use running::{Hold, RestoredTask, RunningTask};
 pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 
-use self::alive::Alive;
 use self::feed::Feed;
+use self::running::Admitted;
 use crate::clock;
-use crate::member_handle::Backlog;
 use crate::udf::Agent;
 
 /// Points that one task processes before the worker moves on to the next.
@@ -40,6 +43,8 @@ type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
 pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
+    /// Let a held task go on, with another state if there is one. See [`RunningTask::start`].
+    Resume { key: TaskKey, start: u64, state: Option<Box<RestoredTask>>, hold: Hold },
     /// Points for a task; `bytes` were admitted to its feed.
     Points { key: TaskKey, points: Arc<[Arc<Point>]>, bytes: usize },
     /// The result of a request, and the memory reserved for it.
@@ -47,7 +52,7 @@ pub(crate) enum Job {
     /// Read from the tasks, optionally after one task has processed its queued points.
     Look { after: Option<TaskKey>, look: Look },
     /// Stop a task: flush its pending output, remove it and signal `done`.
-    Stop { key: TaskKey, after_stop: AfterStop, done: oneshot::Sender<()> },
+    Stop { key: TaskKey, after_stop: AfterStop, done: oneshot::Sender<Option<Snapshot>> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
     Abort { key: TaskKey },
     /// Drop the points held for a task that will not restart.
@@ -62,6 +67,8 @@ pub(crate) enum Job {
 pub(crate) enum AfterStop {
     /// The task processes all its queued points and is then removed.
     Remove,
+    /// Like `Remove`, but its nodes keep their buffered data, and `done` gets a snapshot.
+    Suspend,
     /// The task restarts under the same key and inherits the unprocessed points.
     Restart,
 }
@@ -81,7 +88,7 @@ pub(crate) trait Host: World + Send + Sync {
     /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
     fn has_room(&self, task: &RunningTask) -> bool;
     /// Accepts the events that a task raised in one slice.
-    fn raise(&self, task: &RunningTask, events: Vec<Raise>);
+    fn raise(&self, task: &RunningTask, events: Vec<Event>);
     /// Records an alert that another one inhibits.
     fn inhibited(&self, topic: &Str, body: Arc<alert::Body>);
     /// Writes points of a task back into the member, in order.
@@ -90,69 +97,10 @@ pub(crate) trait Host: World + Send + Sync {
     fn write(&self, task: &RunningTask, write: Write);
     /// Creates a database before any later write to it.
     fn create_database(&self, to: &Arc<Destination>);
-    /// Saves the groups that the task knows to be alive.
-    fn remember(&self, task: &RunningTask);
     /// Copies an event's state from another topic.
     fn restore(&self, topic: Str, id: Str, state: alert::EventState);
-    /// Reports that a task's windows have filled.
-    fn warm(&self, task: &Str);
-}
-
-/// Points, the number already processed, and their size in the feed.
-type Admitted = (Arc<[Arc<Point>]>, usize, usize);
-
-/// A task on a worker.
-pub(crate) struct RunningTask {
-    pub(crate) key: TaskKey,
-    pub(crate) id: Str,
-    pub(crate) task: Task,
-    pub(crate) feed: Arc<Feed>,
-    pub(crate) backlog: Arc<Backlog>,
-    /// The agents of its user-defined functions.
-    pub(crate) agents: Vec<Agent>,
-    /// The version of its definition.
-    pub(crate) version: u64,
-    /// Groups that its dead-man switches know to be alive.
-    pub(crate) alive: Alive,
-    /// Its alerts are also written to InfluxDB, for Chronograf.
-    pub(crate) writes_history: bool,
-    run: u64,
-    inbox: VecDeque<Admitted>,
-    stopping: Option<(AfterStop, oneshot::Sender<()>)>,
-    warming_up: bool,
-    /// The wake-up time that is registered with the worker.
-    timeout: Option<Time>,
-}
-
-impl RunningTask {
-    pub(crate) fn new(key: TaskKey, id: Str, task: Task, feed: Arc<Feed>) -> Self {
-        let warming_up = task.is_partial();
-        Self {
-            key,
-            id,
-            task,
-            feed,
-            backlog: Arc::default(),
-            agents: Vec::new(),
-            version: 0,
-            alive: Alive::new(),
-            writes_history: false,
-            run: 0,
-            inbox: VecDeque::new(),
-            stopping: None,
-            warming_up,
-            timeout: None,
-        }
-    }
-
-    /// True if the task is stopping and has no more points to process.
-    fn is_drained(&self) -> bool {
-        match self.stopping {
-            None => false,
-            Some((AfterStop::Remove, _)) => self.inbox.is_empty(),
-            Some((AfterStop::Restart, _)) => true,
-        }
-    }
+    /// Reports that a task has taken over its state, or that its windows have filled.
+    fn progressed(&self, task: &Str, progress: TaskProgress);
 }
 
 /// A handle on a worker thread; it ends with [`Job::End`].
@@ -259,13 +207,24 @@ impl Loop {
         match job {
             Job::Start(mut running) => {
                 self.runs += 1;
-                running.run = self.runs;
+                (running.run, running.reported) = (self.runs, Some(running.progress()));
                 if let Some((inbox, _)) = self.held.remove(&running.key) {
                     running.inbox = inbox;
                 }
                 let key = running.key;
                 self.tasks.insert(key, *running);
                 self.schedule(key);
+            }
+            Job::Resume { key, start, state, hold } => {
+                let is_it = |it: &&mut RunningTask| it.start == start && it.stopping.is_none();
+                let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
+                if let Some(state) = state {
+                    self.runs += 1;
+                    running.run = self.runs;
+                    running.replace_state(*state);
+                }
+                running.hold = hold;
+                self.settle(key);
             }
             Job::Points { key, points, bytes } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
@@ -292,6 +251,10 @@ impl Loop {
             Job::Stop { key, after_stop, done } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.stopping = Some((after_stop, done));
+                    if running.hold == Hold::UntilState {
+                        return self.end(key);
+                    }
+                    running.hold = Hold::None;
                     self.settle(key);
                 }
             }
@@ -352,7 +315,8 @@ impl Loop {
     /// Runs one slice of a task. Returns false if it could not run.
     fn run_slice(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
-        if !running.task.wants_points()
+        if running.hold != Hold::None
+            || !running.task.wants_points()
             || !self.host.has_room(running)
             || !running.agents.iter().all(Agent::has_room)
         {
@@ -360,8 +324,14 @@ impl Loop {
         }
         let Some((points, from, bytes)) = running.inbox.front_mut() else { return false };
         let to = points.len().min(*from + SLICE);
-        *from += running.task.handle_points(clock::now(), &points[*from..to], &*self.host);
+        let is_skipped = *from == 0 && running.recent.skips(points, clock::elapsed());
+        if !is_skipped {
+            *from += running.task.handle_points(clock::now(), &points[*from..to], &*self.host);
+        }
         if *from == points.len() {
+            running.recent.add(points, clock::elapsed());
+        }
+        if is_skipped || *from == points.len() {
             let bytes = *bytes;
             running.inbox.pop_front();
             running.feed.release(bytes);
@@ -373,22 +343,24 @@ impl Loop {
     /// Carries out a task's effects, and removes the task if it has finished.
     fn settle(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
-        if running.is_drained() {
-            running.task.stop(clock::now(), &*self.host);
+        running.is_saved.set(false);
+        running.stop_if_drained(&*self.host);
+        // The member must know of the progress before it gets the events.
+        if !running.reported.is_some_and(TaskProgress::is_ready)
+            && running.reported.replace(running.progress()) != running.reported
+        {
+            self.host.progressed(&running.id, running.progress());
         }
         let mut raised = Vec::new();
         let mut written = Vec::new();
-        let mut remembers = false;
         while let Some(effect) = running.task.poll_effect() {
             match effect {
                 Effect::Request { token, request } => {
                     let request_id = RequestId { key, run: running.run, token };
                     self.host.request(request_id, request, self.own.clone());
                 }
-                Effect::Raise { topic, body, partial } => {
-                    let event = alert::Event::new(topic, body);
-                    let event = alert::Event { version: running.version, ..event };
-                    raised.push(Raise { event, partial });
+                Effect::Raise { topic, body } => {
+                    raised.push(Event { version: running.version, ..Event::new(topic, body) });
                 }
                 Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
                 Effect::Loopback { database, retention_policy, points } => {
@@ -396,10 +368,6 @@ impl Loop {
                 }
                 Effect::Write(write) => self.host.write(running, write),
                 Effect::CreateDatabase(to) => self.host.create_database(&to),
-                Effect::Remember { node, alive } => {
-                    running.alive.insert(node, alive);
-                    remembers = true;
-                }
                 Effect::Restore { topic, id, state } => self.host.restore(topic, id, state),
                 Effect::Agent { node, message } => {
                     if let Some(agent) = running.agents.iter().find(|agent| agent.node == node) {
@@ -414,15 +382,8 @@ impl Loop {
         if !raised.is_empty() {
             self.host.raise(running, raised);
         }
-        if remembers {
-            self.host.remember(running);
-        }
         for written in written {
             self.host.loopback(running, written);
-        }
-        if running.warming_up && !running.task.is_partial() {
-            running.warming_up = false;
-            self.host.warm(&running.id);
         }
         if running.stopping.is_some() && running.task.is_finished() {
             self.end(key);
@@ -439,7 +400,7 @@ impl Loop {
         } else {
             self.busy.insert(key);
         }
-        let timeout = running.task.poll_timeout();
+        let timeout = running.task.poll_timeout().filter(|_| running.hold == Hold::None);
         if timeout != running.timeout {
             if let Some(before) = std::mem::replace(&mut running.timeout, timeout) {
                 self.timeouts.remove(&(before, key));
@@ -454,6 +415,8 @@ impl Loop {
         if let Some(timeout) = running.timeout {
             self.timeouts.remove(&(timeout, key));
         }
+        let is_suspended = matches!(running.stopping, Some((AfterStop::Suspend, _)));
+        let snapshot = is_suspended.then(|| running.snapshot()).flatten();
         let (after_stop, done) = running.stopping.unzip();
         if after_stop == Some(AfterStop::Restart) {
             self.held.insert(key, (running.inbox, running.feed));
@@ -461,7 +424,7 @@ impl Loop {
             release(&running.inbox, &running.feed);
         }
         if let Some(done) = done {
-            let _ = done.send(());
+            let _ = done.send(snapshot);
         }
     }
 }

@@ -36,7 +36,7 @@ impl Position {
 }
 
 /// Assigns positions to the events of one alert node or aggregate.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Positions {
     recent: FxHashMap<Str, Position>,
     older: FxHashMap<Str, Position>,

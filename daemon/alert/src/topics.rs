@@ -196,6 +196,11 @@ impl Topics {
         self.open.keys()
     }
 
+    /// The ids of all anonymous topics, open or closed.
+    pub fn anonymous(&self) -> impl Iterator<Item = &Str> {
+        self.open.keys().chain(self.closed.keys()).filter(|id| Self::is_anonymous(id))
+    }
+
     /// Topics whose id matches and whose level is at least `min`.
     pub fn list<'a>(
         &'a self,

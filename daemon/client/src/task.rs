@@ -35,6 +35,8 @@ pub struct Task {
     pub last_enabled: String,
     /// The tag conditions by which the member routes points to the running task.
     pub index: Vec<String>,
+    /// In a cluster: the API addresses of the members that run it.
+    pub members: Vec<String>,
 }
 
 /// A template as the API returns it. The fields mean the same as in [`Task`].

@@ -3,13 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use model::{Duration, Group, Point, Str};
+use model::{Duration, Point, Str};
 
 use crate::series::Series;
 use crate::udf::ToAgent;
-
-/// Maximum number of groups in an [`Effect::Remember`].
-pub const MAX_REMEMBERED: usize = 10_000;
 
 /// Identifies a request until it is answered. Unique within one run of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,16 +30,12 @@ pub enum Effect {
     /// node waits for it while the rest of the task continues.
     Request { token: Token, request: NodeRequest },
     /// An alert node raised an event: `Event::new(topic, body)`. The topic is either the node's anonymous
-    /// topic (`main:TASK:alert2`) or its named one. `partial` is true if the event derives from a window
-    /// that has not filled since the task started.
-    Raise { topic: Str, body: Arc<alert::Body>, partial: bool },
+    /// topic (`main:TASK:alert2`) or its named one.
+    Raise { topic: Str, body: Arc<alert::Body> },
     /// An alert fired but was inhibited. `topic` would have received it.
     Inhibited { topic: Str, body: Arc<alert::Body> },
     /// Set the state of event `id` in a topic, so that it matches the node's other topic.
     Restore { topic: Str, id: Str, state: alert::EventState },
-    /// Store the live groups of a `deadman`, replacing earlier ones, and pass them back in
-    /// [`crate::Settings::alive`] at the next start. It can then detect groups that went silent meanwhile.
-    Remember { node: Str, alive: Vec<Group> },
     /// Write the points of a `kapacitorLoopback` node back to this member.
     Loopback { database: Str, retention_policy: Str, points: Vec<Arc<Point>> },
     /// Send a message to the agent of a `@name()` node (see [`crate::Plan::agents`]). Its output goes to
@@ -61,7 +54,7 @@ impl Effect {
     pub(crate) fn event_state(&self, in_topic: &str, of_id: &str) -> Option<alert::EventState> {
         let is_it = |topic: &str, id: &str| topic == in_topic && id == of_id;
         match self {
-            Self::Raise { topic, body, .. } if is_it(topic, &body.id) => Some(body.state()),
+            Self::Raise { topic, body } if is_it(topic, &body.id) => Some(body.state()),
             Self::Restore { topic, id, state } if is_it(topic, id) => Some(state.clone()),
             _ => None,
         }

@@ -38,7 +38,7 @@ pub(crate) struct Context {
     time_in_children: Elapsed,
     now: Time,
     last_token: u64,
-    /// The current message derives from a window that was not full.
+    /// A window is emitting a batch that does not cover its whole period.
     partial: bool,
     /// The current message derives from rows that a query filled in.
     filled: bool,
@@ -52,8 +52,7 @@ pub(crate) struct Context {
 pub(crate) struct Slot {
     pub(crate) node: Box<dyn RunningNode>,
     pub(crate) info: NodeInfo,
-    /// Queued messages, each with its `partial` flag.
-    pub(crate) inbox: VecDeque<(Message, bool)>,
+    pub(crate) inbox: VecDeque<Message>,
 }
 
 #[derive(Default)]
@@ -76,8 +75,8 @@ pub(crate) struct NodeInfo {
     answers: u64,
     /// Errors logged in the current call.
     logged: u32,
-    /// The open request, and the `partial` flag of the message that caused it.
-    pub(crate) waiting: Option<(Token, bool)>,
+    /// The open request.
+    pub(crate) waiting: Option<Token>,
 }
 
 impl NodeInfo {
@@ -138,21 +137,19 @@ impl Graph {
 
     /// Delivers a response to the node that waits for it, then the node's inbox until it waits again.
     pub(crate) fn answer(&mut self, token: Token, answer: Answer, world: &dyn World) {
-        let waits = |slot: &Slot| slot.info.waiting.is_some_and(|(open, _)| open == token);
+        let waits = |slot: &Slot| slot.info.waiting == Some(token);
         let Some(id) = self.slots.iter().position(waits) else { return };
         let info = &mut self.slots[id].info;
-        self.context.partial = info.waiting.take().is_some_and(|(_, partial)| partial);
+        info.waiting = None;
         info.answers += 1;
         let (node, mut out) = self.node(id, world);
         node.answer(answer, &mut out);
         while self.slots[id].info.waiting.is_none()
-            && let Some((message, partial)) = self.slots[id].inbox.pop_front()
+            && let Some(message) = self.slots[id].inbox.pop_front()
         {
-            self.context.partial = partial;
             self.slots[id].info.collected += 1;
             dispatch(self.node(id, world), message.borrowed());
         }
-        self.context.partial = false;
     }
 
     /// True if a node before `id` may still receive data from its UDF agent.
@@ -177,7 +174,7 @@ fn first<'a>(
 /// Delivers a message to the first node of `slots`, or queues it there.
 fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, world: &dyn World) {
     if slots[0].is_busy() {
-        return slots[0].inbox.push_back((message.owned(), context.partial));
+        return slots[0].inbox.push_back(message.owned());
     }
     slots[0].info.collected += 1;
     if !context.timed {
@@ -226,7 +223,7 @@ impl Out<'_> {
         self.emit(MessageRef::DeleteGroup(group));
     }
 
-    /// Emits a batch of a window. If `partial`, everything derived from it is marked partial.
+    /// Emits a batch of a window. See [`Out::is_partial`].
     pub(crate) fn window(&mut self, batch: &Batch, partial: bool) {
         self.emit_as(
             MessageRef::Batch(batch),
@@ -240,9 +237,9 @@ impl Out<'_> {
         self.emit_as(MessageRef::Batch(batch), self.context.partial, true);
     }
 
-    /// Emits a message that derives from earlier messages, with their `partial` flag.
-    pub(crate) fn held(&mut self, message: &Message, partial: bool) {
-        self.emit_as(message.borrowed(), partial, false);
+    /// Emits a message that derives from earlier messages.
+    pub(crate) fn held(&mut self, message: &Message) {
+        self.emit_as(message.borrowed(), self.context.partial, false);
     }
 
     fn emit_as(&mut self, message: MessageRef<'_>, partial: bool, filled: bool) {
@@ -317,7 +314,7 @@ impl Out<'_> {
     pub(crate) fn request(&mut self, request: NodeRequest) {
         self.context.last_token += 1;
         let token = Token(self.context.last_token);
-        self.info.waiting = Some((token, self.context.partial));
+        self.info.waiting = Some(token);
         self.effect(Effect::Request { token, request });
     }
 
@@ -364,7 +361,7 @@ impl Out<'_> {
         self.world.outage(since)
     }
 
-    /// True if the current message derives from a window that has not filled since the task started.
+    /// True while a window before this node is emitting a batch that does not cover its whole period.
     pub(crate) fn is_partial(&self) -> bool {
         self.context.partial
     }

@@ -1,9 +1,12 @@
 //! Finds the group of a point, and stores a node's state per group.
 
+use std::sync::Arc;
+
 use hashbrown::HashTable;
 use model::{Dimensions, Group, Str, Tags};
 
 use crate::graph::Out;
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 
 /// Groups that a [`Grouper`] always caches. Beyond this, it drops those that are no longer
 /// referenced. Groups compare by value, so the cache affects only memory and speed.
@@ -68,6 +71,18 @@ impl Grouper {
         let place = self.place(tags);
         self.recent[place] = Some((tags.clone(), group.clone()));
         group
+    }
+
+    /// Hands out the restored groups from now on, because nodes find those faster than equal copies.
+    pub(crate) fn adopt(&mut self, groups: &[Group]) {
+        let fits = |group: &&Group| match &self.by {
+            Grouping::Tags(names) => *names == group.dimensions().tags,
+            Grouping::Star(_) => true,
+        };
+        for group in groups.iter().filter(|group| group.kept_id().is_none()).filter(fits) {
+            self.known.insert_unique(group.key_hash(), group.clone(), Group::key_hash);
+        }
+        self.limit = REMEMBERED.max(2 * self.known.len());
     }
 
     /// The index of these tags in `recent`.
@@ -148,12 +163,15 @@ fn is_named(group: &Group, by_name: bool, name: &Str) -> bool {
 }
 
 /// A node's state per group. Lookup is by hash, and iteration is in order of appearance.
-#[derive(Debug)]
+///
+/// A clone shares the states. They are copied piece by piece when they change, so that a snapshot of
+/// many groups does not hold up the task.
+#[derive(Clone, Debug)]
 pub(crate) struct Groups<S> {
     /// Positions in `pieces`.
     index: HashTable<u32>,
     /// All pieces but the last are full. A single vector could leave half of its capacity unused.
-    pieces: Vec<Vec<Slot<S>>>,
+    pieces: Vec<Arc<Vec<Slot<S>>>>,
     last: usize,
 }
 
@@ -169,11 +187,11 @@ impl<S> Default for Groups<S> {
     }
 }
 
-fn slot<S>(pieces: &[Vec<Slot<S>>], at: usize) -> Option<&(Group, S)> {
+fn slot<S>(pieces: &[Arc<Vec<Slot<S>>>], at: usize) -> Option<&(Group, S)> {
     pieces.get(at / PIECE)?.get(at % PIECE)?.as_ref()
 }
 
-impl<S> Groups<S> {
+impl<S: Clone> Groups<S> {
     /// Returns the state of `group`, created with `make` if the group is new.
     pub(crate) fn entry(&mut self, group: &Group, make: impl FnOnce() -> S) -> &mut S {
         let at = match self.position(group) {
@@ -181,32 +199,35 @@ impl<S> Groups<S> {
             None => self.add(group.clone(), make()),
         };
         self.last = at;
-        let slot = self.pieces[at / PIECE][at % PIECE].as_mut();
-        &mut slot.expect("the index names only filled slots").1
+        &mut self.slot_mut(at).as_mut().expect("the index names only filled slots").1
+    }
+
+    fn slot_mut(&mut self, at: usize) -> &mut Slot<S> {
+        &mut Arc::make_mut(&mut self.pieces[at / PIECE])[at % PIECE]
     }
 
     /// Appends a new group and returns its position.
     fn add(&mut self, group: Group, state: S) -> usize {
         if self.pieces.last().is_none_or(|piece| piece.len() == PIECE) {
-            self.pieces.push(Vec::new());
+            self.pieces.push(Arc::default());
         }
         let at = self.places();
         let Self { index, pieces, .. } = self;
         let hash = |at: &u32| slot(pieces, *at as usize).map_or(0, |(group, _)| group.key_hash());
         index.insert_unique(group.key_hash(), at as u32, hash);
-        pieces.last_mut().expect("pushed above").push(Some((group, state)));
+        Arc::make_mut(pieces.last_mut().expect("pushed above")).push(Some((group, state)));
         at
     }
 
     /// Slots in use, including those of removed groups.
     fn places(&self) -> usize {
-        let last = self.pieces.last().map_or(0, Vec::len);
+        let last = self.pieces.last().map_or(0, |piece| piece.len());
         self.pieces.len().saturating_sub(1) * PIECE + last
     }
 
     pub(crate) fn get_mut(&mut self, group: &Group) -> Option<&mut S> {
         let at = self.position(group)?;
-        self.pieces[at / PIECE][at % PIECE].as_mut().map(|(_, state)| state)
+        self.slot_mut(at).as_mut().map(|(_, state)| state)
     }
 
     fn position(&self, group: &Group) -> Option<usize> {
@@ -227,7 +248,7 @@ impl<S> Groups<S> {
         let at = self.position(group)?;
         let found = self.index.find_entry(group.key_hash(), |known| *known as usize == at);
         found.ok()?.remove();
-        let state = self.pieces[at / PIECE][at % PIECE].take().map(|(_, state)| state);
+        let state = self.slot_mut(at).take().map(|(_, state)| state);
         if self.places() > 16 && self.index.len() * 2 < self.places() {
             for (group, state) in self.take() {
                 self.add(group, state);
@@ -245,20 +266,42 @@ impl<S> Groups<S> {
 
     /// Iterates in order of appearance.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Group, &S)> {
-        self.pieces.iter().flatten().flatten().map(|(group, state)| (group, state))
+        self.pieces
+            .iter()
+            .flat_map(|piece| piece.iter())
+            .flatten()
+            .map(|(group, state)| (group, state))
     }
 
     /// Removes all groups and returns them in order of appearance.
     pub(crate) fn take(&mut self) -> impl Iterator<Item = (Group, S)> + use<S> {
-        std::mem::take(self).pieces.into_iter().flatten().flatten()
+        std::mem::take(self).pieces.into_iter().flat_map(Arc::unwrap_or_clone).flatten()
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&Group, &mut S)> {
-        self.pieces.iter_mut().flatten().flatten().map(|(group, state)| (&*group, state))
+        self.pieces
+            .iter_mut()
+            .flat_map(Arc::make_mut)
+            .flatten()
+            .map(|(group, state)| (&*group, state))
     }
 
     pub(crate) fn len(&self) -> usize {
         self.index.len()
+    }
+}
+
+impl<S: Codec + Clone> Codec for Groups<S> {
+    fn encode(&self, to: &mut Encoder) {
+        to.pairs(self.len(), self.iter());
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        let mut groups = Self::default();
+        for _ in 0..from.read::<usize>()? {
+            groups.add(from.read()?, from.read()?);
+        }
+        Ok(groups)
     }
 }
 

@@ -19,6 +19,7 @@ mod message;
 mod node;
 mod plan;
 mod series;
+mod snapshot;
 mod tag_filter;
 mod task;
 mod task_index;
@@ -28,8 +29,8 @@ mod udf;
 mod tests;
 
 pub use effect::{
-    Answer, Destination, Effect, HttpPost, LogLevel, MAX_REMEMBERED, NodeRequest, Query, Resource,
-    Scale, Token, Write, WriteCounters,
+    Answer, Destination, Effect, HttpPost, LogLevel, NodeRequest, Query, Resource, Scale, Token,
+    Write, WriteCounters,
 };
 pub use node::Edge;
 pub use node::alert::{JudgedField, JudgedValues};
@@ -37,6 +38,7 @@ pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use plan::{Definition, Plan, PlanError};
 pub use series::{Series, SeriesList};
+pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
     EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline, NodeStats, Outage, Settings,

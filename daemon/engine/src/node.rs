@@ -2,7 +2,8 @@
 //!
 //! **To add a node**, write `node/<kind>.rs` with a `static KIND: NodeKind`, a table of
 //! [`Property`]s, a [`NodeDefinition`] and a [`RunningNode`], and add it to [`KINDS`]. A node that
-//! handles one point at a time implements [`Transform`] instead of [`RunningNode`].
+//! handles one point at a time implements [`Transform`] instead of [`RunningNode`]. A node that
+//! remembers something names those fields in `saves!`.
 //!
 //! A chain call creates a definition and property calls modify it. It is validated after the whole
 //! script has been evaluated, and can then be started any number of times.
@@ -58,6 +59,8 @@ use self::transform::{Step, Transform};
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
+use crate::snapshot::codec::{Decoded, Decoder};
+use crate::snapshot::{Resumption, SavedFields};
 use crate::task::Settings;
 use crate::udf::FromAgent;
 
@@ -267,8 +270,24 @@ pub(crate) trait RunningNode: Send {
 
     fn wake(&mut self, _out: &mut Out<'_>) {}
 
-    /// The task stops. Emits buffered data, where the original does.
+    /// The task stops for good. Emits buffered data, where the original does.
     fn finish(&mut self, _out: &mut Out<'_>) {}
+
+    /// The task stops, and will continue from a snapshot.
+    fn suspend(&mut self, _out: &mut Out<'_>) {}
+
+    /// Copies the node's state for a snapshot. It must be fast, because points are waiting.
+    fn save(&self) -> SavedFields {
+        Vec::new()
+    }
+
+    /// Reads the fields that [`RunningNode::save`] returned, before the first message.
+    fn restore(&mut self, _from: &mut Decoder<'_>) -> Decoded<()> {
+        Ok(())
+    }
+
+    /// Adapts the restored state to the time that has passed.
+    fn resume(&mut self, _resumption: &Resumption<'_>) {}
 
     /// True if the node fetches its own data. Its open request is abandoned when the task stops.
     fn is_source(&self) -> bool {
@@ -285,8 +304,8 @@ pub(crate) trait RunningNode: Send {
         Vec::new()
     }
 
-    /// True for a window that has not emitted a full period since the task started.
-    fn is_partial(&self) -> bool {
+    /// True for a window that has not emitted a full period yet.
+    fn is_filling(&self) -> bool {
         false
     }
 

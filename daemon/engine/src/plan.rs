@@ -135,6 +135,21 @@ impl Plan {
         self.all::<Loopback>().next().is_some()
     }
 
+    /// The databases and retention policies that its `kapacitorLoopback` nodes write to.
+    pub fn loopback_targets(&self) -> impl Iterator<Item = (Str, Str)> {
+        self.all::<Loopback>().map(|node| (node.database.clone(), node.retention_policy.clone()))
+    }
+
+    /// True if it inhibits alerts, or has alerts that others can inhibit.
+    pub fn uses_inhibition(&self) -> bool {
+        self.all::<Alert>().any(Alert::uses_inhibition)
+    }
+
+    /// The named topics of its alerts.
+    pub fn topics(&self) -> impl Iterator<Item = &Str> {
+        self.all::<Alert>().map(|alert| &alert.topic).filter(|topic| !topic.is_empty())
+    }
+
     pub fn task_type(&self) -> TaskType {
         self.task_type
     }

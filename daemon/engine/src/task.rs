@@ -1,16 +1,17 @@
 //! A running task.
 //!
 //! Inputs: [`Task::handle_points`], [`Task::handle_batch`], [`Task::handle_answer`],
-//! [`Task::handle_agent`], [`Task::handle_timeout`] and [`Task::stop`]. After each of them, call
+//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::stop`] and [`Task::suspend`]. After each, call
 //! [`Task::poll_effect`] until it returns `None`, then check [`Task::poll_timeout`]. All other methods are
 //! read-only.
 
 mod dot;
 mod failure;
 mod outline;
+mod snapshot;
 mod stats;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration as Elapsed;
@@ -83,8 +84,6 @@ pub struct Settings {
     pub influxdbs: BTreeSet<Str>,
     /// The default templates of `deadman` nodes.
     pub deadman: DeadmanTexts,
-    /// The groups that were alive when the task last ran, by node.
-    pub alive: BTreeMap<Str, Vec<Group>>,
     pub sideloads: Arc<dyn Sideloads>,
     /// Shared by all tasks of the member.
     pub inhibitors: alert::Inhibitors,
@@ -146,6 +145,8 @@ pub struct Task {
     points: u64,
     /// After [`Task::stop`]: the id of the next node to finish.
     finishing: Option<usize>,
+    /// The task stops because of [`Task::suspend`].
+    is_suspending: bool,
 }
 
 impl Task {
@@ -177,6 +178,7 @@ impl Task {
             throughput: Throughput::default(),
             points: 0,
             finishing: None,
+            is_suspending: false,
         })
     }
 
@@ -291,6 +293,12 @@ impl Task {
         self.continue_finishing(world);
     }
 
+    /// Like [`Task::stop`], but nodes keep their buffered data for a [`Task::snapshot`].
+    pub fn suspend(&mut self, now: Time, world: &dyn World) {
+        self.is_suspending = true;
+        self.stop(now, world);
+    }
+
     /// True if, after [`Task::stop`], all nodes have finished and the task can be dropped.
     pub fn is_finished(&self) -> bool {
         self.finishing.is_some_and(|id| id >= self.graph.slots.len() && !self.graph.is_open(id))
@@ -302,15 +310,18 @@ impl Task {
             && !self.graph.is_open(id)
         {
             let (node, mut out) = self.graph.node(id, world);
-            node.finish(&mut out);
+            if self.is_suspending {
+                node.suspend(&mut out);
+            } else {
+                node.finish(&mut out);
+            }
             self.finishing = Some(id + 1);
         }
     }
 
-    /// True while some window has not emitted a full period since the start. Events that derive from
-    /// such a window are marked `partial`.
-    pub fn is_partial(&self) -> bool {
-        self.graph.slots.iter().any(|slot| slot.node.is_partial())
+    /// True until every window has emitted a full period.
+    pub fn is_warming_up(&self) -> bool {
+        self.graph.slots.iter().any(|slot| slot.node.is_filling())
     }
 
     /// The inline handlers by anonymous topic, in order of node id. They live as long as the task.

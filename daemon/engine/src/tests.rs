@@ -17,24 +17,41 @@ mod pace;
 mod query;
 mod recorded;
 mod silence;
+mod snapshots;
 mod udf;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use model::{Fields, Group, Point, Str, Tags, Time, Value};
+use model::{Fields, Point, Str, Tags, Time, Value};
 use tick::{TaskType, Var};
 
 use crate::{
     Answer, DeadmanTexts, Definition, Destination, Effect, Functions, Index, NoSideloads,
-    NodeRequest, Plan, Resource, Settings, Task, TaskKey, ToAgent, Token, World,
+    NodeRequest, Plan, Resource, Settings, SnapshotOrigin, SnapshotTimes, Task, TaskKey, ToAgent,
+    Token, World,
 };
 
 /// A world without topic states or outages.
 struct Nowhere;
 
 impl World for Nowhere {}
+
+/// The events that a task has raised.
+#[derive(Default)]
+struct Topics {
+    raised: Vec<(Str, Arc<alert::Body>)>,
+    /// The first so many are visible to the task, as after a restart.
+    stored: usize,
+}
+
+impl World for Topics {
+    fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
+        let mut stored = self.raised[..self.stored].iter();
+        stored.rfind(|(of, body)| **of == *topic && *body.id == *id).map(|(_, body)| body.state())
+    }
+}
 
 fn settings() -> Settings {
     Settings {
@@ -48,7 +65,6 @@ fn settings() -> Settings {
             id: "{{ .Group }}:NODE_NAME".into(),
             message: "{{ .ID }} {{ .Level }} after INTERVAL".into(),
         },
-        alive: BTreeMap::new(),
         sideloads: Arc::new(NoSideloads),
         inhibitors: alert::Inhibitors::default(),
         replay: None,
@@ -150,8 +166,9 @@ struct Bench {
     log: String,
     /// Messages sent to the agents of user-defined functions.
     sent: Vec<(Str, ToAgent)>,
-    /// The groups of the last `Effect::Remember`, by node.
-    alive: BTreeMap<Str, Vec<Group>>,
+    topics: Topics,
+    plan: Plan,
+    settings: Settings,
 }
 
 impl Bench {
@@ -171,8 +188,32 @@ impl Bench {
             answers: true,
             log: String::new(),
             sent: Vec::new(),
-            alive: BTreeMap::new(),
+            topics: Topics::default(),
+            plan: plan.clone(),
+            settings: settings.clone(),
         })
+    }
+
+    /// Encodes the task's state.
+    fn snapshot(&self) -> Vec<u8> {
+        self.task.snapshot(SnapshotTimes { gap: (Time(0), Time(0)), taken: self.clock }).encode()
+    }
+
+    /// Replaces the task with one that continues from a snapshot.
+    fn restore(&mut self, snapshot: &[u8], origin: SnapshotOrigin) {
+        let task = Task::start(&self.plan, &self.settings).expect("it started before");
+        self.task = task.restore(snapshot, origin, self.clock).expect("a snapshot of this task");
+        self.topics.stored = self.topics.raised.len();
+    }
+
+    /// A planned restart that takes this long.
+    fn restart(&mut self, downtime: model::Duration) {
+        self.task.suspend(self.clock, &Nowhere);
+        self.drain();
+        assert!(self.task.is_finished());
+        let snapshot = self.snapshot();
+        self.clock = self.clock.plus(downtime);
+        self.restore(&snapshot, SnapshotOrigin::Stop);
     }
 
     fn write(&mut self, lines: &[&str]) {
@@ -185,7 +226,7 @@ impl Bench {
         let matches = self.index.matches(&point.database, &point.retention_policy);
         let shares = matches.map_or_else(Vec::new, |matches| matches.share(vec![point]));
         for (_, points) in shares {
-            self.task.handle_points(self.clock, &points, &Nowhere);
+            self.task.handle_points(self.clock, &points, &self.topics);
             self.drain();
         }
     }
@@ -217,9 +258,9 @@ impl Bench {
                 Effect::Log { node, level, prefix, text } => {
                     let _ = writeln!(self.log, "{level:?} {node} {prefix}{text}");
                 }
-                Effect::Raise { topic, body, partial } => {
-                    let partial = if partial { " partial" } else { "" };
-                    let _ = writeln!(self.log, "raise {topic} {} {}{partial}", body.id, body.level);
+                Effect::Raise { topic, body } => {
+                    let _ = writeln!(self.log, "raise {topic} {} {}", body.id, body.level);
+                    self.topics.raised.push((topic, body));
                 }
                 Effect::Loopback { database, retention_policy, points } => {
                     for p in points {
@@ -251,7 +292,6 @@ impl Bench {
                     let _ = writeln!(self.log, "create {}.{}", to.database, to.retention_policy);
                 }
                 Effect::Inhibited { .. } => {}
-                Effect::Remember { node, alive } => drop(self.alive.insert(node, alive)),
                 Effect::Restore { topic, id, state } => {
                     let _ = writeln!(self.log, "restore {topic} {id} {}", state.level);
                 }

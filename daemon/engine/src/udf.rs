@@ -97,6 +97,8 @@ pub enum ToAgent {
     Data(Data),
     /// The input has ended. The agent emits its buffered data and exits.
     End,
+    /// Like `End`, but data that the agent has saved in a snapshot is not emitted.
+    Suspend,
 }
 
 /// A message from an agent to its node.
@@ -105,6 +107,6 @@ pub enum FromAgent {
     Data(Data),
     /// The agent failed for this reason. A new agent receives the following data.
     Failed(String),
-    /// The response to [`ToAgent::End`]; always the last message.
+    /// The response to [`ToAgent::End`] or [`ToAgent::Suspend`]; always the last message.
     Ended,
 }

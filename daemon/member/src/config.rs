@@ -26,6 +26,8 @@ pub struct Config {
     /// True if `[cluster] seeds` is set. The member then stays passive until it joins their cluster or creates it
     /// ([`crate::Input::BeginCluster`]).
     pub has_seeds: bool,
+    /// `[cluster] task-members`; 0 means all members.
+    pub task_members: usize,
     /// `[alert] redundancy`; 0 means all members.
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
@@ -54,6 +56,7 @@ impl Config {
             gossip_sync_interval: Duration::ZERO,
             keys: KeyRing::plain(),
             has_seeds: false,
+            task_members: 0,
             redundancy: 0,
             delay_per_member: Duration::from_secs(10),
             full_sync_interval: Duration::from_mins(5),

@@ -36,8 +36,8 @@ pub struct EventCounters {
     pub raised: u64,
     /// Events truncated to [`alert::MAX_EVENT_BYTES`].
     pub cut: u64,
-    /// Events from partly filled windows, dropped because another member had full windows.
-    pub partial_dropped: u64,
+    /// Events dropped because their task was still starting or warming up here, but was ready on another member.
+    pub warming_up: u64,
     /// Events that this member only got through another member's offer.
     pub offered: u64,
     /// Events for which a handler's `match` failed with an error.

@@ -55,11 +55,17 @@ pub(crate) struct Events {
     pub(crate) states: States,
     pub(crate) handlers: Handlers,
     tasks: BTreeMap<Str, LocalTask>,
+    /// True with `[cluster] task-members`.
+    spreads_tasks: bool,
+    /// The tasks that could not start, by member.
+    failed: BTreeMap<MemberId, BTreeSet<Str>>,
+    /// The members that want their tasks to be taken over.
+    leaving: BTreeSet<MemberId>,
+    is_handing_over: bool,
+    is_disk_failing: bool,
     pub(crate) order: DeliveryOrder,
     pub(crate) dedup: Dedup,
     pub(crate) delivery: Delivery,
-    /// Events from partly filled windows, each with the time at which it is accepted or dropped.
-    partial: VecDeque<(Duration, Event)>,
     /// Events that `publish` and `aggregate` produced, waiting to be raised.
     derived: VecDeque<Event>,
     /// The topics that those events have visited. Without this, events would multiply wherever several paths lead from
@@ -81,10 +87,14 @@ impl Events {
             states: States::default(),
             handlers: Handlers::default(),
             tasks: BTreeMap::new(),
+            spreads_tasks: config.task_members > 0,
+            failed: BTreeMap::new(),
+            leaving: BTreeSet::new(),
+            is_handing_over: false,
+            is_disk_failing: false,
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
-            partial: VecDeque::new(),
             derived: VecDeque::new(),
             published: BTreeSet::new(),
             alone_from: Some(Duration::ZERO),
@@ -104,7 +114,7 @@ impl Events {
             if let Some(output) = self.dedup.poll_output() {
                 self.handle_dedup_output(output);
             } else if let Some(event) = self.derived.pop_front() {
-                self.raise(event, false);
+                self.accept(event);
             } else if let Some(finished) = self.delivery.poll_finished() {
                 self.delivery_finished(&finished);
             } else {
@@ -125,9 +135,8 @@ impl Events {
 
     /// The time at which [`Events::tick`] is due.
     pub(crate) fn timeout(&self) -> Option<Duration> {
-        let partial = self.partial.front().map(|(until, _)| *until);
         let window = self.handlers.next_window().map(|at| self.now.at(at).max(self.now.elapsed));
-        let timeouts = [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window, partial];
+        let timeouts = [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window];
         timeouts.into_iter().flatten().min()
     }
 
@@ -138,7 +147,6 @@ impl Events {
         }
         self.dedup.handle_timeout(now, &self.order);
         self.derived.extend(self.handlers.close_windows(self.now.wall));
-        self.decide_partial();
     }
 
     /// Sets or removes a silence.
@@ -175,15 +183,20 @@ impl Events {
 
     fn cluster_changed(&mut self) {
         self.dedup.cluster_changed(self.now.elapsed, &self.order);
+        if self.spreads_tasks {
+            self.output(Output::PlacementChanged);
+        }
     }
 
     /// Lets running requests finish, starts no new ones, and hands over the pending events.
     pub(crate) fn leave(&mut self) {
+        self.set_leaving(true);
         self.dedup.leave(self.now.elapsed, &self.order);
     }
 
     /// Undoes [`Events::leave`].
     pub(crate) fn stay(&mut self) {
+        self.set_leaving(false);
         self.dedup.stay(self.now.elapsed, &self.order);
     }
 
@@ -202,6 +215,7 @@ impl Events {
             self.delivery.set_parallel(&handlers::name_of(handler), handler.action().parallel());
         }
         self.order.members = [(self.me, true)].into();
+        self.set_leaving(false);
         self.effects.push_back(Effect::Write(Record::Forget));
         for PendingEvent { event, handler, .. } in local {
             self.enqueue(&event, vec![handler], None);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use alert::{HandlerSpec, Outcome};
 use gossip::KeyRing;
 use model::{MemberId, Str, Time};
-use rpc::{Answer, Header, Request, SpecKey};
+use rpc::{Answer, Header, Request, SpecKey, TaskProgress};
 use serde::{Deserialize, Serialize};
 
 use crate::config::NewCluster;
@@ -62,14 +62,18 @@ pub enum Input {
     HungUp { member: MemberId },
     /// A command from a user or from the daemon.
     Command { ticket: Ticket, command: Command },
-    /// A local task raised an event.
-    Raise(Raise),
+    /// A local task raised an event. The member fills in `previous`.
+    Raise(alert::Event),
     /// Sets an event state, so that the topics of an alert node agree with each other.
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.
     TaskStarted(TaskStarted),
-    /// The windows of a local task have filled.
-    TaskReady(Str),
+    /// A local task has taken over its state, or its windows have filled.
+    TaskProgressed(Str, TaskProgress),
+    /// A task could not start here.
+    TaskFailed(Str),
+    /// This member is about to stop, so others should take over the tasks that run nowhere else.
+    HandOverTasks,
     /// A local task stopped. If it was `deleted`, the states of its topics are deleted, too.
     TaskStopped { id: Str, deleted: bool },
     /// The result of [`crate::Output::Attempt`].
@@ -114,22 +118,13 @@ pub enum SeenFile {
 }
 
 #[derive(Clone, Debug)]
-pub struct Raise {
-    /// The member fills in `previous`.
-    pub event: alert::Event,
-    /// True if the event comes from a window that has not filled since the task started.
-    pub partial: bool,
-}
-
-#[derive(Clone, Debug)]
 pub struct TaskStarted {
     pub id: Str,
     /// The handlers defined in its script, by anonymous topic.
     pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
     /// Hash of the script and vars. Two members run the same task only if the versions are equal.
     pub version: u64,
-    /// True if it has no windows, or they are already full.
-    pub ready: bool,
+    pub progress: TaskProgress,
 }
 
 /// The reason that a call got no response.

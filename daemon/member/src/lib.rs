@@ -27,10 +27,10 @@ pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
-    CallError, CallId, Command, InboundId, Input, Now, Raise, SeenFile, SpecFile, TaskStarted,
-    Ticket, Unanswered,
+    CallError, CallId, Command, InboundId, Input, Now, SeenFile, SpecFile, TaskStarted, Ticket,
+    Unanswered,
 };
-pub use member::Member;
+pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,

@@ -8,6 +8,7 @@ mod inbound;
 mod membership;
 mod peers;
 mod periodic;
+mod placement;
 mod pump;
 mod replicate;
 mod start;
@@ -26,7 +27,7 @@ use rpc::Digests;
 use crate::config::Config;
 use crate::counters::Counters;
 use crate::events::Events;
-use crate::input::{Input, Now, Raise, Ticket};
+use crate::input::{Input, Now, Ticket};
 use crate::output::{LogFields, Output, Severity};
 use crate::persist::Write;
 use crate::specs::Specs;
@@ -35,6 +36,7 @@ use gate::Gate;
 use membership::Membership;
 use peers::Peer;
 use periodic::Periodic;
+pub use placement::Placement;
 use sync::Syncs;
 
 /// One member of a cluster. A standalone member is a cluster of one.
@@ -80,7 +82,7 @@ impl Member {
         self.detect_pause(before);
         let now = self.now.elapsed;
         match input {
-            Input::Raise(Raise { event, partial }) => self.events.raise(event, partial),
+            Input::Raise(event) => self.events.raise(event),
             Input::Committed(number) => self.committed(number),
             Input::Attempted { token, outcome } => {
                 self.events.delivery.handle_outcome(now, token, outcome);
@@ -104,7 +106,9 @@ impl Member {
                 self.events.restore_state(&topic, &id, state);
             }
             Input::TaskStarted(task) => self.task_started(task),
-            Input::TaskReady(id) => self.events.task_ready(&id),
+            Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
+            Input::TaskFailed(id) => self.events.task_failed(id),
+            Input::HandOverTasks => self.events.set_leaving(true),
             Input::TaskStopped { id, deleted } => self.task_stopped(&id, deleted),
             Input::Disk(error) => self.disk_changed(error),
             Input::Keys(keys) => {

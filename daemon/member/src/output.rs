@@ -41,6 +41,8 @@ pub enum Output {
     ClusterChanged { cluster: ClusterId, state: ClusterState },
     /// A shared task, template or setting was changed or deleted. Read it from [`crate::Member::specs`].
     DefinitionChanged(SpecKey),
+    /// [`crate::Member::placement`] may have changed. It also changes with time, without this output.
+    PlacementChanged,
     /// This member was removed: save the cluster's shared definitions in the data directory.
     SaveSpecs(Vec<(SpecKey, Str)>),
     /// This member has used up its spare cluster id. Supply another with [`crate::Input::NextCluster`].

@@ -7,6 +7,7 @@ mod membership;
 mod model;
 mod once;
 mod pace;
+mod placement;
 mod states;
 mod stopped;
 pub(crate) mod world;

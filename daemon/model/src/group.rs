@@ -74,8 +74,22 @@ impl Group {
     /// Replaces the tags, but keeps the id and the dimensions. For nodes that set the tags of a whole
     /// batch.
     pub fn showing(&self, tags: Tags) -> Self {
-        let (dimensions, name) = (self.dimensions().clone(), self.name().cloned());
-        Self::keyed(Arc::new(Shared { dimensions, name, id: Some(self.id()) }), tags)
+        Self::from_parts(self.dimensions().clone(), self.name().cloned(), Some(self.id()), tags)
+    }
+
+    /// The id that [`Self::showing`] kept, if this group comes from there.
+    pub fn kept_id(&self) -> Option<&str> {
+        self.0.shared.id.as_deref()
+    }
+
+    /// Rebuilds a group from its dimensions, [`Self::name`], [`Self::kept_id`] and tags.
+    pub fn from_parts(
+        dimensions: Dimensions,
+        name: Option<Str>,
+        id: Option<String>,
+        tags: Tags,
+    ) -> Self {
+        Self::keyed(Arc::new(Shared { dimensions, name, id }), tags)
     }
 
     /// Text for ids and logs: `cpu\nhost=a,dc=b`, `host=a`, or empty. Not unique.

@@ -22,7 +22,7 @@ pub enum Value {
 }
 
 /// The type of a [`Value`]. `Display` gives the Go type, as in Kapacitor's errors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ValueKind {
     Float,
     Int,

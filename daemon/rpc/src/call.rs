@@ -23,15 +23,16 @@ pub enum Call {
     Push,
     Write,
     Ask,
+    State,
 }
 
 impl Call {
     /// All calls, in the order of RPC.md.
-    pub const ALL: [Self; 12] = {
+    pub const ALL: [Self; 13] = {
         use Call::{
-            AddMe, Ask, Drain, Frame, Hello, Join, Pull, Push, Roster, Sync, TakeKey, Write,
+            AddMe, Ask, Drain, Frame, Hello, Join, Pull, Push, Roster, State, Sync, TakeKey, Write,
         };
-        [Hello, Join, TakeKey, AddMe, Roster, Drain, Frame, Sync, Pull, Push, Write, Ask]
+        [Hello, Join, TakeKey, AddMe, Roster, Drain, Frame, Sync, Pull, Push, Write, Ask, State]
     };
 
     /// Path, request limit, response limit, and deadline in seconds.
@@ -49,6 +50,7 @@ impl Call {
             Self::Push => ("/rpc/v1/push", 20 * MIB, 64 * KIB, 5),
             Self::Write => ("/rpc/v1/write", 33 * MIB, 64 * KIB, 3),
             Self::Ask => ("/rpc/v1/ask", MIB, 20 * MIB, 5),
+            Self::State => ("/rpc/v1/state", 64 * KIB, 512 * MIB, 10),
         }
     }
 

@@ -10,6 +10,7 @@ mod message;
 mod refusal;
 mod spec;
 mod sync;
+mod task;
 mod wire;
 mod write;
 
@@ -22,7 +23,8 @@ pub use message::{Answer, Frame, Header, Question, Reply, Request};
 pub use refusal::Refusal;
 pub use spec::{PastWrite, SpecKey, SpecState, Stamp};
 pub use sync::{Digests, Pull, PullPage, RangeDigest, RowKey, SharedRows, SharedTable};
-pub use sync::{RunningTask, StateVersion, TaskList, TopicState};
+pub use sync::{StateVersion, TopicState};
+pub use task::{RunningTask, StateRequest, TaskList, TaskProgress, TaskState};
 pub use wire::{WireError, decode, encode};
 pub use wire::{decode_answer, decode_request, encode_answer, encode_request};
 pub use write::Write;

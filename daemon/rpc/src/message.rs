@@ -12,6 +12,7 @@ use crate::membership::{HelloReply, Join, RosterEntries};
 use crate::refusal::Refusal;
 use crate::spec::{SpecKey, SpecState};
 use crate::sync::{Digests, Pull, PullPage, SharedRows};
+use crate::task::{StateRequest, TaskState};
 use crate::write::Write;
 
 /// Identifies the caller and the intended callee.
@@ -50,6 +51,8 @@ pub enum Request {
     Write(Write),
     /// A query that the daemon answers. The member only authorizes the caller.
     Ask(Question),
+    /// Asks the daemon for the state of a task.
+    State(StateRequest),
 }
 
 /// A batch of de-duplication messages, in order.
@@ -79,6 +82,8 @@ pub enum Reply {
     Page(Box<PullPage>),
     /// JSON, in response to [`Request::Ask`].
     Text(Str),
+    /// `None` if the task does not run on the callee, or has no state yet.
+    State(Option<TaskState>),
 }
 
 /// The response to a call.
@@ -99,6 +104,7 @@ impl Request {
             Self::Push(_) => Call::Push,
             Self::Write(_) => Call::Write,
             Self::Ask(_) => Call::Ask,
+            Self::State(_) => Call::State,
         }
     }
 }

@@ -6,6 +6,7 @@ use model::{BootGeneration, Str};
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{SpecKey, SpecState, Stamp};
+use crate::task::TaskList;
 
 /// The tables that members share, in the order in which they are synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -72,23 +73,6 @@ pub struct SharedRows {
     pub specs: Vec<(SpecKey, SpecState)>,
     pub tasks: Option<TaskList>,
     pub states: Vec<TopicState>,
-}
-
-/// All tasks that run on a member.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TaskList {
-    /// [`Digests::boot`] and [`Digests::tasks`]. The list with the higher version wins.
-    pub version: (BootGeneration, u64),
-    pub tasks: Vec<RunningTask>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunningTask {
-    pub id: Str,
-    /// Hash of the script and vars. Tasks with the same id but different versions are different tasks.
-    pub version: u64,
-    /// True once its windows have filled.
-    pub ready: bool,
 }
 
 /// The latest state of an event id in a topic.

@@ -107,11 +107,12 @@ fn frame() -> Frame {
 
 /// One row of each table.
 fn rows() -> SharedRows {
-    let tasks = vec![RunningTask { id: "t".into(), version: 3, ready: true }];
+    let tasks = vec![RunningTask { id: "t".into(), version: 3, progress: TaskProgress::READY }];
+    let (failed, is_leaving) = (vec!["u".into()], true);
     SharedRows {
         positions: vec![(QueueId(7), position())],
         specs: vec![spec()],
-        tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks }),
+        tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks, failed, is_leaving }),
         states: vec![state()],
     }
 }
@@ -150,6 +151,7 @@ fn requests() -> Vec<Request> {
             lines: "cpu,host=a usage=91".into(),
         }),
         Request::Ask(Question { about: "history".into(), json: "{}".into() }),
+        Request::State(StateRequest { task: "t".into(), key: 3 }),
     ]
 }
 
@@ -172,6 +174,11 @@ fn answers() -> Vec<Answer> {
         Ok(Reply::Digests(Digests::default())),
         Ok(Reply::Page(Box::new(PullPage { rows: rows(), next: Some(1) }))),
         Ok(Reply::Text("[]".into())),
+        Ok(Reply::State(Some(TaskState {
+            snapshot: "s".into(),
+            agents: vec![("f2".into(), "a".into())],
+            writes: vec![4],
+        }))),
         Err(Refusal::Removed { epoch: 3 }),
         Err(Refusal::Busy { retry_after_ms: 5 }),
         Err(Refusal::Version { got: 2 }),
@@ -258,9 +265,10 @@ fn the_bytes_of_this_version_do_not_change() {
             155  bc1e88960de7ae7a
             62   289b98a2a0e536f8
             60   8cc8dd57d89a7797
-            185  d5c53e88b8708351
+            191  90046647931c1215
             95   50a6a16a4fb40d49
-            66   cfc24e8491e9ced1"#]],
+            66   cfc24e8491e9ced1
+            58   3d959f85772db724"#]],
     );
     check(
         answers().iter().map(encode_answer).collect(),
@@ -269,8 +277,9 @@ fn the_bytes_of_this_version_do_not_change() {
             75   25a405fe1b8a7a39
             75   db901d6a78d8eca7
             9    6ae1955bebe84c4c
-            135  3ca9bcb52ae1c782
+            141  3a476d492f246d12
             6    857dae8c70573206
+            14   04f2ee94860e8c4b
             4    4ee6b1804449074e
             4    0c63f2287b067770
             4    1e386799706b4cb3"#]],

@@ -28,7 +28,7 @@ const DELETED_TOPIC: &str = "gone";
 const IDS_PER_TOPIC: u64 = 4;
 /// Members normally get the same data within this time of each other.
 const DATA_SPREAD: Duration = Duration::from_millis(400);
-/// Time that the windows of a restarted member's task need to fill.
+/// Time that the windows of a task need to fill if it starts without state.
 const WINDOWS: Duration = Duration::from_mins(1);
 /// Longest time between full syncs (5 min ± 10 %), which repair anything that retries missed.
 const FULL_SYNC: Duration = Duration::from_secs(330);
@@ -48,6 +48,9 @@ pub(crate) struct ChaosPlan {
     /// `[alert] redundancy`; 0 means every member. Default: 0, 1 or 2, depending on the seed.
     #[arg(long)]
     pub(crate) redundancy: Option<usize>,
+    /// `[cluster] task-members`; 0 means every member.
+    #[arg(long, default_value_t = 0)]
+    pub(crate) task_members: usize,
     /// `[alert] delay-per-member`, in seconds.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) delay: u64,
@@ -119,12 +122,16 @@ impl<'a> ChaosRun<'a> {
             redundancy: plan.redundancy(seed),
             delay: Duration::from_secs(plan.delay),
             windows: Some(WINDOWS),
+            task_members: plan.task_members,
             narrate: plan.story,
         };
         let mut world = World::formed(seed, plan.members, settings);
         for (topic, id) in TOPICS.map(|topic| (topic, "h")).into_iter().chain([(TOPICS[0], "i")]) {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
+        }
+        if plan.task_members > 0 {
+            world.share_tasks((0..IDS_PER_TOPIC).map(|n| format!("e{n}")));
         }
         world.run(Duration::from_secs(12));
         Self {
@@ -181,7 +188,7 @@ impl<'a> ChaosRun<'a> {
             }
             Action::Raise(n, name, times) => {
                 for occurrence in 0..times {
-                    self.world.raise_on(n, &EventName { occurrence, ..name.clone() });
+                    self.world.feed(n, &EventName { occurrence, ..name.clone() });
                 }
             }
             Action::RaiseFalse(n, name) => self.world.raise_false(n, &name),
@@ -227,7 +234,11 @@ impl<'a> ChaosRun<'a> {
         for topic in more_topics {
             self.distribute(&EventName { topic: topic.into(), ..name.clone() });
         }
-        if let Some(n) = self.pick(World::is_filling) {
+        if self.plan.task_members > 0 {
+            self.world.check_watched(&name);
+            self.distribute(&EventName { topic: World::inline_topic(&id), ..name.clone() });
+        }
+        if let Some(n) = self.pick(|world, n| world.is_filling(n, &name)) {
             let name = EventName { id: format!("{id}-false").as_str().into(), ..name };
             self.agenda.add(self.world.now + DATA_SPREAD, Action::RaiseFalse(n, name));
         }

@@ -7,6 +7,7 @@
 //! | `once`, `order` | without faults each event arrives once, and events with the same id arrive in order |
 //! | `late` | without faults an event arrives promptly |
 //! | `false` | an alert from half-filled windows is not sent while a member with full windows is available |
+//! | `watched` | with `task-members`, every task runs on some member, except for 15 s after members have failed |
 //! | `agree` | after the calm period all members have the same roster, handlers, deletions and event states, and no pending events |
 //! | `deleted` | deleted handlers and topics do not come back |
 //! | `removed` | no member lists a removed member, and a removed member sends nothing for the cluster |
@@ -23,6 +24,7 @@ mod limits;
 mod news;
 #[cfg(test)]
 pub(crate) mod tests;
+mod watched;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

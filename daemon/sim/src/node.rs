@@ -1,12 +1,13 @@
 //! A host: its disk, its clock, and its process if one is running.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use member::{Input, Member};
-use model::{MemberId, Time};
+use model::{MemberId, Str, Time};
 
 use crate::disk::Disk;
+use crate::world::SimulatedTask;
 
 /// Wall time at the start of the simulation, in nanoseconds.
 const EPOCH: i64 = 1_600_000_000_000_000_000;
@@ -33,8 +34,11 @@ pub(crate) struct Node {
     /// Offset of the wall clock, in nanoseconds.
     pub(crate) skew: i64,
     pub(crate) fsync: Duration,
-    /// Time since which the task's windows are full; `None` while they fill.
-    pub(crate) warm_since: Option<Duration>,
+    pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
+    /// The tasks that have a snapshot with full windows on the disk.
+    pub(crate) saved: BTreeSet<Str>,
+    /// Set at the beginning of a clean shutdown, while other hosts take over tasks.
+    pub(crate) hands_over_until: Option<Duration>,
     /// True during a clean shutdown.
     pub(crate) stopping: bool,
     /// Number of journal records that are being rewritten.
@@ -69,7 +73,9 @@ impl Node {
             wake: None,
             skew: 0,
             fsync: FSYNC,
-            warm_since: None,
+            tasks: BTreeMap::new(),
+            saved: BTreeSet::new(),
+            hands_over_until: None,
             stopping: false,
             rewriting: None,
             down: None,
@@ -80,6 +86,10 @@ impl Node {
     /// True if the process is running and not paused.
     pub(crate) fn is_up(&self) -> bool {
         self.member.is_some() && self.paused.is_none()
+    }
+
+    pub(crate) fn gets_data(&self) -> bool {
+        self.is_up() && (!self.stopping || self.hands_over_until.is_some())
     }
 
     pub(crate) fn wall(&self, now: Duration) -> Time {

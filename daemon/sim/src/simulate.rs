@@ -176,11 +176,11 @@ impl ChaosOptions {
                 None => ("the same seed gave a different trace".to_owned(), "--twice"),
             },
         };
-        let ChaosPlan { members, minutes, every, delay, .. } = self.plan;
+        let ChaosPlan { members, minutes, every, delay, task_members, .. } = self.plan;
         let faults: String = self.faults.iter().map(|name| format!(" --faults {name}")).collect();
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
-             --every {every} --redundancy {} --delay {delay}{faults} {flag}",
+             --every {every} --redundancy {} --delay {delay} --task-members {task_members}{faults} {flag}",
             self.plan.redundancy(seed)
         ))
     }
@@ -264,8 +264,9 @@ impl Summary {
         let Self { events, arrivals, faults, decisions, checked, .. } = self;
         let ChaosOptions { plan: ChaosPlan { members, minutes, .. }, seeds, .. } = options;
         let [p50, p99, max] = percentiles(&self.lateness);
-        let [twice, apart, overtaken, old] = ["twice", "twice-apart", "overtaken", "old"]
-            .map(|name| self.irregular.get(name) as f64 * 1000.0 / self.events.max(1) as f64);
+        let [twice, apart, overtaken, old, unwatched] =
+            ["twice", "twice-apart", "overtaken", "old", "unwatched"]
+                .map(|name| self.irregular.get(name) as f64 * 1000.0 / self.events.max(1) as f64);
         let (failed, bytes) = (self.failures.len(), self.bytes / self.seeds.max(1));
         let mut text: String =
             self.failures.iter().map(|(seed, text)| format!("seed {seed}: {text}\n")).collect();
@@ -273,7 +274,7 @@ impl Summary {
             text,
             "{members} members, seeds {seeds:?}, {minutes} minutes: {failed} failed\n\
              events {events}, arrivals {arrivals}; per 1000 events: twice {twice:.2} \
-             (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}\n\
+             (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}, unwatched {unwatched:.2}\n\
              lateness p50 {p50:.3}s p99 {p99:.3}s max {max:.3}s; {} bytes per member\n\
              faults: {faults}\ndecisions: {decisions}\nchecked: {checked}",
             bytes / *members as u64

@@ -5,6 +5,7 @@
 mod decisions;
 mod execute;
 mod operate;
+mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use gossip::{Addresses, Key, SeededNonces};
 use member::{
     CallId, Command, CommandError, Config, Done, Identity, InboundId, Input, LogLine, Member,
-    NewCluster, Now, Severity, TaskStarted, Ticket, WriteNumber, stored_boot,
+    NewCluster, Now, Severity, Ticket, WriteNumber, stored_boot,
 };
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use rand::rngs::StdRng;
@@ -29,14 +30,12 @@ use crate::network::Network;
 use crate::node::Node;
 use crate::receiver::Receiver;
 pub(crate) use operate::{COMES_AND_GOES, handler};
+pub(crate) use tasks::SimulatedTask;
 
 /// Once the journal has this many records, its older half is rewritten.
 const SEGMENT: usize = 20_000;
 /// Interval at which a write to a full disk is retried.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
-
-/// The task that raises the events, as in [`alert::Body::sample`].
-pub(crate) const TASK: &str = "t";
 
 /// Settings of all members.
 #[derive(Clone, Debug)]
@@ -45,16 +44,24 @@ pub struct Settings {
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
     pub delay: Duration,
-    /// If set, every member runs a task whose windows need this time to fill after a restart.
+    /// If set, every member runs a task whose windows need this time to fill without a snapshot.
     /// Otherwise members do not know which tasks run where.
     pub windows: Option<Duration>,
+    /// `[cluster] task-members`. If it is not 0, members run the tasks that are shared.
+    pub task_members: usize,
     /// Keep a readable log of the run.
     pub narrate: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { redundancy: 0, delay: Duration::from_secs(10), windows: None, narrate: false }
+        Self {
+            redundancy: 0,
+            delay: Duration::from_secs(10),
+            windows: None,
+            task_members: 0,
+            narrate: false,
+        }
     }
 }
 
@@ -64,8 +71,12 @@ pub(crate) enum Happening {
     Input(usize, u64, Input),
     Commit(usize, u64, WriteNumber),
     Wake(usize, u64),
-    /// The windows of the task have filled.
-    Warm(usize, u64),
+    /// The windows of a task have filled.
+    Warm(usize, u64, Str),
+    /// A task copies its state.
+    TakeOver(usize, u64, Str),
+    /// The daemon checks which tasks it should run. If true, it does so periodically.
+    Place(usize, u64, bool),
     /// The shutdown timeout has expired.
     Overdue(usize, u64),
     /// The deadline of a call has passed.
@@ -266,9 +277,7 @@ impl World {
         self.say(|| format!("m{n} starts"));
         self.note(&[b's', n as u8]);
         self.drain(n);
-        if let Some(windows) = self.settings.windows {
-            self.start_task(n, windows);
-        }
+        self.start_tasks(n);
     }
 
     /// Creates a process from a host's disk.
@@ -285,22 +294,10 @@ impl World {
         config.redundancy = self.settings.redundancy;
         config.delay_per_member = self.settings.delay;
         config.full_sync_interval = Duration::from_mins(5);
+        config.task_members = self.settings.task_members;
         config.seed = seed;
         let nonces = Box::new(SeededNonces::new(seed));
         Member::new(config, identity, &stored, nonces, moment).expect("a member wrote this disk")
-    }
-
-    /// At the first start the task is ready at once, because it has not missed any data.
-    fn start_task(&mut self, n: usize, windows: Duration) {
-        let life = self.nodes[n].life;
-        let ready = life == 1;
-        if ready {
-            self.nodes[n].warm_since = Some(self.now);
-        } else {
-            self.schedule(windows, Happening::Warm(n, life));
-        }
-        let task = TaskStarted { id: TASK.into(), inline: BTreeMap::new(), version: 1, ready };
-        self.input(n, Input::TaskStarted(task));
     }
 
     /// Passes an input to a process. A paused process gets it when it resumes.
@@ -333,12 +330,17 @@ impl World {
                     self.kill(n);
                 }
             }
-            Happening::Warm(n, life) => {
-                if self.nodes[n].life == life {
-                    self.nodes[n].warm_since = Some(self.now);
-                    self.say(|| format!("the windows of m{n} have filled"));
-                    self.input(n, Input::TaskReady(TASK.into()));
+            Happening::Warm(n, life, _)
+            | Happening::TakeOver(n, life, _)
+            | Happening::Place(n, life, _)
+                if self.nodes[n].life != life => {}
+            Happening::Warm(n, _, task) => self.report_progress(n, &task),
+            Happening::TakeOver(n, _, task) => self.take_over(n, &task),
+            Happening::Place(n, _, repeats) => {
+                if repeats {
+                    self.schedule(tasks::PLACEMENT_INTERVAL, happening);
                 }
+                self.place_tasks(n);
             }
             Happening::Commit(n, life, number) => self.commit(n, life, number),
             Happening::Lost(id) => {

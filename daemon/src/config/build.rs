@@ -134,6 +134,7 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
         seeds: v.parse_each("seeds", parse_seed),
         align_windows: v.get("align-windows"),
         share_definitions: v.get("share-definitions"),
+        task_members: v.get("task-members"),
         admin_keys,
         own_admin_keys,
         admin_keys_file,

@@ -52,7 +52,7 @@ pub struct Config {
     pub replay: Replay,
     /// `[udf.functions]` by name.
     pub functions: BTreeMap<String, Function>,
-    /// `[task] snapshot-interval`; 0 means only when a task stops.
+    /// `[task] snapshot-interval`; 0 means only when the member stops.
     pub snapshot_interval: Duration,
     pub tls: Tls,
     pub auth: Auth,
@@ -112,6 +112,8 @@ pub struct Cluster {
     pub seeds: Vec<String>,
     pub align_windows: bool,
     pub share_definitions: bool,
+    /// 0 means all members.
+    pub task_members: usize,
     pub admin_keys: Vec<AdminKey>,
     /// The number of `admin_keys` that are not from `admin-keys-file`.
     pub own_admin_keys: usize,

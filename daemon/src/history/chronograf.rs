@@ -7,7 +7,6 @@ use std::sync::{Arc, LazyLock};
 
 use alert::{AlertRecord, Body};
 use engine::{Destination, Write};
-use member::Raise;
 use model::line::{LineParts, Precision, render_row};
 use model::{Str, Value};
 
@@ -24,8 +23,8 @@ pub(crate) static DESTINATION: LazyLock<Arc<Destination>> = LazyLock::new(|| {
 });
 
 /// Returns one point for each alert among `events`, or `None` if there is no alert.
-pub(crate) fn points(events: &[Raise]) -> Option<Write> {
-    let mut bodies: Vec<_> = events.iter().map(|raise| &raise.event.body).collect();
+pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
+    let mut bodies: Vec<_> = events.iter().map(|event| &event.body).collect();
     // An alert with inline handlers and a topic is two events.
     bodies.dedup_by(|a, b| Arc::ptr_eq(a, b));
     let mut lines = String::new();

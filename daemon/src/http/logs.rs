@@ -1,6 +1,8 @@
 //! `GET /logs`: streams log lines until the client disconnects.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::task::Poll;
 
 use axum::Extension;
 use axum::body::Body;
@@ -11,9 +13,11 @@ use futures::{StreamExt as _, stream};
 use super::AppState;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, Streamed, text};
+use crate::app::App;
 use crate::logging::{Filter, Format};
+use crate::net::remote_log::{LogPoll, POLL_INTERVAL};
 
-/// `GET /logs?FIELD=VALUE…`
+/// `GET /logs?FIELD=VALUE…`. The lines of a `task` that runs elsewhere come from there.
 pub(super) async fn follow(
     app: AppState,
     headers: HeaderMap,
@@ -28,7 +32,34 @@ pub(super) async fn follow(
         Some("application/json") => (Format::Json, "application/json; charset=utf-8"),
         _ => (Format::Logfmt, "application/logfmt; charset=utf-8"),
     };
-    let mut lines = app.log.follow(format, Filter::new(fields));
-    let lines = stream::poll_fn(move |cx| lines.poll_recv(cx)).map(std::io::Result::Ok);
+    let mut lines = app.log.follow(format, Filter::new(fields.clone()));
+    let task = fields.iter().find(|(name, _)| name == "task").map(|(_, task)| task.clone());
+    let poll = LogPoll { follower: uuid::Uuid::new_v4(), is_json: format == Format::Json, fields };
+    let (app, poll) = (app.0, Arc::new(poll));
+    let mut remote = stream::iter(task)
+        .flat_map(stream::repeat)
+        .then(move |task| poll_other(app.clone(), task, poll.clone()))
+        .flat_map(stream::iter)
+        .boxed();
+    // The local lines end when this member stops, and so does the response.
+    let lines = stream::poll_fn(move |cx| match remote.poll_next_unpin(cx) {
+        Poll::Ready(Some(line)) => Poll::Ready(Some(line)),
+        _ => lines.poll_recv(cx),
+    });
+    let lines = lines.map(std::io::Result::Ok);
     Ok((Extension(Streamed), text(content_type, Body::from_stream(lines))).into_response())
+}
+
+/// Fetches the next lines about a task from a member that runs it, unless this one does.
+async fn poll_other(app: Arc<App>, task: String, poll: Arc<LogPoll>) -> Vec<String> {
+    let mut lines = Vec::new();
+    if app.tasks.is_elsewhere(&task)
+        && let Some(other) = app.tasks.others_running(&task).await.first()
+    {
+        lines = poll.send(&app.dialer.caller, other).await;
+    }
+    if lines.is_empty() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    lines
 }

@@ -40,6 +40,7 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.gauge("kapacitor_build_info", "Version of this member; always 1.")
         .by("version", [(crate::VERSION, 1)]);
     out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.").value(memory());
+    out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
     out.gauge("kapacitor_disk_failing", "1 while writes to the disk fail.")
@@ -76,7 +77,7 @@ async fn tasks(out: &mut Families, app: &App) {
     out.gauge("kapacitor_tasks", "Defined tasks.")
         .by("executing", [(true, executing), (false, all - executing)]);
     let look = |RunningTask { task, feed, .. }: &RunningTask| {
-        (task.stats(clock::now()).nodes, feed.clone(), task.is_partial())
+        (task.stats(clock::now()).nodes, feed.clone(), task.is_warming_up())
     };
     let tasks = app.tasks.runner.look_at(&app.tasks.runner.running(), look).await;
     let nodes = |value: fn(&NodeStats) -> u64| {
@@ -89,8 +90,10 @@ async fn tasks(out: &mut Families, app: &App) {
             .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.dropped())));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
             .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.waiting())));
-        out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.")
-            .by("task", tasks.iter().map(|(id, (.., partial))| (id, u8::from(*partial))));
+        out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.").by(
+            "task",
+            tasks.iter().map(|(id, (.., is_warming_up))| (id, u8::from(*is_warming_up))),
+        );
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")
             .series(["node", "task"], nodes(|node| node.collected));
         out.counter("kapacitor_node_errors_total", "Errors of a node.")
@@ -152,7 +155,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
     )
     .value(events.too_many_hops);
     let decisions = [
-        ("partial-dropped", events.partial_dropped),
+        ("warming-up", events.warming_up),
         ("handed-on", dedup.handed_on),
         ("offered", events.offered),
         ("suppressed", dedup.suppressed),
@@ -300,4 +303,12 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
     ];
     out.counter("kapacitor_limits_reached_total", "Items dropped, cut or refused at a limit.")
         .by("what", reached);
+}
+
+/// The user and system time in `/proc/self/stat`, or 0 if it cannot be read.
+fn cpu_seconds() -> f64 {
+    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+    let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
+    ticks as f64 / rustix::param::clock_ticks_per_second() as f64
 }

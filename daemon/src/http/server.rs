@@ -54,6 +54,9 @@ pub(super) async fn ready(
     caller: Extension<Caller>,
 ) -> ApiResult {
     let (ready, state) = match app.member.look(member::Member::readiness).await? {
+        Readiness::Ready | Readiness::Unsynced if app.tasks.is_taking_over() => {
+            (false, "copying the state of its tasks")
+        }
         Readiness::Ready => (true, "ready"),
         Readiness::Unsynced => (true, "ready, but not synced with any peer"),
         Readiness::Joining => (

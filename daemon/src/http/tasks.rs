@@ -79,8 +79,8 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
 async fn get_task(app: AppState, Path(id): Path<String>, params: Params) -> ApiResult {
     if let Some((id, endpoint)) = id.split_once('/') {
-        let series = app.tasks.runner.http_out(id, endpoint).await;
-        return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?));
+        let series = app.tasks.http_out(id, endpoint).await?;
+        return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
     }
     let (options, replay) = (view_options(&params)?, params.get("replay-id"));
     let mut task = app.tasks.show(&id, options).await.ok_or_else(no_task)?;

@@ -115,6 +115,25 @@ impl MemberFacts {
     }
 }
 
+/// Finds the tasks that do not run on all ready members that should run them.
+fn missing_tasks(
+    member: &Member,
+    members: &[MemberView],
+    spread: &BTreeSet<String>,
+) -> Vec<(Str, Vec<(MemberId, Str)>)> {
+    let placement = member.placement();
+    let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
+    let running = member.tasks_view(usize::MAX).shown.into_iter().map(|task| task.id);
+    let tasks: BTreeSet<Str> = running.chain(spread.iter().map(|id| id.as_str().into())).collect();
+    let missing = tasks.into_iter().filter_map(|task| {
+        let should_run = |id| !spread.contains(&*task) || placement.is_assigned(&task, id);
+        let lacking = ready.clone().filter(|it| !member.runs_on(&task, it.id) && should_run(it.id));
+        let lacking: Vec<_> = lacking.map(|it| (it.id, it.addresses.api.clone())).collect();
+        (!lacking.is_empty()).then_some((task, lacking))
+    });
+    missing.collect()
+}
+
 /// Keeps this member's problems up to date.
 pub(super) struct Observer {
     app: Arc<App>,
@@ -245,19 +264,14 @@ impl Observer {
 
     async fn audit(&mut self) -> Result<Audit, Gone> {
         let app = &*self.app;
-        let facts = |member: &Member| {
+        let spread = app.tasks.spread();
+        let facts = move |member: &Member| {
             let specs: Vec<Str> = member.specs().handlers().cloned().collect();
-            (member.cluster_view().members, member.tasks_view(usize::MAX).shown, specs)
+            let members = member.cluster_view().members;
+            let missing_tasks = missing_tasks(member, &members, &spread);
+            (members, missing_tasks, specs)
         };
-        let (members, runs, specs) = app.member.look(facts).await?;
-        let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
-        let missing_tasks = runs.into_iter().filter_map(|task| {
-            let lacking =
-                ready.clone().filter(|it| task.runs.iter().all(|run| run.member != it.id));
-            let lacking: Vec<_> = lacking.map(|it| (it.id, it.addresses.api.clone())).collect();
-            (!lacking.is_empty()).then_some((task.id, lacking))
-        });
-        let missing_tasks = missing_tasks.collect();
+        let (members, missing_tasks, specs) = app.member.look(facts).await?;
         let mut tasks = app.tasks.tasks();
         tasks.retain(|(_, state)| state.executing);
         let databases =

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use alert::{Event, EventState};
 use engine::{Answer, Effect, World};
-use member::{Input, Raise};
+use member::Input;
 use model::{Str, Time};
 use replay::Host;
 
@@ -43,9 +43,9 @@ impl Host for ReplayHost<'_> {
             Effect::Request { request, .. } => {
                 return Some(self.task_host.wait_for_answer(request));
             }
-            Effect::Raise { topic, body, .. } => {
+            Effect::Raise { topic, body } => {
                 let event = Event { version: self.version, ..Event::new(topic, body) };
-                self.task_host.wait_to_raise(Raise { event, partial: false }, &self.backlog);
+                self.task_host.wait_to_raise(event, &self.backlog);
             }
             Effect::Restore { topic, id, state } => {
                 self.task_host.tell(Input::RestoreState { topic, id, state });
@@ -68,7 +68,7 @@ impl Host for ReplayHost<'_> {
                 log_line(self.job.id, &self.job.task.id, &node, level, &prefix, &text);
             }
             // A replay keeps no state for the next one, and no history of inhibited alerts.
-            Effect::Remember { .. } | Effect::Inhibited { .. } => {}
+            Effect::Inhibited { .. } => {}
         }
         None
     }

@@ -109,7 +109,8 @@ impl Replays {
         // A separate version keeps de-duplication from dropping events that were sent before.
         let (inline, version) =
             (player.task().handlers().into_iter().collect(), xxh3_64(job.id.as_bytes()));
-        let started = TaskStarted { id: name.clone(), inline, version, ready: true };
+        let started =
+            TaskStarted { id: name.clone(), inline, version, progress: rpc::TaskProgress::READY };
         self.task_host.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));

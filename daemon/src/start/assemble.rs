@@ -53,6 +53,7 @@ use crate::subscribe::{
 };
 use crate::task_host::TaskHost;
 use crate::tasks::shared::SharedChanges;
+use crate::tasks::snapshots::SnapshotFiles;
 use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 use crate::udf::Functions;
 use crate::udp::UdpInputs;
@@ -107,7 +108,6 @@ impl Base {
             influxdbs.clone(),
             cluster_writer,
             &ingest,
-            &store,
         );
         let task_host = Arc::new(host);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -182,11 +182,20 @@ impl Base {
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
             deadman: config.deadman.clone(),
             history_influxdb: config.alert.history_influxdb,
+            statistics: config.stats.enabled.then(|| {
+                (
+                    config.stats.database.as_str().into(),
+                    config.stats.retention_policy.as_str().into(),
+                )
+            }),
             sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
         };
         let (workers, ingest) = (self.workers.clone(), self.ingest.clone());
-        let runner = Runner::new(workers, ingest, self.member.clone(), cluster, context);
-        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone())?))
+        let member = (self.member.clone(), self.dialer.caller.clone());
+        let snapshots = SnapshotFiles::open(&config.data_dir);
+        let runner = Runner::new(workers, ingest, member, cluster, context, snapshots);
+        let spreads = config.cluster.task_members > 0;
+        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
     }
 
     /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.

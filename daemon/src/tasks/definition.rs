@@ -102,8 +102,18 @@ pub(crate) const TASK_KEYS: &[&str] =
 pub(crate) const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
 
 /// Keys that only responses use. They are ignored, so that a response can be sent back as a request.
-const READ_ONLY_KEYS: [&str; 9] =
-    ["link", "dot", "executing", "error", "stats", "created", "modified", "last-enabled", "index"];
+const READ_ONLY_KEYS: [&str; 10] = [
+    "link",
+    "dot",
+    "executing",
+    "error",
+    "stats",
+    "created",
+    "modified",
+    "last-enabled",
+    "index",
+    "members",
+];
 
 /// Rejects unknown keys in a definition: a typo would silently drop a setting.
 pub(crate) fn check_keys(fields: &Map<String, Json>, known: &[&str]) -> TaskResult {

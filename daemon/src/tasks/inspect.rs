@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::definition::TaskDefinition;
-use super::{TaskResult, Tasks, vars};
+use super::live::LiveQuestion;
+use super::{TaskError, TaskResult, Tasks, vars};
 use crate::workers::RunningTask;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,11 +25,28 @@ pub(crate) struct TaskInspection {
     pub(crate) nodes: Vec<NodeOutline>,
     /// `None` unless the requested alert is firing.
     pub(crate) judged: Option<JudgedValues>,
+    /// The API addresses of the members that run it.
+    pub(crate) members: Vec<Str>,
 }
 
 impl Tasks {
-    /// Inspects a task on this member. The result is empty for an unknown task.
+    /// Inspects a task on a member that runs it. The result is empty for an unknown task.
     pub(crate) async fn inspect(&self, request: InspectionRequest) -> TaskInspection {
+        let id = request.task.clone();
+        let inspection = if self.is_elsewhere(&id) {
+            let failed = |error: TaskError| TaskInspection {
+                error: Some(error.to_string()),
+                ..<_>::default()
+            };
+            self.ask_about(&id, &LiveQuestion::Inspect(request)).await.unwrap_or_else(failed)
+        } else {
+            self.inspect_here(request).await
+        };
+        let members = self.runner.member.look(move |member| member.addresses_running(&id)).await;
+        TaskInspection { members: members.into_iter().flatten().collect(), ..inspection }
+    }
+
+    pub(super) async fn inspect_here(&self, request: InspectionRequest) -> TaskInspection {
         let InspectionRequest { task: id, alert } = request;
         let look = move |RunningTask { task, .. }: &RunningTask| {
             (task.outline(), alert.and_then(|(node, alert)| task.judged_values(&node, &alert)))
@@ -36,7 +54,7 @@ impl Tasks {
         let (nodes, judged) = self.runner.look(&id, look).await.unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, nodes, judged }
+        TaskInspection { error, nodes, judged, members: Vec::new() }
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

@@ -30,7 +30,8 @@ impl Tasks {
             let state = state(DefinitionKind::Task, &task.id, task.managed.as_ref()?);
             let error = self.run_error(&task.id, run).unwrap_or_default();
             Some(ManagedState {
-                is_ready: task.status == TaskStatus::Disabled || run.executing && error.is_empty(),
+                is_ready: task.status == TaskStatus::Disabled
+                    || run.is_started() && error.is_empty(),
                 databases: task.dbrps.iter().map(|dbrp| dbrp.db.clone()).collect(),
                 error,
                 ..state

@@ -51,7 +51,7 @@ impl Tasks {
             let is_same = (&new.script, &new.template_id, &new.dbrps, &new.vars, new.privileged)
                 == (&old.script, &old.template_id, &old.dbrps, &old.vars, old.privileged)
                 && status.is_none_or(|status| status == old.status);
-            if is_same && (state.executing || old.status == TaskStatus::Disabled) {
+            if is_same && (state.is_started() || old.status == TaskStatus::Disabled) {
                 return Ok(());
             }
             new.created = old.created;

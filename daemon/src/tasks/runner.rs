@@ -1,19 +1,28 @@
 //! Turns definitions into running tasks on the workers, and stops them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use alert::{Inhibitors, ServerInfo};
-use engine::{DeadmanTexts, Plan, Settings, Task, TaskKey};
+use engine::{DeadmanTexts, Plan, Settings, Snapshot, Task, TaskKey};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use jiff::tz::TimeZone;
-use member::{Input, TaskStarted};
+use member::{Input, Member, TaskStarted};
 use model::Str;
 use parking_lot::Mutex;
+use rpc::SpecKey;
 use tokio::sync::oneshot;
+use tokio::task::{JoinSet, block_in_place, spawn_blocking};
+use tokio::time::{Instant, timeout, timeout_at};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::definition::TaskDefinition;
+use super::snapshots::SnapshotFiles;
+use super::takeover::{Takeovers, TaskStart};
 use super::{TaskError, TaskResult, script};
 use crate::config::Deadman;
 use crate::deliver::services::Services;
@@ -22,11 +31,11 @@ use crate::influxdb::InfluxDbs;
 use crate::ingest::{Ingest, Target};
 use crate::kubernetes;
 use crate::member_handle::MemberHandle;
+use crate::net::call::Caller;
 use crate::sideload::Sideloads;
-use crate::store::Store;
-use crate::udf::{self, Wake};
+use crate::udf;
 use crate::workers::feed::Feed;
-use crate::workers::{AfterStop, Job, RunningTask, Worker, alive};
+use crate::workers::{AfterStop, Hold, Job, RunningTask, Worker};
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,14 +51,27 @@ pub(crate) struct ClusterInfo {
     pub(crate) align_windows: bool,
 }
 
-/// The worker and the queue of a running task.
+/// The way to a running task.
 #[derive(Clone)]
-struct Placement {
-    key: TaskKey,
-    worker: Worker,
-    feed: Arc<Feed>,
+pub(super) struct TaskHandle {
+    pub(super) key: TaskKey,
+    /// See [`RunningTask::start`].
+    pub(super) start: u64,
+    pub(super) worker: Worker,
+    pub(super) feed: Arc<Feed>,
+    /// See [`state_key`].
+    pub(super) state_key: u64,
     /// The agents of its user-defined functions.
-    agents: Vec<Arc<udf::AgentStatus>>,
+    pub(super) agents: Arc<Mutex<Vec<Arc<udf::AgentStatus>>>>,
+}
+
+/// The reason why a task stops on this member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StopReason {
+    Disabled,
+    Deleted,
+    /// Other members have taken it over.
+    Moved,
 }
 
 /// The services and settings that all tasks share.
@@ -63,30 +85,50 @@ pub(crate) struct TaskContext {
     pub(crate) sideloads: Arc<Sideloads>,
     /// `[alert] history-influxdb`
     pub(crate) history_influxdb: bool,
+    /// The database and retention policy of `[stats]`, if it is enabled.
+    pub(crate) statistics: Option<(Str, Str)>,
 }
 
 pub(crate) struct Runner {
     workers: Vec<Worker>,
     pub(crate) ingest: Arc<Ingest>,
     pub(super) member: MemberHandle,
+    pub(super) caller: Caller,
     cluster: Mutex<ClusterInfo>,
     pub(crate) common: TaskContext,
     inhibitors: Inhibitors,
-    placements: Mutex<BTreeMap<String, Placement>>,
+    /// The running tasks, each with its takeover, which ends when it is dropped.
+    handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
     next_key: AtomicU64,
+    pub(super) snapshots: SnapshotFiles,
+    /// Held from taking a snapshot until it is written, so that it cannot outlive its task.
+    saving: tokio::sync::Mutex<()>,
+    pub(super) takeovers: Takeovers,
 }
 
 impl Runner {
     pub(crate) fn new(
         workers: Vec<Worker>,
         ingest: Arc<Ingest>,
-        member: MemberHandle,
+        (member, caller): (MemberHandle, Caller),
         cluster: ClusterInfo,
         common: TaskContext,
+        snapshots: SnapshotFiles,
     ) -> Self {
-        let (inhibitors, placements) = Default::default();
-        let (cluster, next_key) = (Mutex::new(cluster), AtomicU64::new(1));
-        Self { workers, ingest, member, cluster, common, inhibitors, placements, next_key }
+        Self {
+            workers,
+            ingest,
+            member,
+            caller,
+            cluster: Mutex::new(cluster),
+            common,
+            inhibitors: Inhibitors::default(),
+            handles: Mutex::default(),
+            next_key: AtomicU64::new(1),
+            snapshots,
+            saving: ().into(),
+            takeovers: Takeovers::default(),
+        }
     }
 
     /// Affects only tasks that start later.
@@ -102,28 +144,31 @@ impl Runner {
         TaskKey(self.next_key.fetch_add(1, Ordering::Relaxed))
     }
 
-    fn placement(&self, id: &str) -> Option<Placement> {
-        self.placements.lock().get(id).cloned()
+    pub(super) fn handle(&self, id: &str) -> Option<TaskHandle> {
+        self.handles.lock().get(id).map(|(handle, _)| handle.clone())
     }
 
     fn worker_index(&self, key: TaskKey) -> usize {
         key.0 as usize % self.workers.len()
     }
 
-    /// Starts or restarts a task. A restart loses no points: they wait in the task's queue.
-    pub(super) async fn run(&self, task: &TaskDefinition, store: &Store) -> TaskResult {
-        let Some(at) = self.placement(&task.id) else {
-            let key = self.new_key();
-            let worker = self.workers[self.worker_index(key)].clone();
-            let at = Placement { key, worker, feed: Arc::default(), agents: Vec::new() };
-            return self.start(at, task, store);
+    /// Starts or restarts a task. A restart loses no points: they wait in the task's queue. `has_state` is
+    /// dropped once the task has its state.
+    pub(super) async fn run(
+        self: &Arc<Self>,
+        task: &TaskDefinition,
+        has_state: impl Send + 'static,
+    ) -> TaskResult {
+        let Some(old) = self.handle(&task.id) else {
+            return self.start(self.new_key(), Arc::default(), task, has_state).await;
         };
-        self.end(&task.id, &at, AfterStop::Restart).await;
-        self.member.tell(Input::TaskStopped { id: task.id.as_str().into(), deleted: false });
-        self.start(at.clone(), task, store).inspect_err(|_| {
-            self.ingest.disconnect(at.key);
-            at.worker.give(Job::Forget { key: at.key });
-            self.placements.lock().remove(&task.id);
+        end(&task.id, &old, AfterStop::Restart, Instant::now() + STOP_TIMEOUT).await;
+        let TaskHandle { key, worker, feed, .. } = old;
+        self.stopped(&task.id, StopReason::Disabled).await;
+        self.start(key, feed, task, has_state).await.inspect_err(|_| {
+            self.ingest.disconnect(key);
+            worker.give(Job::Forget { key });
+            self.handles.lock().remove(&task.id);
         })
     }
 
@@ -165,7 +210,6 @@ impl Runner {
             sections: self.common.services.sections(),
             influxdbs: self.common.influxdbs.names(),
             deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
-            alive: BTreeMap::new(),
             sideloads: self.common.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
@@ -175,76 +219,172 @@ impl Runner {
         }
     }
 
-    fn start(&self, mut at: Placement, definition: &TaskDefinition, store: &Store) -> TaskResult {
-        let Placement { key, worker, feed, .. } = at.clone();
-        let (id, version) = (Str::from(definition.id.as_str()), definition.version());
-        let alive = tokio::task::block_in_place(|| alive::read(store, &id, version));
-        let settings = Settings { alive, ..self.settings(definition) };
+    /// True if the task reads `[stats]`, which differ between members.
+    pub(super) fn reads_statistics(&self, task: &TaskDefinition) -> bool {
+        let is_read =
+            |(db, rp): &(Str, Str)| task.dbrps.iter().any(|it| it.db == **db && it.rp == **rp);
+        self.common.statistics.as_ref().is_some_and(is_read)
+    }
+
+    async fn start(
+        self: &Arc<Self>,
+        key: TaskKey,
+        feed: Arc<Feed>,
+        definition: &TaskDefinition,
+        has_state: impl Send + 'static,
+    ) -> TaskResult {
+        let settings = self.settings(definition);
         let (task, plan) = self.build(definition, &settings)?;
+        let (id, version) = (settings.task_id.clone(), definition.version());
+        let name = id.clone();
+        let look = move |member: &Member| {
+            let is_alone =
+                member.knows_tasks_of_others() && member.others_running(&name).is_empty();
+            (is_alone, member.specs().value(&SpecKey::task(&name)).is_some())
+        };
+        let (is_alone, is_shared) = self.member.look(look).await.unwrap_or((true, false));
+        let handle = TaskHandle {
+            key,
+            start: self.new_key().0,
+            worker: self.workers[self.worker_index(key)].clone(),
+            feed: feed.clone(),
+            state_key: state_key(definition, is_shared, &settings),
+            agents: Arc::default(),
+        };
         let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         for handler in inline.values_mut().flatten() {
             handler.privileged = definition.privileged;
         }
-        let ready = !task.is_partial();
-        self.member.tell(Input::TaskStarted(TaskStarted {
-            id: id.clone(),
-            inline,
-            version,
-            ready,
-        }));
         let mut running = RunningTask::new(key, id.clone(), task, feed.clone());
-        (running.version, running.alive) = (version, settings.alive);
+        (running.start, running.version) = (handle.start, version);
         running.writes_history =
             self.common.history_influxdb && !plan.writes_to(chronograf::DATABASE);
-        let jobs = worker.clone();
-        let wake: Wake = Arc::new(move || jobs.give(Job::Wake));
-        running.agents = self.common.functions.start(&id, plan.agents(), &wake);
-        at.agents = running.agents.iter().map(|agent| agent.status.clone()).collect();
+        let start = TaskStart { plan, settings, handle: handle.clone() };
+        if !is_alone && !self.reads_statistics(definition) {
+            running.hold = Hold::UntilState;
+            feed.widen();
+        } else if let Some(restored) = block_in_place(|| self.restore(&start)) {
+            running.replace_state(restored);
+        }
+        let (progress, worker) = (running.progress(), handle.worker.clone());
+        self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
         worker.give(Job::Start(Box::new(running)));
-        self.ingest.connect(key, &settings.dbrps, &plan.wanted(), Target { worker, feed });
-        self.placements.lock().insert(definition.id.clone(), at);
+        self.ingest.connect(
+            key,
+            &start.settings.dbrps,
+            &start.plan.wanted(),
+            Target { worker, feed },
+        );
+        let mut takeover = JoinSet::new();
+        if progress.is_taking_over {
+            takeover.spawn(self.clone().take_over(start, has_state));
+        }
+        self.handles.lock().insert(definition.id.clone(), (handle, takeover));
         Ok(())
     }
 
-    /// Stops a task. It gets no more points, emits its buffered data, and finishes its requests.
-    pub(super) async fn stop(&self, id: &str, deleted: bool) {
-        let placement = self.placements.lock().remove(id);
-        if let Some(at) = placement {
-            self.ingest.disconnect(at.key);
-            self.end(id, &at, AfterStop::Remove).await;
+    /// Stops a task and drops its state. It gets no more points, and finishes its requests.
+    pub(super) async fn stop(&self, id: &str, reason: StopReason) {
+        let running = self.handles.lock().remove(id).map(|(handle, _)| handle);
+        if let Some(handle) = running {
+            self.ingest.disconnect(handle.key);
+            let after =
+                if reason == StopReason::Moved { AfterStop::Suspend } else { AfterStop::Remove };
+            end(id, &handle, after, Instant::now() + STOP_TIMEOUT).await;
         }
+        self.stopped(id, reason).await;
+    }
+
+    async fn stopped(&self, id: &str, reason: StopReason) {
+        self.wait_for_events().await;
+        let deleted = reason == StopReason::Deleted;
         if deleted {
             self.common.functions.forget(id);
         }
         self.member.tell(Input::TaskStopped { id: id.into(), deleted });
+        let _saving = self.saving.lock().await;
+        block_in_place(|| self.snapshots.remove(id));
     }
 
-    /// Waits until a task has ended and the member has accepted all of its events.
-    async fn end(&self, task: &str, at: &Placement, after_stop: AfterStop) {
-        let (done, ended) = oneshot::channel();
-        at.worker.give(Job::Stop { key: at.key, after_stop, done });
-        let deadline = tokio::time::Instant::now() + STOP_TIMEOUT;
-        if tokio::time::timeout_at(deadline, ended).await.is_err() {
-            tracing::warn!(
-                service = "tasks",
-                task,
-                "aborting the task: its requests did not finish"
-            );
-            at.worker.give(Job::Abort { key: at.key });
+    /// Waits until the member has accepted all events that tasks have raised.
+    async fn wait_for_events(&self) {
+        if timeout(STOP_TIMEOUT, self.member.raised()).await.is_err() {
+            tracing::warn!(service = "tasks", "events are still waiting for the disk");
         }
-        if tokio::time::timeout_at(deadline, self.member.raised()).await.is_err() {
-            tracing::warn!(service = "tasks", task, "events are still waiting for the disk");
+    }
+
+    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
+    pub(super) async fn suspend_all(&self, deadline: Instant) {
+        let handles = std::mem::take(&mut *self.handles.lock());
+        let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
+            self.ingest.disconnect(handle.key);
+            let snapshot = end(&id, &handle, AfterStop::Suspend, deadline).await;
+            (id, handle.state_key, snapshot)
+        };
+        let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
+        let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
+        let mut result = Ok(());
+        while let Some((id, key, snapshot)) = suspended.next().await {
+            if let Some(snapshot) = snapshot {
+                let id = id.clone();
+                result =
+                    result.and(self.on_disk(move |files| files.write(&id, key, snapshot)).await);
+            }
+            ids.push(id);
         }
+        if result.is_ok() {
+            result = self.on_disk(SnapshotFiles::mark_stopped).await;
+        }
+        warn_if_unsaved(result);
+        self.wait_for_events().await;
+        for id in ids {
+            self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
+        }
+    }
+
+    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in `kept`.
+    pub(super) async fn save_all(&self, kept: Vec<String>) {
+        let mut result = {
+            let _saving = self.saving.lock().await;
+            self.on_disk(move |files| {
+                files.retain(&kept);
+                Ok(())
+            })
+            .await
+        };
+        for id in self.running() {
+            let _saving = self.saving.lock().await;
+            let Some(TaskHandle { key, start, worker, state_key, .. }) = self.handle(&id) else {
+                continue;
+            };
+            let changed = move |running: &RunningTask| {
+                let is_due = running.start == start && !running.is_saved.replace(true);
+                is_due.then(|| running.snapshot()).flatten()
+            };
+            if let Some(snapshot) = worker.look(key, changed).await.flatten() {
+                result = result
+                    .and(self.on_disk(move |files| files.write(&id, state_key, snapshot)).await);
+            }
+        }
+        warn_if_unsaved(result);
+    }
+
+    async fn on_disk(
+        &self,
+        work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let files = self.snapshots.clone();
+        spawn_blocking(move || work(&files)).await?
     }
 
     /// Returns the error of a failing user-defined function, which stalls its task.
     pub(super) fn trouble(&self, id: &str) -> Option<String> {
-        self.placements.lock().get(id)?.agents.iter().find_map(|agent| agent.trouble())
+        self.handle(id)?.agents.lock().iter().find_map(|agent| agent.trouble())
     }
 
     /// Returns the conditions on tags by which the index finds a running task.
     pub(super) fn conditions(&self, id: &str) -> BTreeSet<String> {
-        self.placement(id).map_or_else(BTreeSet::new, |at| self.ingest.conditions(at.key))
+        self.handle(id).map_or_else(BTreeSet::new, |at| self.ingest.conditions(at.key))
     }
 
     /// Inspects a running task after it has processed the points that are now in its queue.
@@ -253,7 +393,7 @@ impl Runner {
         id: &str,
         look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
-        let at = self.placement(id)?;
+        let at = self.handle(id)?;
         at.worker.look(at.key, look).await
     }
 
@@ -266,7 +406,7 @@ impl Runner {
         let mut all = BTreeMap::new();
         for ids in ids.chunks(INSPECT_CHUNK) {
             let mut keys = vec![Vec::new(); self.workers.len()];
-            for at in ids.iter().filter_map(|id| self.placement(id.as_ref())) {
+            for at in ids.iter().filter_map(|id| self.handle(id.as_ref())) {
                 keys[self.worker_index(at.key)].push(at.key);
             }
             let looks =
@@ -277,9 +417,9 @@ impl Runner {
     }
 
     /// Returns the data of an `httpOut` node, or `None` if no such node is running.
-    pub(crate) async fn http_out(&self, id: &str, endpoint: &str) -> Option<Vec<u8>> {
+    pub(super) async fn http_out(&self, id: &str, endpoint: &str) -> Option<String> {
         let endpoint = endpoint.to_owned();
-        self.look(id, move |running| running.task.http_out(&endpoint)).await?.map(Into::into)
+        self.look(id, move |running| running.task.http_out(&endpoint)).await?
     }
 
     /// Ends the worker threads. No task can start after this.
@@ -289,6 +429,37 @@ impl Runner {
 
     /// Returns the ids of the running tasks.
     pub(crate) fn running(&self) -> Vec<String> {
-        self.placements.lock().keys().cloned().collect()
+        self.handles.lock().keys().cloned().collect()
+    }
+}
+
+/// Waits until a task has ended, and aborts it at the deadline. Returns its snapshot if it was suspended.
+async fn end(
+    task: &str,
+    at: &TaskHandle,
+    after_stop: AfterStop,
+    deadline: Instant,
+) -> Option<Snapshot> {
+    let (done, mut ended) = oneshot::channel();
+    at.worker.give(Job::Stop { key: at.key, after_stop, done });
+    if let Ok(snapshot) = timeout_at(deadline, &mut ended).await {
+        return snapshot.ok()?;
+    }
+    tracing::warn!(service = "tasks", task, "aborting the task: its requests did not finish");
+    at.worker.give(Job::Abort { key: at.key });
+    timeout(STOP_TIMEOUT, ended).await.ok()?.ok()?
+}
+
+/// Hashes everything that the state of a task depends on. Enabling a shared task starts it over on all
+/// members, even on one that is down at the time.
+fn state_key(task: &TaskDefinition, is_shared: bool, settings: &Settings) -> u64 {
+    let enabled = task.last_enabled.filter(|_| is_shared);
+    let inputs = (task.version(), &settings.dbrps, task.prefix(), settings.align_windows, enabled);
+    xxh3_64(serde_json::json!(inputs).to_string().as_bytes())
+}
+
+fn warn_if_unsaved(result: io::Result<()>) {
+    if let Err(error) = result {
+        tracing::warn!(service = "tasks", %error, "failed to save the state of tasks");
     }
 }

@@ -23,6 +23,8 @@ use super::{Edit, TaskError, TaskResult, Tasks, loaded, script};
 pub(crate) struct SharedChanges {
     keys: Mutex<BTreeSet<SpecKey>>,
     added: Notify,
+    /// Signalled when tasks may have to move.
+    pub(crate) placement: Notify,
 }
 
 impl SharedChanges {
@@ -190,7 +192,7 @@ impl Tasks {
         let mut statuses = Vec::new();
         for edit in &edits {
             let Edit::PutTask(new) = edit else { continue };
-            let old = self.task(&new.id).filter(|(_, state)| state.executing);
+            let old = self.task(&new.id).filter(|(_, state)| state.is_started());
             let goes_on = old.is_some_and(|(old, _)| old.last_enabled == new.last_enabled);
             let before = if goes_on { TaskStatus::Enabled } else { TaskStatus::Disabled };
             statuses.push((new.id.clone(), before));

@@ -1,16 +1,17 @@
 //! Renders tasks and templates for the API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::{NodeStats, TaskStats};
-use model::Time;
+use member::Member;
+use model::{Str, Time};
+use rpc::ClusterState;
 use serde_json::{Map, Value as Json, json};
 
 use super::definition::{TaskStatus, TaskTemplate};
+use super::live::{LiveFields, WantedFields};
 use super::{RunState, Tasks, script};
-use crate::clock;
 use crate::link::Link;
-use crate::workers::RunningTask;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ViewOptions {
@@ -31,20 +32,6 @@ pub(crate) struct FoundTasks {
     pub(crate) failing: usize,
 }
 
-/// The requested fields that only the worker of a running task knows: statistics and graph.
-type LiveFields = (Option<TaskStats>, Option<String>);
-
-fn live_fields(
-    options: ViewOptions,
-    fields: &[&str],
-) -> impl Fn(&RunningTask) -> LiveFields + Copy + use<> {
-    let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
-    move |RunningTask { id, task, .. }| {
-        let now = clock::now();
-        (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, options.labels, now)))
-    }
-}
-
 fn wants(fields: &[&str], field: &str) -> bool {
     fields.is_empty() || fields.contains(&field)
 }
@@ -52,14 +39,9 @@ fn wants(fields: &[&str], field: &str) -> bool {
 impl Tasks {
     /// Renders a task with all fields, plus the conditions by which the index finds it.
     pub(crate) async fn show(&self, id: &str, options: ViewOptions) -> Option<Json> {
-        let live = self.runner.look(id, live_fields(options, &[])).await.unwrap_or_default();
-        let mut task = self.task_json(id, live, options, &[])?;
+        let mut task = self.render(&[id.to_owned()], options, &[], true).await.pop()?;
         if task["stats"].is_null() {
             task["stats"] = json!({});
-        }
-        let conditions = self.runner.conditions(id);
-        if !conditions.is_empty() {
-            task["index"] = json!(conditions);
         }
         Some(task)
     }
@@ -71,14 +53,44 @@ impl Tasks {
         options: ViewOptions,
         fields: &[&str],
     ) -> Vec<Json> {
+        self.render(ids, options, fields, false).await
+    }
+
+    async fn render(
+        &self,
+        ids: &[String],
+        options: ViewOptions,
+        fields: &[&str],
+        with_index: bool,
+    ) -> Vec<Json> {
+        let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
         let mut live = BTreeMap::new();
-        if wants(fields, "stats") || wants(fields, "dot") {
-            live = self.runner.look_at(ids, live_fields(options, fields)).await;
+        if stats || dot {
+            live = self.live_fields(ids, WantedFields { stats, dot, labels: options.labels }).await;
         }
-        let render = |id: &String| {
-            self.task_json(id, live.remove(&**id).unwrap_or_default(), options, fields)
+        let names = ids.to_vec();
+        let look = move |member: &Member| {
+            let is_alone = member.state() == ClusterState::Uninitialized;
+            names.iter().map(|id| (!is_alone).then(|| member.addresses_running(id))).collect()
         };
-        tokio::task::block_in_place(|| ids.iter().filter_map(render).collect())
+        let members: Vec<_> = self.runner.member.look(look).await.unwrap_or_default();
+        let render = |(id, members): (&String, Option<BTreeSet<Str>>)| {
+            let mut live = live.remove(&**id).unwrap_or_default();
+            let index = std::mem::take(&mut live.index);
+            let mut task = self.task_json(id, live, options, fields)?;
+            if with_index && !index.is_empty() {
+                task["index"] = json!(index);
+            }
+            if self.is_elsewhere(id) {
+                task["executing"] = members.as_ref().is_some_and(|it| !it.is_empty()).into();
+            }
+            if members.is_some() || fields.contains(&"members") {
+                task["members"] = json!(members.unwrap_or_default());
+            }
+            Some(task)
+        };
+        let members = members.into_iter().chain(std::iter::repeat(None));
+        tokio::task::block_in_place(|| ids.iter().zip(members).filter_map(render).collect())
     }
 
     fn task_json(
@@ -89,9 +101,8 @@ impl Tasks {
         fields: &[&str],
     ) -> Option<Json> {
         let ((task, state), trouble) = (self.task(id)?, self.runner.trouble(id));
-        let (live_stats, live_dot) = if state.executing { live } else { (None, None) };
         let static_dot = || Some(self.check_script(&task).ok()?.plan.dot(id));
-        let dot = live_dot.or_else(|| wants(fields, "dot").then(static_dot).flatten());
+        let dot = live.dot.or_else(|| wants(fields, "dot").then(static_dot).flatten());
         let executing = state.executing && trouble.is_none();
         let error = if task.status == TaskStatus::Enabled {
             self.run_error(id, &state).or_else(|| self.problems.lock().get(id).cloned())
@@ -113,7 +124,7 @@ impl Tasks {
             "status": task.status,
             "executing": executing,
             "error": error.unwrap_or_default(),
-            "stats": live_stats.as_ref().map(stats),
+            "stats": live.stats,
             "created": task.created.to_string(),
             "modified": task.modified.to_string(),
             // Go's zero time.

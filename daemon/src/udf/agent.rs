@@ -9,7 +9,7 @@ use std::time::Duration;
 use engine::{AgentSpec, Data, FromAgent, SetOption, ToAgent};
 use model::Str;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
 use super::connection::Purpose;
@@ -31,12 +31,19 @@ const STEADY: Duration = Duration::from_mins(1);
 /// Wakes the task's worker.
 pub(crate) type Wake = Arc<dyn Fn() + Send + Sync>;
 
+/// A message in an agent's queue.
+pub(super) enum AgentInput {
+    Task(ToAgent),
+    /// Asks for a snapshot that includes all earlier data.
+    Snapshot(oneshot::Sender<Vec<u8>>),
+}
+
 /// A handle on an agent; it is killed when the handle is dropped.
 pub(crate) struct Agent {
     /// The node it works for.
     pub(crate) node: Str,
     pub(crate) status: Arc<AgentStatus>,
-    input: mpsc::UnboundedSender<ToAgent>,
+    input: mpsc::UnboundedSender<AgentInput>,
     output: mpsc::Receiver<(FromAgent, OwnedSemaphorePermit)>,
 }
 
@@ -58,7 +65,7 @@ pub(super) struct Work {
     pub(super) options: Vec<SetOption>,
     pub(super) state: SnapshotStore,
     pub(super) status: Arc<AgentStatus>,
-    pub(super) input: tokio::sync::Mutex<mpsc::UnboundedReceiver<ToAgent>>,
+    pub(super) input: tokio::sync::Mutex<mpsc::UnboundedReceiver<AgentInput>>,
     output: mpsc::Sender<(FromAgent, OwnedSemaphorePermit)>,
     /// Bytes that may wait for the task.
     room: Arc<Semaphore>,
@@ -109,10 +116,19 @@ impl Agent {
             ToAgent::Data(data) => {
                 self.status.queued.fetch_add(points(data), Ordering::Relaxed);
             }
-            ToAgent::End => self.status.ending.notify_one(),
+            ToAgent::End | ToAgent::Suspend => self.status.ending.notify_one(),
         }
         // The receiver lives until the handle is dropped.
-        let _ = self.input.send(message);
+        let _ = self.input.send(AgentInput::Task(message));
+    }
+
+    /// Asks for a snapshot, after the queued data. It does not arrive while the agent is failing.
+    pub(crate) fn snapshot(&self) -> oneshot::Receiver<Vec<u8>> {
+        let (answer, answered) = oneshot::channel();
+        if self.status.trouble().is_none() {
+            let _ = self.input.send(AgentInput::Snapshot(answer));
+        }
+        answered
     }
 
     /// False while the queue is so full that the task must pause.

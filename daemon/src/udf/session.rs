@@ -1,16 +1,17 @@
 //! One session between a node and its agent, from `init` to the end. Data flows in both directions
 //! concurrently, interleaved with keepalives and snapshots.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use engine::{FromAgent, ToAgent};
 use model::Time;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, MissedTickBehavior, interval, interval_at, sleep, sleep_until};
 
-use super::agent::{MAX_OUTPUT_BYTES, Work};
+use super::agent::{AgentInput, MAX_OUTPUT_BYTES, Work};
 use super::connection::{Connection, Reader, Writer, open};
 use super::convert::{self, BatchAssembler};
 use super::message::{Answer, Ask, Empty, Init, Keepalive, Snapshot};
@@ -37,9 +38,10 @@ struct Shared<'a> {
     is_waiting: AtomicBool,
     /// The agent's input has been closed.
     is_closed: AtomicBool,
-    /// Snapshots requested but not yet received.
-    snapshots: AtomicUsize,
-    snapshot_came: Notify,
+    /// The agent's buffered data is in its last snapshot, so further output is dropped.
+    is_suspended: AtomicBool,
+    /// One entry for each snapshot that was requested but has not arrived.
+    snapshots: Mutex<VecDeque<oneshot::Sender<Vec<u8>>>>,
 }
 
 /// Runs an agent until the task ends or the agent fails.
@@ -84,8 +86,8 @@ async fn exchange(work: &Work, connection: Connection) -> Result<(), String> {
         heard: Mutex::new(Heard { at: Instant::now(), keepalive: None }),
         is_waiting: AtomicBool::new(false),
         is_closed: AtomicBool::new(false),
-        snapshots: AtomicUsize::new(0),
-        snapshot_came: Notify::new(),
+        is_suspended: AtomicBool::new(false),
+        snapshots: Mutex::default(),
     };
     let write = async {
         match shared.write(writer).await {
@@ -125,11 +127,13 @@ impl Shared<'_> {
                     self.work.status.clear_trouble();
                 }
                 Answer::Snapshot(snapshot) => {
-                    self.work.state.save(snapshot.snapshot);
-                    self.snapshots.fetch_sub(1, Ordering::Relaxed);
-                    self.snapshot_came.notify_one();
+                    self.work.state.save(snapshot.snapshot.clone());
+                    if let Some(waiting) = self.snapshots.lock().pop_front() {
+                        let _ = waiting.send(snapshot.snapshot);
+                    }
                 }
                 Answer::Error(failure) => return Err(failure.error),
+                _ if self.is_suspended.load(Ordering::Relaxed) => {}
                 answer => {
                     bytes += length;
                     if bytes > MAX_OUTPUT_BYTES {
@@ -155,38 +159,44 @@ impl Shared<'_> {
         let every = Some(self.work.state.interval).filter(|d| !d.is_zero()).unwrap_or(NEVER);
         let mut snapshots = interval_at(Instant::now() + every, every);
         snapshots.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
+        let suspends = loop {
             tokio::select! {
                 biased;
                 _ = keepalives.tick() => {
                     writer.write(Ask::Keepalive(Keepalive { time: clock::now().0 })).await?;
                 }
-                _ = snapshots.tick() => self.ask_for_snapshot(&mut writer).await?,
+                _ = snapshots.tick() => self.ask_for_snapshot(&mut writer, oneshot::channel().0).await?,
                 message = input.recv() => match message {
-                    Some(ToAgent::Data(data)) => {
+                    Some(AgentInput::Task(ToAgent::Data(data))) => {
                         for ask in convert::asks(&data) {
                             writer.write(ask).await?;
                         }
                         self.work.status.sent(&data);
                     }
-                    Some(ToAgent::End) | None => break,
+                    Some(AgentInput::Snapshot(answer)) => self.ask_for_snapshot(&mut writer, answer).await?,
+                    Some(AgentInput::Task(ToAgent::Suspend)) => break true,
+                    Some(AgentInput::Task(ToAgent::End)) | None => break false,
                 },
             }
             if input.is_empty() {
                 writer.flush().await?;
             }
-        }
-        self.ask_for_snapshot(&mut writer).await?;
+        };
+        let (answer, last) = oneshot::channel();
+        self.ask_for_snapshot(&mut writer, answer).await?;
         writer.flush().await?;
-        while self.snapshots.load(Ordering::Relaxed) > 0 {
-            self.snapshot_came.notified().await;
-        }
+        let is_saved = last.await.is_ok_and(|snapshot| !snapshot.is_empty());
+        self.is_suspended.store(suspends && is_saved, Ordering::Relaxed);
         self.is_closed.store(true, Ordering::Relaxed);
         writer.close().await
     }
 
-    async fn ask_for_snapshot(&self, writer: &mut Writer) -> Result<(), String> {
-        self.snapshots.fetch_add(1, Ordering::Relaxed);
+    async fn ask_for_snapshot(
+        &self,
+        writer: &mut Writer,
+        answer: oneshot::Sender<Vec<u8>>,
+    ) -> Result<(), String> {
+        self.snapshots.lock().push_back(answer);
         writer.write(Ask::Snapshot(Empty {})).await
     }
 

@@ -13,6 +13,9 @@ use tokio::time::Instant;
 /// Bytes of points that may wait for one task.
 pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 
+/// Bytes of points that may wait while a task copies its state.
+const HELD_BYTES: usize = 16 * QUEUE_BYTES;
+
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -20,6 +23,7 @@ pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(crate) struct Feed {
     waiting: AtomicUsize,
+    is_widened: AtomicBool,
     dropping: AtomicBool,
     dropped: AtomicU64,
     drained: Notify,
@@ -37,7 +41,13 @@ impl Feed {
 
     fn fits(&self, bytes: usize) -> bool {
         let waiting = self.waiting.load(Ordering::Relaxed);
-        waiting == 0 || waiting + bytes <= QUEUE_BYTES
+        let limit = if self.is_widened.load(Ordering::Relaxed) { HELD_BYTES } else { QUEUE_BYTES };
+        waiting == 0 || waiting + bytes <= limit
+    }
+
+    /// Lets more points wait, until the task has caught up with them.
+    pub(crate) fn widen(&self) {
+        self.is_widened.store(true, Ordering::Relaxed);
     }
 
     /// Reserves `bytes`, waiting until `until` at the latest. Returns false if the points must be dropped.
@@ -76,6 +86,7 @@ impl Feed {
         let before = self.waiting.fetch_sub(bytes, Ordering::Relaxed);
         if before - bytes <= QUEUE_BYTES / 2 {
             self.dropping.store(false, Ordering::Relaxed);
+            self.is_widened.store(false, Ordering::Relaxed);
         }
         self.drained.notify_waiters();
     }

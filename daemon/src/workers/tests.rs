@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use engine::Settings;
+use engine::{Settings, Task};
 use model::{Fields, Tags, Time, Value};
 
 use super::*;
@@ -25,7 +25,7 @@ impl Host for StalledHost {
         task.backlog.has_room()
     }
 
-    fn raise(&self, task: &RunningTask, events: Vec<Raise>) {
+    fn raise(&self, task: &RunningTask, events: Vec<Event>) {
         self.raised.fetch_add(events.len(), Ordering::Relaxed);
         self.member.raise(events, task.backlog.clone());
     }
@@ -37,11 +37,10 @@ impl Host for StalledHost {
     fn write(&self, _: &RunningTask, _: Write) {}
 
     fn create_database(&self, _: &Arc<Destination>) {}
-    fn remember(&self, _: &RunningTask) {}
 
     fn restore(&self, _: Str, _: Str, _: alert::EventState) {}
 
-    fn warm(&self, _: &Str) {}
+    fn progressed(&self, _: &Str, _: TaskProgress) {}
 }
 
 fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
@@ -57,7 +56,6 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
         sections: Arc::default(),
         influxdbs: BTreeSet::new(),
         deadman: engine::DeadmanTexts { id: "".into(), message: "".into() },
-        alive: BTreeMap::new(),
         sideloads: Arc::new(engine::NoSideloads),
         inhibitors: alert::Inhibitors::default(),
         replay: None,
@@ -148,5 +146,39 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     worker.give(Job::Points { key, points: points(20_000), bytes: 1 });
     let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[2].collected;
     assert_eq!(worker.look(key, taken).await, Some(10 * SLICE as u64), "5 000 and what is begun");
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn a_task_that_takes_over_skips_the_writes_that_the_copied_state_includes() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, Arc::new(StalledHost { member, raised: AtomicUsize::new(0) }));
+    let script = "stream|from()|stateCount(lambda: TRUE)|httpOut('o')";
+    let ((source, _, first), (key, _, mut second)) =
+        (running(1, "t", script), running(2, "t", script));
+    second.hold = Hold::UntilState;
+    let write = |key, n| worker.give(Job::Points { key, points: points(n), bytes: 0 });
+    worker.give(Job::Start(Box::new(first)));
+    worker.give(Job::Start(Box::new(second)));
+    // The source gets the write of 3 points before the copy, and the other task only afterwards.
+    for (key, n) in [(source, 1), (source, 2), (key, 2), (source, 3), (key, 4)] {
+        write(key, n);
+    }
+    let copy = |it: &RunningTask| (it.snapshot(), it.recent.fingerprints(clock::elapsed()));
+    let (snapshot, writes) = worker.look(source, copy).await.expect("it runs");
+    let bytes = snapshot.expect("it has a state").encode();
+    let task =
+        running(3, "t", script).2.task.restore(&bytes, engine::SnapshotOrigin::Peer, Time(0));
+    let recent = RecentWrites::copied(&writes, clock::elapsed());
+    let state = RestoredTask {
+        task: task.expect("it fits"),
+        agents: Vec::new(),
+        recent,
+        gap: (Time(0), Time(0)),
+    };
+    worker.give(Job::Resume { key, start: 0, state: Some(Box::new(state)), hold: Hold::None });
+    write(key, 3);
+    let count = worker.look(key, |it| it.task.http_out("o")).await.flatten().expect("it runs");
+    assert!(count.ends_with(",10,4]]}]}"), "1 + 2 + 3 + 4 points: {count}");
     worker.give(Job::End);
 }

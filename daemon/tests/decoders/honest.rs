@@ -130,9 +130,16 @@ fn write(lines: String) -> Write {
 
 /// Many rows of each table.
 fn rows() -> [SharedRows; 4] {
-    let task =
-        |n: usize| RunningTask { id: format!("t{n}").into(), version: hash(n) as u64, ready: true };
-    let tasks = TaskList { version: (BootGeneration(7), 1), tasks: (0..500).map(task).collect() };
+    let task = |n: usize| RunningTask {
+        id: format!("t{n}").into(),
+        version: hash(n) as u64,
+        progress: rpc::TaskProgress::READY,
+    };
+    let tasks = TaskList {
+        version: (BootGeneration(7), 1),
+        tasks: (0..500).map(task).collect(),
+        ..TaskList::default()
+    };
     [
         SharedRows {
             positions: (0..1000).map(|n| (QueueId(hash(n)), POSITION)).collect(),

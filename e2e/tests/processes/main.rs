@@ -17,5 +17,7 @@ mod receivers;
 mod replays;
 mod rules;
 mod sealed;
+mod spread;
+mod state;
 mod udf;
 mod upgrade;

@@ -46,14 +46,17 @@ fn last(receiver: &Receiver) -> Option<f64> {
 }
 
 #[test]
-fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member() {
+fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member_and_reaches_a_new_member() {
     let Some(mut member) = Member::prepare() else { return };
     let Some(python) = install(member.directory()) else { return };
     let agent = member.directory().join("ewma.py");
-    member.set("[udf.functions.ewma]", "prog", &format!("{python:?}"));
-    member.set("[udf.functions.ewma]", "args", &format!("[{:?}]", agent.display().to_string()));
-    member.set("[udf.functions.ewma]", "timeout", "\"10s\"");
-    member.run();
+    let run = |member: &mut Member| {
+        member.set("[udf.functions.ewma]", "prog", &format!("{python:?}"));
+        member.set("[udf.functions.ewma]", "args", &format!("[{:?}]", agent.display().to_string()));
+        member.set("[udf.functions.ewma]", "timeout", "\"10s\"");
+        member.set("[cluster]", "align-windows", "false").run();
+    };
+    run(&mut member);
     let receiver = Receiver::start();
     let call = "@ewma().field('usage').weight(0.5)";
     let script = format!("stream|from(){call}|httpPost('{}')", receiver.url("/"));
@@ -78,6 +81,12 @@ fn the_agent_of_the_docs_works_and_its_state_outlives_agent_and_member() {
         if restarts == 1 && task["executing"] == true { Ok(()) } else { Err(task.to_string()) }
     });
     becomes(&member, 25.0, 20.0);
+
+    let mut joiner = Member::prepare().expect("the program exists");
+    run(&mut joiner);
+    crate::cluster::add(&member, &joiner);
+    crate::state::all_warm(std::slice::from_ref(&joiner), 2, 2);
+    becomes(&joiner, 30.0, 25.0);
 }
 
 /// Kills every process that was started with this file.

@@ -45,6 +45,10 @@ pub(super) fn render_task(task: &Task) -> String {
     let dbrps = dbrp::show(&task.dbrps);
     let index: String =
         task.index.iter().map(|condition| format!("Index: {condition}\n")).collect();
+    let members = match task.members.join(", ") {
+        names if names.is_empty() => names,
+        names => format!("Members: {names}\n"),
+    };
     let rows = task
         .vars
         .iter()
@@ -53,7 +57,7 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
         "ID: {id}\nError: {error}\nTemplate: {template_id}\nType: {kind}\nStatus: {status}\n\
-         Executing: {executing}\nCreated: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
+         Executing: {executing}\n{members}Created: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )
 }

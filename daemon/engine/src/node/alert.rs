@@ -2,16 +2,18 @@
 //!
 //! This file has the definition. `levels` evaluates the conditions, `history` decides when an event
 //! fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
-//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, `judged` keeps the last
-//! values of firing alerts, and `run` ties them together.
+//! forwarded data, `outage` covers `deadman` during an InfluxDB outage, `states`, `inhibition` and
+//! `judged` hold the state of each alert id, and `run` ties them together.
 
 mod forward;
 mod handlers;
 mod history;
+mod inhibition;
 mod judged;
 mod levels;
 mod outage;
 mod run;
+mod states;
 mod text;
 
 use model::{Duration, Str};
@@ -96,7 +98,7 @@ pub(crate) struct Alert {
     message: Option<Str>,
     details: Option<Str>,
     /// The named topic; may be empty.
-    topic: Str,
+    pub(crate) topic: Str,
     category: Str,
     /// Category and tag names of each `.inhibit()`.
     inhibits: Vec<(Str, Vec<Str>)>,
@@ -124,6 +126,10 @@ impl Alert {
         for name in inhibited.chain(own) {
             *name = format!("{prefix}{name}").into();
         }
+    }
+
+    pub(crate) fn uses_inhibition(&self) -> bool {
+        !self.inhibits.is_empty() || !self.category.is_empty()
     }
 
     fn new() -> Self {

@@ -14,6 +14,8 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensur
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
+use crate::snapshot::codec::codec;
+use crate::snapshot::{Resumption, saves};
 
 /// The minimum time between two barriers of a group.
 const MIN_INTERVAL: Duration = Duration::from_millis(1);
@@ -66,6 +68,7 @@ struct BarrierNode {
     queue: BTreeMap<Time, Vec<Group>>,
 }
 
+#[derive(Clone)]
 struct GroupState {
     /// Wall-clock time of the next barrier.
     due: Time,
@@ -74,6 +77,8 @@ struct GroupState {
     /// Time of the last barrier.
     barrier: Option<Time>,
 }
+
+codec!(GroupState { due, last, barrier });
 
 impl BarrierNode {
     /// Records a message at event time `time`. Returns false if it is too late to pass.
@@ -97,6 +102,16 @@ impl BarrierNode {
 }
 
 impl RunningNode for BarrierNode {
+    saves!(groups);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        for (group, state) in self.groups.iter_mut() {
+            // A group is not idle while this member is down.
+            state.due = state.due.plus(resumption.downtime());
+            self.queue.entry(state.due).or_default().push(group.clone());
+        }
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if self.admit(&point.group, point.point.time, out) {
             out.point(point);

@@ -15,6 +15,8 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::{GroupedPoint, Message, PointView, views};
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 /// Maximum number of points in all combinations of one time together, regardless of `max`.
 const MAX_PARTS: i64 = 10_000_000;
@@ -80,6 +82,7 @@ struct Combiner {
 }
 
 /// The points of one time.
+#[derive(Clone)]
 struct TimeSlot {
     /// Results have the database, measurement and group of this point.
     origin: GroupedPoint,
@@ -88,14 +91,15 @@ struct TimeSlot {
     /// Includes the points beyond the limit, which are not stored.
     count: usize,
     states: Vec<FunctionState>,
-    partial: bool,
 }
 
+codec!(TimeSlot { origin, time, points, count, states });
+
 impl Combiner {
-    fn slot(&self, origin: GroupedPoint, partial: bool) -> TimeSlot {
+    fn slot(&self, origin: GroupedPoint) -> TimeSlot {
         let time = origin.point.time.round(self.tolerance);
         let states = vec![FunctionState::default(); self.conditions.len()];
-        TimeSlot { origin, time, points: Vec::new(), count: 0, states, partial }
+        TimeSlot { origin, time, points: Vec::new(), count: 0, states }
     }
 
     /// Adds a point. If it has another time, the previous combinations are emitted first.
@@ -103,7 +107,7 @@ impl Combiner {
         let time = point.time.round(self.tolerance);
         if slot.time != time {
             self.emit(slot, out);
-            (slot.time, slot.partial) = (time, out.is_partial());
+            slot.time = time;
         }
         slot.count += 1;
         if combinations(slot.count, self.conditions.len()) <= self.max {
@@ -134,7 +138,7 @@ impl Combiner {
         for _ in 0..total {
             if let Some(parts) = assign(&chosen, &matches) {
                 let merged = self.merge(slot, &parts, &points);
-                out.held(&Message::Point(slot.origin.with(merged)), slot.partial);
+                out.held(&Message::Point(slot.origin.with(merged)));
             }
             advance(&mut chosen, points.len());
         }
@@ -190,9 +194,11 @@ fn advance(chosen: &mut [usize], n: usize) -> bool {
 }
 
 impl RunningNode for CombineNode {
+    saves!(groups);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let slot = self.groups.entry(&point.group, || None);
-        let slot = slot.get_or_insert_with(|| self.combiner.slot(point.clone(), out.is_partial()));
+        let slot = slot.get_or_insert_with(|| self.combiner.slot(point.clone()));
         self.combiner.add(slot, point.view(), out);
         if slot.count == 1 {
             // Results keep the measurement of the group's first point.
@@ -205,7 +211,7 @@ impl RunningNode for CombineNode {
         self.groups.entry(&batch.group, || None);
         let Some(first) = batch.points.first() else { return };
         let origin = out.new_point(&batch.name, &batch.group, first.clone());
-        let mut slot = self.combiner.slot(origin, out.is_partial());
+        let mut slot = self.combiner.slot(origin);
         views(batch).for_each(|point| self.combiner.add(&mut slot, point, out));
         self.combiner.emit(&mut slot, out);
     }

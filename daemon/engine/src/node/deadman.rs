@@ -26,10 +26,16 @@ pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
     let dead = args.lambdas().into_iter().fold(silent.map_err(|e| e.to_string())?, conjunction);
     let (field, name) = ("emitted".into(), "emitted".into());
     Ok([
-        (&stats::KIND, Box::new(Stats { interval, align: true, remember: true })),
+        (&stats::KIND, Box::new(Stats { interval, align: true })),
         (
             &derivative::KIND,
-            Box::new(Derivative { field, name, unit: interval, non_negative: true }),
+            Box::new(Derivative {
+                field,
+                name,
+                unit: interval,
+                non_negative: true,
+                is_deadman: true,
+            }),
         ),
         (&alert::KIND, Box::new(Alert::deadman(dead, watched, interval))),
     ])

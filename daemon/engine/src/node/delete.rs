@@ -8,6 +8,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, map_points};
+use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -67,6 +68,8 @@ impl DeleteNode {
 }
 
 impl RunningNode for DeleteNode {
+    saves!(groups);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let left = self.delete(point.view());
         if left.fields.is_same(&point.point.fields) && left.tags.is_same(&point.point.tags) {

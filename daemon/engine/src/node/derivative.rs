@@ -9,12 +9,13 @@ use tick::{ArgType, Signature};
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step, Transform};
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::snapshot::Resumption;
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
     define: |args| {
         let (field, name, unit) = (args.str(0), args.str(0), Duration::from_secs(1));
-        Ok(Box::new(Derivative { field, name, unit, non_negative: false }))
+        Ok(Box::new(Derivative { field, name, unit, non_negative: false, is_deadman: false }))
     },
     ..NodeKind::new(Signature::method("derivative", &[ArgType::String]), "DerivativeNode")
 };
@@ -32,6 +33,8 @@ pub(super) struct Derivative {
     pub(super) name: Str,
     pub(super) unit: Duration,
     pub(super) non_negative: bool,
+    /// It computes the rate for a `deadman`, which must not blame a source for this member's downtime.
+    pub(super) is_deadman: bool,
 }
 
 impl NodeDefinition for Derivative {
@@ -68,6 +71,10 @@ impl Derivative {
 
 impl Transform for Derivative {
     type State = Previous;
+
+    fn keeps_state(&self, resumption: &Resumption<'_>) -> bool {
+        !(self.is_deadman && resumption.distorts(self.unit))
+    }
 
     fn apply(&mut self, previous: &mut Previous, point: PointView<'_>, out: &mut Out<'_>) -> Step {
         let step = self.step(previous, point);

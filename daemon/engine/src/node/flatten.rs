@@ -14,6 +14,8 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensur
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 /// Maximum number of fields in a merged point. Further fields are dropped with an error.
 const MAX_FIELDS: usize = 100_000;
@@ -78,13 +80,15 @@ struct FlattenNode {
     groups: Groups<GroupState>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct GroupState {
     time: Time,
     fields: BTreeMap<Str, Value>,
     /// The group's first stream point. Results have its database and measurement.
     first: Option<GroupedPoint>,
 }
+
+codec!(GroupState { time, fields, first });
 
 impl GroupState {
     /// Takes the merged point, if it has any fields.
@@ -102,6 +106,8 @@ impl GroupState {
 }
 
 impl RunningNode for FlattenNode {
+    saves!(groups);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = point.point.time.round(self.definition.tolerance);
         let state = self.groups.entry(&point.group, GroupState::default);

@@ -14,6 +14,7 @@ use crate::graph::Out;
 use crate::group::Grouper;
 use crate::lambda::{Expected, Expression, FunctionState, conjunction};
 use crate::message::GroupedPoint;
+use crate::snapshot::{Resumption, saves};
 use crate::task_index::Filter;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -73,6 +74,12 @@ struct FromNode {
 }
 
 impl RunningNode for FromNode {
+    saves!(state);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.grouper.adopt(resumption.groups);
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         const CONTEXT: &str = "error while evaluating WHERE expression";
         let FromDefinition { filter, by_name, truncate, round, .. } = &self.definition;

@@ -11,6 +11,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, dimen
 use crate::graph::Out;
 use crate::group::{Grouper, Groups};
 use crate::message::GroupedPoint;
+use crate::snapshot::{Resumption, saves};
 
 pub(super) static KIND: NodeKind = NodeKind {
     label: "groupby",
@@ -66,6 +67,12 @@ impl GroupByNode {
 }
 
 impl RunningNode for GroupByNode {
+    saves!(tmax, buffered);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.grouper.adopt(resumption.groups);
+    }
+
     fn point(&mut self, GroupedPoint { point, group }: &GroupedPoint, out: &mut Out<'_>) {
         let by_name = self.by_name || group.dimensions().by_name;
         let group = self.grouper.group_of(by_name, &point.name, &point.tags);

@@ -9,6 +9,7 @@ use super::{NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
     label: "http_out",
@@ -32,6 +33,8 @@ struct HttpOutNode {
 }
 
 impl RunningNode for HttpOutNode {
+    saves!(latest);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         *self.latest.entry(&point.group, || None) = Some(Message::Point(point.clone()));
         out.point(point);

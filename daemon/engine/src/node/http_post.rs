@@ -12,6 +12,7 @@ use crate::effect::{Answer, HttpPost, NodeRequest};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message, PointView, map_points};
+use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
     label: "http_post",
@@ -126,6 +127,8 @@ impl HttpPostNode {
 }
 
 impl RunningNode for HttpPostNode {
+    saves!(groups);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         self.groups.entry(&point.group, || ());
         self.send(Message::Point(point.clone()), || alert::SeriesRow::of_point(&point.point), out);

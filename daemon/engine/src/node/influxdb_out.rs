@@ -16,6 +16,8 @@ use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartCont
 use crate::effect::{Destination, Effect, Write, WriteCounters};
 use crate::graph::Out;
 use crate::message::{GroupedPoint, PointView, views, with_tags};
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
     label: "influxdb_out",
@@ -110,11 +112,15 @@ struct InfluxDbOutNode {
     counters: Arc<WriteCounters>,
 }
 
+#[derive(Clone)]
 struct Buffer {
     to: Arc<Destination>,
     lines: String,
     points: u64,
 }
+
+codec!(Destination { influxdb, database, retention_policy, consistency, precision });
+codec!(Buffer { to, lines, points });
 
 impl Buffer {
     fn flush(&mut self, counters: &Arc<WriteCounters>, out: &mut Out<'_>) {
@@ -173,6 +179,8 @@ impl InfluxDbOutNode {
 }
 
 impl RunningNode for InfluxDbOutNode {
+    saves!(buffers, flush_at);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if let Some(buffer) = self.buffer(&point.point.database, &point.point.retention_policy, out)
         {
@@ -201,6 +209,10 @@ impl RunningNode for InfluxDbOutNode {
     fn finish(&mut self, out: &mut Out<'_>) {
         self.flush_at = None;
         self.buffers.iter_mut().for_each(|buffer| buffer.flush(&self.counters, out));
+    }
+
+    fn suspend(&mut self, out: &mut Out<'_>) {
+        self.finish(out);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

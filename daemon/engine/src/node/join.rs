@@ -21,6 +21,8 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefi
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::snapshot::SavedFields;
+use crate::snapshot::codec::{Decoded, Decoder, codec};
 
 /// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete sets,
 /// and an error is counted.
@@ -88,15 +90,17 @@ struct Arrival {
     input: usize,
     group: Group,
     message: Message,
-    partial: bool,
 }
 
+codec!(Arrival { time, input, group, message });
+
 /// Messages that belong together, by input.
+#[derive(Clone)]
 struct Set {
     slots: SmallVec<[Option<Message>; 2]>,
-    /// At least one of them is partial.
-    partial: bool,
 }
+
+codec!(Set { slots });
 
 impl Set {
     fn len(&self) -> usize {
@@ -105,34 +109,38 @@ impl Set {
 }
 
 /// The sets of one time.
+#[derive(Clone)]
 struct TimeSlot {
     sets: VecDeque<Set>,
     /// By input: how many sets, from the front, have its message.
     filled: SmallVec<[usize; 2]>,
 }
 
+codec!(TimeSlot { sets, filled });
+
 /// The sets of one group.
+#[derive(Clone)]
 struct Pending {
     times: BTreeMap<Time, TimeSlot>,
     /// By input: the time of its last message. It can move backwards.
     heads: SmallVec<[Option<Time>; 2]>,
 }
 
+codec!(Pending { times, heads });
+
 impl Pending {
     fn new(inputs: usize) -> Self {
         Self { times: BTreeMap::new(), heads: smallvec![None; inputs] }
     }
 
-    fn insert(&mut self, time: Time, input: usize, message: Message, partial: bool) {
+    fn insert(&mut self, time: Time, input: usize, message: Message) {
         let inputs = self.heads.len();
         let empty = || TimeSlot { sets: VecDeque::new(), filled: smallvec![0; inputs] };
         let TimeSlot { sets, filled } = self.times.entry(time).or_insert_with(empty);
         if filled[input] == sets.len() {
-            sets.push_back(Set { slots: smallvec![None; inputs], partial: false });
+            sets.push_back(Set { slots: smallvec![None; inputs] });
         }
-        let set = &mut sets[filled[input]];
-        set.slots[input] = Some(message);
-        set.partial |= partial;
+        sets[filled[input]].slots[input] = Some(message);
         filled[input] += 1;
         self.heads[input] = Some(time);
     }
@@ -165,8 +173,7 @@ struct JoinNode {
 impl JoinNode {
     fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
         let (time, group) = (time.round(self.join.tolerance), group.clone());
-        let arrival =
-            Arrival { time, input: out.input(), group, message, partial: out.is_partial() };
+        let arrival = Arrival { time, input: out.input(), group, message };
         match self.matching.as_mut() {
             None => self.insert(arrival, out),
             Some(matching) => {
@@ -176,9 +183,9 @@ impl JoinNode {
     }
 
     fn insert(&mut self, arrival: Arrival, out: &mut Out<'_>) {
-        let Arrival { time, input, group, message, partial } = arrival;
+        let Arrival { time, input, group, message } = arrival;
         let pending = self.groups.entry(&group, || Pending::new(self.join.inputs));
-        pending.insert(time, input, message, partial);
+        pending.insert(time, input, message);
         self.held += 1;
         self.emit_ready(&group, out);
     }
@@ -200,6 +207,19 @@ impl JoinNode {
 }
 
 impl RunningNode for JoinNode {
+    fn save(&self) -> SavedFields {
+        let matching = self.matching.as_ref().map(|matching| matching.state.clone());
+        vec![Box::new(self.groups.clone()), Box::new(self.held), Box::new(matching)]
+    }
+
+    fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
+        (self.groups, self.held) = from.read()?;
+        if let (Some(matching), Some(state)) = (&mut self.matching, from.read()?) {
+            matching.state = state;
+        }
+        Ok(())
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let time = point.point.time;
         if out.is_ahead(time) {

@@ -1,7 +1,7 @@
 //! `k8sAutoscale`: sets the replica count of a Kubernetes resource from a lambda over each point.
 //!
 //! The count is read from the cluster, and read again after a while because others may change it. Each
-//! change emits a point. Data from a window that has not filled since the task started changes nothing.
+//! change emits a point. Data from a window that has not filled yet changes nothing.
 //! A replay makes no requests, and its count starts at `min`.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,6 +18,8 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::lambda::{Expected, Expression, FunctionState, LValue};
 use crate::message::GroupedPoint;
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 /// The resources that can be scaled, as named in the Kubernetes API.
 const KINDS: [&str; 4] = ["deployments", "replicasets", "statefulsets", "replicationcontrollers"];
@@ -125,7 +127,7 @@ struct State {
     cooldown_drops: i64,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct ResourceState {
     /// `None` after a failure.
     replicas: Option<i64>,
@@ -134,6 +136,9 @@ struct ResourceState {
     /// Event time of the last change.
     changed: [Option<Time>; 2],
 }
+
+codec!(Resource { namespace, kind, name });
+codec!(ResourceState { replicas, updated, changed });
 
 struct OpenRequest {
     point: GroupedPoint,
@@ -261,6 +266,8 @@ impl K8sAutoscaleNode {
 }
 
 impl RunningNode for K8sAutoscaleNode {
+    saves!(state.groups, state.resources);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         // A partial window would scale the resource for a fraction of the load.
         if !out.is_partial() {

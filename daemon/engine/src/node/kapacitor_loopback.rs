@@ -29,8 +29,8 @@ const PROPERTIES: &[Property<Loopback>] = &[
 
 #[derive(Clone, Default)]
 pub(crate) struct Loopback {
-    database: Str,
-    retention_policy: Str,
+    pub(crate) database: Str,
+    pub(crate) retention_policy: Str,
     /// If empty, points keep their measurement.
     measurement: Str,
     tags: Vec<(Str, Str)>,

@@ -18,6 +18,8 @@ use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartCon
 use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
+use crate::snapshot::codec::{Decoded, Decoder};
+use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 use crate::task::Settings;
 
 const NO_INFLUXDB: &str = "InfluxDB not configured, cannot query InfluxDB for batch query";
@@ -110,7 +112,19 @@ enum Next {
         tick: Time,
         sent: Time,
     },
+    /// The task is suspended. The query for this time is left to the next start.
+    Suspended(Time),
     Never,
+}
+
+impl Next {
+    /// The time of the first query whose result has not been emitted.
+    fn tick(self) -> Option<Time> {
+        match self {
+            Self::At(tick) | Self::Answer { tick, .. } | Self::Suspended(tick) => Some(tick),
+            Self::Start | Self::Never => None,
+        }
+    }
 }
 
 struct QueryNode {
@@ -135,7 +149,7 @@ impl RunningNode for QueryNode {
         match self.next {
             Next::Start => Some(Time(i64::MIN)),
             Next::At(time) => Some(time),
-            Next::Answer { .. } | Next::Never => None,
+            Next::Answer { .. } | Next::Suspended(_) | Next::Never => None,
         }
     }
 
@@ -146,7 +160,7 @@ impl RunningNode for QueryNode {
                 self.next = Next::Answer { tick, sent: out.now() };
                 out.request(NodeRequest::Query(Box::new(self.statement.query(tick))));
             }
-            Next::Answer { .. } | Next::Never => {}
+            Next::Answer { .. } | Next::Suspended(_) | Next::Never => {}
         }
     }
 
@@ -171,6 +185,30 @@ impl RunningNode for QueryNode {
 
     fn finish(&mut self, _: &mut Out<'_>) {
         self.next = Next::Never;
+    }
+
+    fn suspend(&mut self, _: &mut Out<'_>) {
+        self.next = self.next.tick().map_or(Next::Never, Next::Suspended);
+    }
+
+    fn save(&self) -> SavedFields {
+        vec![Box::new(self.next.tick()), Box::new(self.statement.filled.clone())]
+    }
+
+    fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
+        self.next = from.read::<Option<Time>>()?.map_or(self.next, Next::At);
+        self.statement.filled = from.read()?;
+        Ok(())
+    }
+
+    /// Makes up the latest query that was missed. After a crash, it may already have run.
+    fn resume(&mut self, &Resumption { origin, now, .. }: &Resumption<'_>) {
+        let Next::At(tick) = self.next else { return };
+        self.next = match self.schedule.next(tick, now) {
+            _ if origin == SnapshotOrigin::Crash && tick <= now => Next::Start,
+            Some(later) if later <= now => Next::At(later),
+            _ => Next::At(tick),
+        };
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

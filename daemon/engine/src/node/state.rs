@@ -11,6 +11,7 @@ use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext,
 use crate::graph::Out;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
+use crate::snapshot::codec::codec;
 
 pub(super) static DURATION: NodeKind = NodeKind {
     label: "state_duration",
@@ -59,13 +60,15 @@ struct StateNode {
     unit: Option<Duration>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct GroupState {
     functions: FunctionState,
     /// While the condition is true: since when, and for how many points.
     streak: Option<(Time, i64)>,
     is_batch: bool,
 }
+
+codec!(GroupState { functions, streak, is_batch });
 
 impl Transform for StateNode {
     type State = GroupState;

@@ -11,10 +11,10 @@ use super::{
     Edge, NodeDefinition, NodeKind, Placement, Property, Provides, RunningNode, StartContext,
     ensure,
 };
-use crate::effect::{Effect, MAX_REMEMBERED};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
+use crate::snapshot::{Resumption, saves};
 
 pub(super) static KIND: NodeKind = NodeKind {
     placement: Placement::Watching,
@@ -31,8 +31,6 @@ pub(super) struct Stats {
     pub(super) interval: Duration,
     /// Report at multiples of the interval.
     pub(super) align: bool,
-    /// After a restart, report the groups that were alive before, starting at zero.
-    pub(super) remember: bool,
 }
 
 impl NodeDefinition for Stats {
@@ -43,35 +41,19 @@ impl NodeDefinition for Stats {
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         ensure(self.interval.0 > 0, "stats node must have positive interval")?;
         let definition = Self { align: self.align || start.settings.align_windows, ..*self };
-        let mut node = StatsNode { definition, ..StatsNode::default() };
-        for group in
-            start.settings.alive.get(start.name).filter(|_| self.remember).into_iter().flatten()
-        {
-            node.groups.entry(group, Count::default);
-            node.remembered.push(group.clone());
-        }
-        Ok(Box::new(node))
+        Ok(Box::new(StatsNode { definition, ..StatsNode::default() }))
     }
 }
 
 #[derive(Default)]
 struct StatsNode {
     definition: Stats,
-    groups: Groups<Count>,
-    /// The groups in the last [`Effect::Remember`].
-    remembered: Vec<Group>,
+    /// The points of each group so far.
+    groups: Groups<i64>,
     /// Time of the next report; `None` until the node has seen the clock.
     next: Option<Time>,
-    has_reported: bool,
     /// The last report was the single count of zero.
     reported_nothing: bool,
-}
-
-#[derive(Default)]
-struct Count {
-    emitted: i64,
-    /// `emitted` at the last report.
-    reported: i64,
 }
 
 fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
@@ -80,27 +62,19 @@ fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
     out.point(&out.new_point(&"stats".into(), group, count));
 }
 
-impl StatsNode {
-    /// Asks the host to store the live groups, if they changed. A group that has just gone silent is not
-    /// among them: its alert was raised in this call.
-    fn remember(&mut self, out: &mut Out<'_>) {
-        let alive =
-            self.groups.iter().filter(|(_, it)| !self.has_reported || it.emitted > it.reported);
-        let alive: Vec<_> = alive.map(|(group, _)| group.clone()).take(MAX_REMEMBERED).collect();
-        if alive != self.remembered {
-            self.remembered.clone_from(&alive);
-            out.effect(Effect::Remember { node: out.name(), alive });
-        }
-    }
-}
-
 impl RunningNode for StatsNode {
+    saves!(groups, next, reported_nothing);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.next.take_if(|_| resumption.distorts(self.definition.interval));
+    }
+
     fn point(&mut self, point: &GroupedPoint, _: &mut Out<'_>) {
-        self.groups.entry(&point.group, Count::default).emitted += 1;
+        *self.groups.entry(&point.group, || 0) += 1;
     }
 
     fn batch(&mut self, batch: &Batch, _: &mut Out<'_>) {
-        self.groups.entry(&batch.group, Count::default).emitted += batch.points.len() as i64;
+        *self.groups.entry(&batch.group, || 0) += batch.points.len() as i64;
     }
 
     fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_>) {}
@@ -114,7 +88,7 @@ impl RunningNode for StatsNode {
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {
-        let Stats { interval, align, remember } = self.definition;
+        let Stats { interval, align } = self.definition;
         let time = if align { out.now().truncate(interval) } else { out.now() };
         if self.next.replace(time.plus(interval)).is_none() {
             return;
@@ -124,15 +98,10 @@ impl RunningNode for StatsNode {
         if is_empty {
             report(&ungrouped, 0, time, out);
         } else if was_empty && self.groups.get_mut(&ungrouped).is_none() {
-            report(&ungrouped, self.groups.iter().map(|(_, count)| count.emitted).sum(), time, out);
+            report(&ungrouped, self.groups.iter().map(|(_, count)| count).sum(), time, out);
             out.delete_group(&ungrouped);
         }
-        self.groups.iter().for_each(|(group, count)| report(group, count.emitted, time, out));
-        if remember {
-            self.remember(out);
-        }
-        self.has_reported = true;
-        self.groups.iter_mut().for_each(|(_, count)| count.reported = count.emitted);
+        self.groups.iter().for_each(|(group, count)| report(group, *count, time, out));
     }
 
     fn cardinality(&self) -> usize {

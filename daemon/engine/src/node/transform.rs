@@ -8,6 +8,8 @@ use super::RunningNode;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
+use crate::snapshot::codec::Codec;
+use crate::snapshot::{Resumption, saves};
 
 /// The result of a [`Transform`] for one point.
 pub(super) enum Step {
@@ -24,7 +26,7 @@ impl Step {
 
 pub(super) trait Transform: Send + Sized + 'static {
     /// The state of one group.
-    type State: Default + Send;
+    type State: Clone + Default + Codec;
 
     fn apply(&mut self, state: &mut Self::State, point: PointView<'_>, out: &mut Out<'_>) -> Step;
 
@@ -33,6 +35,11 @@ pub(super) trait Transform: Send + Sized + 'static {
     /// Called before a batch is emitted. By default, the next batch starts with a fresh state.
     fn end_batch(state: &mut Self::State, _batch: &mut Batch) {
         *state = Self::State::default();
+    }
+
+    /// False if all groups start over after this restart.
+    fn keeps_state(&self, _resumption: &Resumption<'_>) -> bool {
+        true
     }
 
     fn into_node(self) -> Box<dyn RunningNode> {
@@ -46,6 +53,14 @@ struct TransformNode<T: Transform> {
 }
 
 impl<T: Transform> RunningNode for TransformNode<T> {
+    saves!(groups);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        if !self.transform.keeps_state(resumption) {
+            self.groups.iter_mut().for_each(|(_, state)| *state = T::State::default());
+        }
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let state = self.groups.entry(&point.group, T::State::default);
         match self.transform.apply(state, point.view(), out) {

@@ -53,31 +53,26 @@ impl NodeDefinition for UdfCall {
     }
 
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        Ok(Box::new(UdfNode { is_partial: false, is_open: true, restarts: 0 }))
+        Ok(Box::new(UdfNode { is_open: true, restarts: 0 }))
     }
 }
 
 struct UdfNode {
-    /// The last input was partial, so the agent's output is treated as partial too.
-    is_partial: bool,
     is_open: bool,
     restarts: i64,
 }
 
-impl UdfNode {
-    fn send(&mut self, message: ToAgent, out: &mut Out<'_>) {
-        self.is_partial = out.is_partial();
-        out.effect(Effect::Agent { node: out.name(), message });
-    }
+fn send(message: ToAgent, out: &mut Out<'_>) {
+    out.effect(Effect::Agent { node: out.name(), message });
 }
 
 impl RunningNode for UdfNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        self.send(ToAgent::Data(Data::Point(point.point.clone(), point.group.clone())), out);
+        send(ToAgent::Data(Data::Point(point.point.clone(), point.group.clone())), out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        self.send(ToAgent::Data(Data::Batch(batch.clone())), out);
+        send(ToAgent::Data(Data::Batch(batch.clone())), out);
     }
 
     fn barrier(&mut self, _: &Group, _: Time, _: &mut Out<'_>) {}
@@ -87,10 +82,10 @@ impl RunningNode for UdfNode {
     fn agent_message(&mut self, message: FromAgent, out: &mut Out<'_>) {
         match message {
             FromAgent::Data(Data::Point(point, group)) => {
-                out.held(&Message::Point(GroupedPoint { point, group }), self.is_partial);
+                out.held(&Message::Point(GroupedPoint { point, group }));
             }
             FromAgent::Data(Data::Batch(batch)) => {
-                out.held(&Message::Batch(batch), self.is_partial);
+                out.held(&Message::Batch(batch));
             }
             FromAgent::Failed(why) => {
                 self.restarts += 1;
@@ -105,7 +100,11 @@ impl RunningNode for UdfNode {
     }
 
     fn finish(&mut self, out: &mut Out<'_>) {
-        self.send(ToAgent::End, out);
+        send(ToAgent::End, out);
+    }
+
+    fn suspend(&mut self, out: &mut Out<'_>) {
+        send(ToAgent::Suspend, out);
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {

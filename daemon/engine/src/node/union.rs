@@ -14,6 +14,8 @@ use tick::{ArgType, Signature};
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::message::{GroupedPoint, Message};
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 /// Messages held back for a silent input. Beyond this, the oldest is emitted and an error is counted.
 const MAX_HELD: usize = 1_000_000;
@@ -47,18 +49,20 @@ struct UnionNode {
 
 #[derive(Clone, Default)]
 struct Input {
-    /// Messages with their times and `partial` flags.
-    queue: VecDeque<(Time, Message, bool)>,
+    /// Messages with their times.
+    queue: VecDeque<(Time, Message)>,
     /// Time of the message that is, or last was, at the front of the queue.
     mark: Option<Time>,
 }
 
+codec!(Input { queue, mark });
+
 impl UnionNode {
     fn receive(&mut self, time: Time, message: Message, out: &mut Out<'_>) {
         if out.is_ahead(time) {
-            return out.held(&message, out.is_partial());
+            return out.held(&message);
         }
-        self.inputs[out.input()].queue.push_back((time, message, out.is_partial()));
+        self.inputs[out.input()].queue.push_back((time, message));
         self.held += 1;
         while self.emit(false, out) {}
         if self.held > MAX_HELD {
@@ -71,7 +75,7 @@ impl UnionNode {
     fn watermark(&mut self, force: bool) -> Option<Time> {
         let mut least = Time(i64::MAX);
         for input in self.inputs.iter_mut().filter(|input| !force || !input.queue.is_empty()) {
-            input.mark = input.queue.front().map(|(time, ..)| *time).or(input.mark);
+            input.mark = input.queue.front().map(|(time, _)| *time).or(input.mark);
             least = least.min(input.mark?);
         }
         Some(least)
@@ -83,9 +87,9 @@ impl UnionNode {
         let before = self.held;
         for input in (1..self.inputs.len()).chain([0]) {
             let queue = &mut self.inputs[input].queue;
-            while let Some((_, message, partial)) = queue.pop_front_if(|(time, ..)| *time <= mark) {
+            while let Some((_, message)) = queue.pop_front_if(|(time, _)| *time <= mark) {
                 self.held -= 1;
-                out.held(&message, partial);
+                out.held(&message);
             }
         }
         self.held < before
@@ -101,6 +105,8 @@ impl UnionNode {
 }
 
 impl RunningNode for UnionNode {
+    saves!(inputs, held);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let mut point =
             GroupedPoint { point: point.point.clone(), group: self.group(&point.group) };

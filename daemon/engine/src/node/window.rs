@@ -5,10 +5,10 @@
 //! empty windows. If `every` is 0, every point triggers one. In a cluster, windows are aligned even
 //! without `align`, so that all members emit at the same times.
 //!
-//! A window is *partial* until it has emitted a batch whose whole period it has seen. Everything derived
-//! from a partial batch is marked partial too (see [`Out::window`]).
+//! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use model::{Batch, BatchPoint, Duration, Group, Str, Time};
 use smallvec::SmallVec;
@@ -20,6 +20,8 @@ use super::{
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView};
+use crate::snapshot::codec::codec;
+use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 
 /// The maximum `periodCount`.
 const MAX_PERIOD_COUNT: i64 = 10_000_000;
@@ -112,12 +114,16 @@ impl Window {
 struct TimeWindow {
     window: Window,
     groups: Groups<Buffer>,
-    /// Event time of the first point that was not partial itself.
+    /// Event time of the first point that did not come from a filling window.
     origin: Option<Time>,
     /// A full batch has been emitted.
     is_full: bool,
+    /// The time between the last snapshot and the restart after a crash. A window that ended then may have
+    /// been emitted with more points than the snapshot has, so it is not emitted again.
+    lost: Range<Time>,
 }
 
+#[derive(Clone)]
 struct Buffer {
     name: Str,
     /// The next emission time.
@@ -125,6 +131,8 @@ struct Buffer {
     /// Inline, because tasks with very many groups mostly have few points in each.
     points: SmallVec<[BatchPoint; 1]>,
 }
+
+codec!(Buffer { name, next, points });
 
 impl Buffer {
     fn push(&mut self, point: Option<PointView<'_>>) {
@@ -185,12 +193,26 @@ impl TimeWindow {
             buffer.next = time;
             buffer.batch(group, tmax, start)
         };
+        if window.every.0 > 0 && self.lost.contains(&tmax) {
+            return;
+        }
         self.is_full |= self.origin.is_some_and(|origin| origin <= start);
         out.window(&batch, !self.is_full);
     }
 }
 
 impl RunningNode for TimeWindow {
+    saves!(groups, origin, is_full);
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        if resumption.origin == SnapshotOrigin::Crash {
+            self.lost = resumption.taken..resumption.now;
+        }
+        if resumption.downtime() >= self.window.period {
+            (self.origin, self.is_full) = (None, false);
+        }
+    }
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let point = point.view();
         if out.is_ahead(point.time) {
@@ -211,7 +233,7 @@ impl RunningNode for TimeWindow {
         self.groups.len()
     }
 
-    fn is_partial(&self) -> bool {
+    fn is_filling(&self) -> bool {
         !self.is_full
     }
 }
@@ -223,6 +245,7 @@ struct CountWindow {
     is_full: bool,
 }
 
+#[derive(Clone)]
 struct Ring {
     name: Str,
     /// Points until the next emission.
@@ -230,7 +253,11 @@ struct Ring {
     points: VecDeque<BatchPoint>,
 }
 
+codec!(Ring { name, remaining, points });
+
 impl RunningNode for CountWindow {
+    saves!(groups, is_full);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let (Window { period_count, every_count, fill, .. }, point) = (self.window, point.view());
         let ring = self.groups.entry(point.group, || Ring {
@@ -261,7 +288,7 @@ impl RunningNode for CountWindow {
         self.groups.len()
     }
 
-    fn is_partial(&self) -> bool {
+    fn is_filling(&self) -> bool {
         !self.is_full
     }
 }

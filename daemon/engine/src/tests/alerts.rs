@@ -33,11 +33,10 @@ fn raised(scripts: &[&str], settings: &Settings, world: &dyn World, lines: &[&st
 
 fn show(effect: &Effect, out: &mut String) {
     let _ = match effect {
-        Effect::Raise { topic, body, partial } => {
-            let partial = if *partial { " partial" } else { "" };
+        Effect::Raise { topic, body } => {
             let quiet = if body.quiet { " quiet" } else { "" };
             let duration = body.duration.to_go_string();
-            writeln!(out, "{topic} {} {} {duration}{quiet}{partial}", body.id, body.level)
+            writeln!(out, "{topic} {} {} {duration}{quiet}", body.id, body.level)
         }
         Effect::Restore { topic, id, state } => {
             writeln!(out, "restore {topic} {id} {}", state.level)

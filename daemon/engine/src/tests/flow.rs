@@ -1,4 +1,4 @@
-//! How data flows: order, waiting, stopping, partial windows, errors.
+//! How data flows: order, waiting, stopping, filling windows, errors.
 
 use expect_test::{Expect, expect};
 use model::Time;
@@ -33,17 +33,17 @@ fn a_window_gives_a_mean_per_group() {
 }
 
 #[test]
-fn in_a_cluster_windows_are_aligned_and_partial_until_full() {
+fn in_a_cluster_windows_are_aligned_and_warm_up_until_full() {
     let script = "stream|from()|window().period(10s).every(5s)|httpPost('x/o')";
     let aligned = Settings { align_windows: true, ..settings() };
     let mut bench = Bench::start(script, &aligned).unwrap();
-    assert!(bench.task.is_partial());
+    assert!(bench.task.is_warming_up());
     bench.write(&["m v=1 12000000000", "m v=2 16000000000"]);
-    assert!(bench.task.is_partial());
+    assert!(bench.task.is_warming_up());
     bench.write(&["m v=3 21000000000"]);
-    assert!(bench.task.is_partial());
+    assert!(bench.task.is_warming_up());
     bench.write(&["m v=4 26000000000"]);
-    assert!(!bench.task.is_partial());
+    assert!(!bench.task.is_warming_up());
     expect![[r#"
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:12Z",1]]}
         o {"name":"m","columns":["time","v"],"values":[["1970-01-01T00:00:12Z",1],["1970-01-01T00:00:16Z",2]]}
@@ -53,11 +53,11 @@ fn in_a_cluster_windows_are_aligned_and_partial_until_full() {
 }
 
 #[test]
-fn a_task_without_windows_is_never_partial() {
+fn a_task_without_windows_never_warms_up() {
     let mut bench = Bench::start("stream|from()|log()", &settings()).unwrap();
-    assert!(!bench.task.is_partial());
+    assert!(!bench.task.is_warming_up());
     bench.write(&["m v=1 5"]);
-    assert!(!bench.task.is_partial());
+    assert!(!bench.task.is_warming_up());
     assert_eq!(
         bench.text(),
         "Info log2 {\"name\":\"m\",\"columns\":[\"time\",\"v\"],\"values\":[[\"1970-01-01T00:00:00.000000005Z\",1]]}\n"

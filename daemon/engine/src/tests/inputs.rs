@@ -432,18 +432,3 @@ fn loopback_writes_back_and_refuses_to_feed_itself() {
         "#]],
     );
 }
-
-#[test]
-fn what_a_join_holds_of_a_partial_window_stays_partial() {
-    let script = "var w = stream|from().measurement('a')|window().period(20s).every(10s)|count('v')
-        w|join(stream|from().measurement('b')).as('l','r').tolerance(1s).fill(0)|alert().crit(lambda: TRUE).log('/x')";
-    let mut bench = Bench::start(script, &settings()).unwrap();
-    for line in ["a v=1 1000000000", "a v=1 11000000000", "b v=1 20000000000", "a v=1 21000000000"]
-    {
-        bench.point(point(line));
-    }
-    expect![[r"
-        raise main:t:alert7 a:nil CRITICAL partial
-    "]]
-    .assert_eq(&bench.text());
-}

@@ -5,11 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
+use model::{Duration, Str};
 use serde_json::Value as Json;
 
 use super::{Bench, Time, plan_of, settings};
-use crate::Settings;
+use crate::{Settings, SnapshotOrigin};
 
 /// Cases that differ, and why.
 const KNOWN: &[(&str, &str)] = &[
@@ -108,7 +110,8 @@ fn is_told(want: &str, have: &str) -> bool {
     !want.is_empty() && have.starts_with(&want[..end])
 }
 
-fn check(case: &Json) -> Result<(), String> {
+/// Runs a case, and calls `between` before each point. Returns all of its output.
+fn check(case: &Json, between: fn(&mut Bench)) -> Result<String, String> {
     let list = |v: &Json| v.as_array().cloned().unwrap_or_default();
     let text = |v: &Json| v.as_str().unwrap_or_default().to_owned();
     let script = text(&case["script"]).replace("{{CAPTURE}}", "http://capture");
@@ -128,7 +131,7 @@ fn check(case: &Json) -> Result<(), String> {
     });
     let bench = built.and_then(|plan| Bench::of(&plan, &settings));
     let mut bench = match bench {
-        Err(error) if is_told(&want_error, &error) => return Ok(()),
+        Err(error) if is_told(&want_error, &error) => return Ok(String::new()),
         Err(error) => return Err(format!("define: want {want_error:?}, have {error:?}")),
         Ok(_) if !want_error.is_empty() => return Err(format!("no error, want {want_error}")),
         Ok(bench) => bench,
@@ -143,9 +146,11 @@ fn check(case: &Json) -> Result<(), String> {
         for line in list(&write["lines"]) {
             let mut point = (*super::point(&text(&line))).clone();
             (point.database, point.retention_policy) = pair(write);
+            between(&mut bench);
             bench.point(point.into());
         }
     }
+    between(&mut bench);
     // `httpOut` results are read before the task stops.
     let names = list(&case["outputs"]);
     let names = names.iter().filter_map(Json::as_str);
@@ -154,7 +159,11 @@ fn check(case: &Json) -> Result<(), String> {
         bench.task.stop(Time(0), &super::Nowhere);
         bench.drain();
     }
-    compare(case, &served, &bench)
+    compare(case, &served, &bench)?;
+    let event = |(topic, body): &(Str, Arc<alert::Body>)| {
+        format!("{topic} {:?} {} {:?} {:?}\n", body.id, body.quiet, body.position, body.state())
+    };
+    Ok(bench.topics.raised.iter().map(event).collect::<String>() + &bench.text())
 }
 
 type Served = BTreeMap<String, Option<String>>;
@@ -228,32 +237,63 @@ const AREAS: &[&str] = &[
     "noop",
 ];
 
-#[test]
+/// The cases by name, except those that need the daemon.
 #[expect(clippy::disallowed_methods, reason = "the cases are files of another crate")]
-fn recorded_cases_come_out_as_recorded() {
+fn cases() -> Vec<(String, Json)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../e2e/conformance/stream");
-    let mut failures = Vec::new();
-    let mut passed = 0;
-    for area in AREAS {
+    let of_area = |area: &&str| {
         let text = std::fs::read_to_string(folder.join(format!("{area}.json")));
         let cases: Vec<Json> = serde_json::from_str(&text.expect("part of the project")).unwrap();
-        for case in cases {
-            let name = format!("{area}__{}", case["name"].as_str().unwrap());
-            if ["vars", "template", "no_dbrp", "check"].iter().any(|k| case.get(k).is_some()) {
-                continue;
+        let name = |case: &Json| format!("{area}__{}", case["name"].as_str().unwrap());
+        cases.into_iter().map(|case| (name(&case), case)).collect::<Vec<_>>()
+    };
+    let mut cases: Vec<_> = AREAS.iter().flat_map(of_area).collect();
+    let for_daemon = ["vars", "template", "no_dbrp", "check"];
+    cases.retain(|(_, case)| for_daemon.iter().all(|key| case.get(key).is_none()));
+    cases
+}
+
+fn assert_none(failures: &[String]) {
+    let shown: Vec<String> = failures.iter().map(|f| f.chars().take(400).collect()).collect();
+    assert!(failures.is_empty(), "{}", shown.join("\n"));
+}
+
+#[test]
+fn recorded_cases_come_out_as_recorded() {
+    let mut failures = Vec::new();
+    for (name, case) in cases() {
+        match (check(&case, |_| {}), KNOWN.iter().any(|(listed, _)| *listed == name)) {
+            (Err(error), false) if !error.contains(NOT_YET) => {
+                failures.push(format!("{name}: {error}"));
             }
-            let known = KNOWN.iter().any(|(listed, _)| *listed == name);
-            let result = check(&case);
-            if result.as_ref().is_err_and(|e| e.contains(NOT_YET)) {
-                continue;
-            }
-            match (result, known) {
-                (Ok(()), false) | (Err(_), true) => passed += 1,
-                (Ok(()), true) => failures.push(format!("{name}: passes, take it off the list")),
-                (Err(error), false) => failures.push(format!("{name}: {error}")),
+            (Ok(_), true) => failures.push(format!("{name}: passes, take it off the list")),
+            _ => {}
+        }
+    }
+    assert_none(&failures);
+}
+
+#[test]
+fn restarting_or_moving_a_task_before_every_point_changes_no_result() {
+    let restart = |bench: &mut Bench| bench.restart(Duration(0));
+    let take_over = |bench: &mut Bench| bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+    let (mut failures, mut compared) = (Vec::new(), 0);
+    for (name, mut case) in cases() {
+        // Statistics start over.
+        case.as_object_mut().unwrap().remove("node_stats");
+        let Ok(expected) = check(&case, |_| {}) else { continue };
+        compared += usize::from(!expected.is_empty());
+        for (how, between) in [("restarted", restart as fn(&mut Bench)), ("moved", take_over)] {
+            match check(&case, between) {
+                Ok(got) if got == expected => {}
+                Ok(got) => {
+                    let first = got.lines().zip(expected.lines()).find(|(a, b)| a != b);
+                    failures.push(format!("{name}, {how}: {first:?}"));
+                }
+                Err(error) => failures.push(format!("{name}, {how}: {error}")),
             }
         }
     }
-    let shown: Vec<String> = failures.iter().map(|f| f.chars().take(400).collect()).collect();
-    assert!(failures.is_empty(), "{passed} passed\n{}", shown.join("\n"));
+    assert_none(&failures);
+    assert!(compared > 350, "only {compared} cases have any output");
 }

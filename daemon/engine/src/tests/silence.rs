@@ -7,7 +7,7 @@ use model::{Duration, Time};
 use tick::TaskType;
 
 use super::{Bench, settings};
-use crate::{Definition, Functions, MAX_REMEMBERED, Outage, Plan, Settings, World};
+use crate::{Definition, Functions, Outage, Plan, Settings, World};
 
 /// Writes these lines in each second and lists the output at its end. Returns the task.
 fn play(script: &str, settings: &Settings, seconds: &[&[&str]]) -> (String, Bench) {
@@ -92,19 +92,6 @@ fn a_deadman_raises_what_falls_silent_and_what_comes_back() {
 }
 
 #[test]
-fn a_group_that_fell_silent_while_the_task_did_not_run_is_noticed() {
-    let script = "stream|from().groupBy('k')|deadman(0.0, 1s).stateChangesOnly().topic('x')";
-    let (_, before) = play(script, &settings(), &[&[], &[A, B], &[A, B]]);
-    let again = Settings { alive: before.alive, ..settings() };
-    let (said, before) = play(script, &again, &[&[], &[A], &[A], &[A]]);
-    assert_eq!(said, "2 raise x k=b:from1 CRITICAL\n");
-    // A group that is gone for good is not reported again after each restart: its topic has the
-    // state.
-    let again = Settings { alive: before.alive, ..settings() };
-    assert_eq!(play(script, &again, &[&[], &[A], &[A], &[A]]).0, "");
-}
-
-#[test]
 fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
     let both: &[&str] = &[A, B];
     let script = "stream|from().groupBy('k')|deadman(0.0, 1s).stateChangesOnly().topic('x')";
@@ -170,13 +157,4 @@ fn a_global_deadman_watches_the_source_of_every_task() {
     let wanted = "digraph t {\nstream0 -> from1;\nfrom1 -> log2;\nstats3 -> derivative4;\n\
                   derivative4 -> alert5;\n}";
     assert_eq!(plan.dot("t"), wanted);
-}
-
-#[test]
-fn so_many_groups_are_remembered_and_no_more() {
-    let lines: Vec<String> = (0..MAX_REMEMBERED + 5).map(|n| format!("m,k={n} v=1 1")).collect();
-    let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-    let (_, bench) =
-        play("stream|from().groupBy('k')|deadman(0.0, 1s)", &settings(), &[&[], &lines]);
-    assert_eq!(bench.alive["stats2"].len(), MAX_REMEMBERED);
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use alert::{Event, Silences, Topics};
 use dedup::{Cluster, order};
 use model::{MemberId, Str, Time};
+use rpc::TaskProgress;
 
 use crate::input::Now;
 
@@ -30,8 +31,9 @@ pub(crate) struct DeliveryOrder {
 pub(crate) struct TaskInstance {
     /// Hash of the script and vars.
     pub(super) version: u64,
-    /// True once its windows have filled.
-    pub(crate) ready: bool,
+    pub(crate) progress: TaskProgress,
+    /// When this member learned of that progress.
+    pub(crate) since: Duration,
     /// For local tasks only: none of its events are sent before this time.
     pub(super) not_before: Duration,
 }
@@ -66,18 +68,16 @@ impl DeliveryOrder {
         order(topic, self.members.keys().copied())
     }
 
-    /// True if the event's task has full windows on that member.
-    pub(super) fn is_full(&self, member: MemberId, event: &Event) -> bool {
-        let task = self.task(member, &event.body.data.task);
-        task.is_some_and(|task| task.ready && task.version == event.version)
-    }
-
-    /// True if the event's task has full windows on another member. A member that has not joined its cluster yet cannot
-    /// know, and assumes so.
-    pub(super) fn is_full_elsewhere(&self, event: &Event) -> bool {
-        let mut others = self.members.iter().filter(|(id, _)| **id != self.me);
-        self.not_before == Duration::MAX
-            || others.any(|(id, ready)| *ready && self.is_full(*id, event))
+    /// True if the event's task is ready on another member but not here, so that the event may be false.
+    pub(super) fn is_behind(&self, event: &Event) -> bool {
+        let is_ready = |member: MemberId| {
+            let task = self.task(member, &event.body.data.task)?;
+            (task.version == event.version && !task.progress.is_stopped)
+                .then_some(task.progress.is_ready())
+        };
+        is_ready(self.me) == Some(false)
+            && !event.body.source.is_replay()
+            && self.members.iter().any(|(id, ready)| *ready && is_ready(*id) == Some(true))
     }
 
     /// The end of the silence that currently holds the event back.
@@ -89,14 +89,14 @@ impl DeliveryOrder {
     /// The member that writes a task's output points, which are the same on all members that run it.
     pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
         let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(*id));
-        let is_any_ready = up.clone().any(|(_, instance)| instance.ready);
-        let candidates = up.filter(|(_, instance)| instance.ready || !is_any_ready);
+        let best = up.clone().map(|(_, instance)| instance.progress.rank()).min()?;
+        let candidates = up.filter(|(_, instance)| instance.progress.rank() == best);
         order(task, candidates.map(|(id, _)| *id)).first().copied()
     }
 }
 
 impl Cluster for DeliveryOrder {
-    /// First come the members that run the task with full windows, then those whose windows are still filling, then the
+    /// First come the members on which the task is ready, then those on which it is starting or warming up, then the
     /// rest. The rest cannot deliver for inline handlers.
     fn order(&self, event: &Event) -> Vec<MemberId> {
         let inline = Topics::is_anonymous(&event.topic);
@@ -107,7 +107,7 @@ impl Cluster for DeliveryOrder {
         let rank = |id: &MemberId| {
             let instance = instances.and_then(|instances| instances.get(id));
             match instance.filter(|instance| instance.version == event.version) {
-                Some(instance) if instance.ready && self.members[id] => Some(0),
+                Some(instance) if instance.progress.is_ready() && self.members[id] => Some(0),
                 Some(_) => Some(1),
                 // A replaced task still delivers the events that it raised.
                 None if inline => (*id == self.me && instance.is_some()).then_some(2),
@@ -140,7 +140,8 @@ mod tests {
     use crate::tests::world::{event, member_id};
 
     fn run(version: u64, ready: bool) -> TaskInstance {
-        TaskInstance { version, ready, not_before: Duration::ZERO }
+        let progress = TaskProgress { is_warm: ready, ..TaskProgress::READY };
+        TaskInstance { version, progress, since: Duration::ZERO, not_before: Duration::ZERO }
     }
 
     /// The order for an event of version 1 of task `t`, as member 0 sees it, as member numbers.

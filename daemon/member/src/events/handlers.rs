@@ -1,6 +1,6 @@
 //! The compiled handlers: topic handlers, which all members share, and inline handlers from local scripts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Aggregate, Event, Handler, HandlerName, HandlerSpec};
@@ -83,6 +83,20 @@ impl Handlers {
     pub(super) fn retired_in(&self, matches: impl Fn(&str) -> bool) -> Vec<HandlerName> {
         let topics = self.retired.iter().filter(|(topic, _)| matches(topic));
         topics.flat_map(|(_, handlers)| handlers.values()).map(|handler| name_of(handler)).collect()
+    }
+
+    /// The topics with an `aggregate` handler, and those that publish to such a topic.
+    pub(crate) fn aggregated_topics(&self) -> BTreeSet<Str> {
+        let mut topics: BTreeSet<Str> = self.aggregates.keys().map(|it| it.topic.clone()).collect();
+        let mut found = topics.len();
+        while found > 0 {
+            let feeds = |handler: &&Arc<Handler>| {
+                handler.action().targets().into_iter().any(|target| topics.contains(target))
+            };
+            let sources: Vec<_> = self.iter().filter(feeds).map(|it| name_of(it).topic).collect();
+            found = sources.into_iter().filter(|topic| topics.insert(topic.clone())).count();
+        }
+        topics
     }
 
     /// The time at which the next `aggregate` window closes.

@@ -2,7 +2,6 @@
 //! and published to other topics.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use alert::{DeliveryRecord, DeliveryState, Event, HandlerName, Position};
 use dedup::{Message, Offer, QueueId};
@@ -14,40 +13,20 @@ use super::{Effect, Events};
 use crate::output::{Output, Severity};
 use crate::persist::Record;
 
-/// An event from a partly filled window is held for this long. It is then dropped if another member has full windows.
-const PARTIAL_WAIT: Duration = Duration::from_secs(10);
-/// Maximum number of such events. Above it, the oldest are dropped.
-const MAX_PARTIAL: usize = 10_000;
-
 impl Events {
-    /// Raises an event of a local task, `publish` or `aggregate`. `partial` is true if it comes from a window that has
-    /// not filled since the task started.
-    pub(crate) fn raise(&mut self, mut event: Event, partial: bool) {
+    /// Raises an event of a local task.
+    pub(crate) fn raise(&mut self, event: Event) {
+        if self.order.is_behind(&event) {
+            self.counters.warming_up += 1;
+        } else {
+            self.accept(event);
+        }
+    }
+
+    /// Takes an event of a local task, `publish` or `aggregate`.
+    pub(super) fn accept(&mut self, mut event: Event) {
         self.counters.raised += 1;
         self.counters.cut += u64::from(event.cut());
-        if !partial || self.order.is_full(self.me, &event) || !self.order.is_full_elsewhere(&event)
-        {
-            return self.accept(event);
-        }
-        if self.partial.len() == MAX_PARTIAL {
-            self.partial.pop_front();
-            self.counters.partial_dropped += 1;
-        }
-        self.partial.push_back((self.now.elapsed + PARTIAL_WAIT, event));
-    }
-
-    /// Accepts or drops the partial events that have waited long enough.
-    pub(super) fn decide_partial(&mut self) {
-        while let Some((_, event)) = self.partial.pop_front_if(|(at, _)| *at <= self.now.elapsed) {
-            if self.order.is_full_elsewhere(&event) {
-                self.counters.partial_dropped += 1;
-            } else {
-                self.accept(event);
-            }
-        }
-    }
-
-    fn accept(&mut self, mut event: Event) {
         if self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
             self.move_to_end(&mut event);
         }
@@ -56,7 +35,8 @@ impl Events {
         self.enqueue(&event, handlers, None);
         // Members that run the task raise the event themselves. The others need its state.
         for id in self.order.members.keys().filter(|id| **id != self.me) {
-            if self.order.task(*id, &event.body.data.task).is_none() {
+            let task = self.order.task(*id, &event.body.data.task);
+            if task.is_none_or(|task| task.progress.is_taking_over) {
                 self.effects
                     .push_back(Effect::PushState(*id, row_key(&event.topic, &event.body.id)));
             }

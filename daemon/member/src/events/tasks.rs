@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use alert::{HandlerName, Topics};
 use model::{MemberId, Str};
-use rpc::RunningTask;
+use rpc::{RunningTask, TaskList, TaskProgress};
 
 use super::delivery_order::TaskInstance;
 use super::{Effect, Events};
@@ -15,6 +15,10 @@ use crate::output::{Output, Severity};
 /// After becoming ready or starting a task, a member sends nothing for this long, so that all others learn its new
 /// place in the delivery order first.
 const SPREAD_TIME: Duration = Duration::from_secs(1);
+
+/// A member whose task has stopped may still be sending its last alerts. It reports them within this time, so the
+/// others send nothing for the task until then.
+const REPORT_TIME: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct LocalTask {
@@ -26,7 +30,7 @@ pub(super) struct LocalTask {
 
 impl Events {
     pub(crate) fn start_task(&mut self, task: TaskStarted) {
-        let TaskStarted { id, inline, version, ready } = task;
+        let TaskStarted { id, inline, version, progress } = task;
         let topics = inline.keys().cloned().collect();
         for (topic, specs) in inline {
             self.topics.touch(&topic);
@@ -42,27 +46,86 @@ impl Events {
                 }
             }
         }
-        let instance = TaskInstance { version, ready, not_before: self.spread_at() };
+        let instance = TaskInstance {
+            version,
+            progress,
+            since: self.now.elapsed,
+            not_before: self.spread_at(),
+        };
+        self.failed.entry(self.me).or_default().remove(&id);
         self.order.put_task(self.me, &id, instance);
         self.tasks.insert(id, LocalTask { inline: topics, stopped: false });
         self.drop_retired();
         self.tasks_changed();
     }
 
-    /// Notes that the windows of a local task have filled.
-    pub(crate) fn task_ready(&mut self, id: &Str) {
-        if let Some(task) = self.order.task(self.me, id).filter(|task| !task.ready) {
-            let not_before = self.spread_at();
-            self.order.put_task(self.me, id, TaskInstance { ready: true, not_before, ..task });
+    pub(crate) fn set_progress(&mut self, id: &Str, progress: TaskProgress) {
+        if let Some(task) = self.order.task(self.me, id).filter(|task| task.progress != progress) {
+            let (since, not_before) = (self.now.elapsed, self.spread_at());
+            self.order.put_task(self.me, id, TaskInstance { progress, since, not_before, ..task });
             self.tasks_changed();
         }
     }
 
+    pub(crate) fn task_failed(&mut self, id: Str) {
+        if self.spreads_tasks && self.failed.entry(self.me).or_default().insert(id) {
+            self.tasks_changed();
+        }
+    }
+
+    pub(crate) fn has_failed(&self, member: MemberId, task: &str) -> bool {
+        self.failed.get(&member).is_some_and(|tasks| tasks.contains(task))
+    }
+
+    /// Announces that other members should take over the tasks of this one, or revokes that.
+    pub(crate) fn set_leaving(&mut self, is_leaving: bool) {
+        self.is_handing_over = is_leaving;
+        self.announce_leaving();
+    }
+
+    /// A member whose disk fails sends no alerts, so others should run its tasks.
+    pub(crate) fn set_disk_failing(&mut self, is_failing: bool) {
+        self.is_disk_failing = is_failing;
+        self.announce_leaving();
+    }
+
+    fn announce_leaving(&mut self) {
+        let is_leaving = self.is_handing_over || self.is_disk_failing;
+        if self.spreads_tasks && self.is_leaving(self.me) != is_leaving {
+            self.note_leaving(self.me, is_leaving);
+            self.tasks_changed();
+        }
+    }
+
+    fn note_leaving(&mut self, member: MemberId, is_leaving: bool) {
+        self.leaving.remove(&member);
+        self.leaving.extend(is_leaving.then_some(member));
+    }
+
+    pub(crate) fn is_leaving(&self, member: MemberId) -> bool {
+        self.leaving.contains(&member)
+    }
+
+    pub(crate) fn is_running(&self, task: &str) -> bool {
+        self.tasks.get(task).is_some_and(|task| !task.stopped)
+    }
+
+    pub(crate) fn running_tasks(&self) -> impl Iterator<Item = &Str> {
+        self.tasks.iter().filter(|(_, task)| !task.stopped).map(|(id, _)| id)
+    }
+
     /// Retires the inline handlers of a task that stops or restarts. Returns their topics.
     pub(crate) fn stop_task(&mut self, id: &str) -> Vec<Str> {
+        if self.failed.entry(self.me).or_default().remove(id) {
+            self.tasks_changed();
+        }
         let Some(task) = self.tasks.get_mut(id) else { return Vec::new() };
         task.stopped = true;
         let topics = task.inline.clone();
+        if let Some(instance) = self.order.tasks.get_mut(id).and_then(|all| all.get_mut(&self.me)) {
+            instance.progress.is_stopped = true;
+            self.effects.push_back(Effect::TasksChanged);
+        }
         for topic in &topics {
             self.handlers.retire(topic);
             self.hide_unless_running(topic);
@@ -76,12 +139,16 @@ impl Events {
     }
 
     /// An anonymous topic is listed only while its task runs here, even if other members send its states or events.
+    /// If tasks are spread, it is enough that the task runs anywhere.
     pub(super) fn hide_unless_running(&mut self, topic: &Str) {
-        let is_running = || {
-            let task = task_of(topic).and_then(|task| self.tasks.get(task));
-            task.is_some_and(|task| !task.stopped && task.inline.contains(topic))
+        let is_running = |task: &str| match self.tasks.get(task).filter(|task| !task.stopped) {
+            Some(local) => local.inline.contains(topic),
+            None => {
+                let mut members = self.order.tasks.get(task).into_iter().flatten();
+                self.spreads_tasks && members.any(|(id, _)| *id != self.me)
+            }
         };
-        if Topics::is_anonymous(topic) && !is_running() {
+        if Topics::is_anonymous(topic) && !task_of(topic).is_some_and(is_running) {
             self.topics.close(topic);
         }
     }
@@ -110,22 +177,47 @@ impl Events {
         self.states.topics(|topic| task_of(topic) == Some(id))
     }
 
-    pub(crate) fn local_tasks(&self) -> Vec<RunningTask> {
+    /// The task list of this member, without its version.
+    pub(crate) fn local_tasks(&self) -> TaskList {
         let describe = |id: &Str| {
-            let TaskInstance { version, ready, .. } = self.order.task(self.me, id)?;
-            Some(RunningTask { id: id.clone(), version, ready })
+            let TaskInstance { version, progress, .. } = self.order.task(self.me, id)?;
+            Some(RunningTask { id: id.clone(), version, progress })
         };
-        self.tasks.keys().filter_map(describe).collect()
+        TaskList {
+            tasks: self.tasks.keys().filter_map(describe).collect(),
+            failed: self.failed.get(&self.me).into_iter().flatten().cloned().collect(),
+            is_leaving: self.is_leaving(self.me),
+            ..TaskList::default()
+        }
     }
 
-    pub(crate) fn set_tasks_of(&mut self, peer: MemberId, tasks: Vec<RunningTask>) {
+    pub(crate) fn set_tasks_of(&mut self, peer: MemberId, list: TaskList) {
+        let instance = |RunningTask { id, version, progress }| {
+            let known = self.order.task(peer, &id).filter(|known| known.progress == progress);
+            let since = known.map_or(self.now.elapsed, |known| known.since);
+            (id, TaskInstance { version, progress, since, not_before: Duration::ZERO })
+        };
+        let instances: Vec<_> = list.tasks.into_iter().map(instance).collect();
+        let was_ready = |id: &&Str| self.order.task(peer, id).is_some_and(|it| it.progress.is_ready());
+        let were_ready: Vec<Str> = self.tasks.keys().filter(was_ready).cloned().collect();
         self.order.remove_tasks(peer, |_| true);
-        for RunningTask { id, version, ready } in tasks {
-            self.order.put_task(
-                peer,
-                &id,
-                TaskInstance { version, ready, not_before: Duration::ZERO },
-            );
+        for (id, instance) in instances {
+            self.order.put_task(peer, &id, instance);
+        }
+        for id in were_ready {
+            let is_ready = self.order.task(peer, &id).is_some_and(|it| it.progress.is_ready());
+            if let Some(own) = self.order.task(self.me, &id).filter(|_| !is_ready) {
+                let not_before = own.not_before.max(self.now.elapsed + REPORT_TIME);
+                self.order.put_task(self.me, &id, TaskInstance { not_before, ..own });
+            }
+        }
+        self.failed.insert(peer, list.failed.into_iter().collect());
+        self.note_leaving(peer, list.is_leaving);
+        if self.spreads_tasks {
+            for topic in self.topics.anonymous().cloned().collect::<Vec<_>>() {
+                self.topics.touch(&topic);
+                self.hide_unless_running(&topic);
+            }
         }
         self.cluster_changed();
     }

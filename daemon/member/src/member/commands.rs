@@ -73,6 +73,7 @@ impl Member {
     }
 
     pub(super) fn disk_changed(&mut self, error: Option<String>) {
+        self.events.set_disk_failing(error.is_some());
         match (std::mem::replace(&mut self.disk_error, error.clone()), error) {
             (None, Some(why)) => {
                 self.log(Severity::Error, "disk writes are failing", &[("reason", &why)]);

@@ -44,6 +44,8 @@ pub(super) struct Membership {
     /// After a start, the roster may be outdated. Changes wait until a peer has sent the current one, or until this time.
     roster_wait: Option<Duration>,
     postponed: Vec<(Ticket, Command)>,
+    /// When this member started in its cluster, or joined it.
+    pub(super) entered: Option<Duration>,
     /// The removed members that know of their removal.
     notified: BTreeSet<MemberId>,
     /// A boot generation that gossip is waiting for, and the write that saves it.
@@ -82,6 +84,7 @@ impl Membership {
             change: None,
             roster_wait: None,
             postponed: Vec::new(),
+            entered: None,
             notified: BTreeSet::new(),
             adopting: None,
             former_address,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip::Status;
 use model::{BootGeneration, MemberId, Str};
 use rand::seq::IndexedRandom as _;
-use rpc::{Digests, Request, SharedTable};
+use rpc::{Digests, Request, SharedTable, TaskList};
 
 use super::Member;
 use super::calls::Purpose;
@@ -88,7 +88,7 @@ impl Member {
     pub(super) fn update_peers(&mut self) {
         let ids = self.peer_ids();
         for (id, _) in self.peers.extract_if(.., |id, _| ids.binary_search(id).is_err()) {
-            self.events.set_tasks_of(id, Vec::new());
+            self.events.set_tasks_of(id, TaskList::default());
         }
         self.events.set_alone(ids.is_empty());
         if !ids.is_empty() {

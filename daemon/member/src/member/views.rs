@@ -169,6 +169,14 @@ impl Member {
         self.events.order.task(member, task).is_some()
     }
 
+    /// The API addresses of the members that are up and run the task, sorted.
+    pub fn addresses_running(&self, task: &str) -> BTreeSet<Str> {
+        let runs = self.events.order.tasks.get(task).into_iter().flatten();
+        let members = runs.filter(|(_, run)| !run.progress.is_stopped).map(|(id, _)| id);
+        let up = members.filter(|id| **id == self.id || self.is_up(**id));
+        up.filter_map(|id| Some(self.roster().live(id)?.addresses.api.clone())).collect()
+    }
+
     /// True if this is the member that writes the task's output points.
     pub fn writes_points_of(&self, task: &str) -> bool {
         self.readiness() != Readiness::Joining
@@ -247,8 +255,9 @@ impl Member {
     pub fn tasks_view(&self, limit: usize) -> Cut<TaskView> {
         let tasks = &self.events.order.tasks;
         let shown = tasks.iter().take(limit).map(|(id, instances)| {
-            let runs =
-                instances.iter().map(|(id, task)| TaskRun { member: *id, ready: task.ready });
+            let runs = instances
+                .iter()
+                .map(|(id, task)| TaskRun { member: *id, ready: task.progress.is_warm });
             TaskView { id: id.clone(), runs: runs.collect() }
         });
         Cut { shown: shown.collect(), total: tasks.len() }

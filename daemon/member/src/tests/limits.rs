@@ -7,7 +7,7 @@ use std::time::Duration;
 use alert::{Event, HandlerSpec, Level};
 
 use super::world::{World, event};
-use crate::{Command, Input, Raise, TaskStarted};
+use crate::{Command, Input, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -25,7 +25,7 @@ fn an_event_of_any_size_is_sent_once_and_known_to_all() {
     world.run(SECOND);
     for n in 0..3 {
         let event = long("cpu", "a", 30 << 20);
-        world.input(n, Input::Raise(Raise { event, partial: false }));
+        world.input(n, Input::Raise(event));
     }
     world.run(30 * SECOND);
     assert_eq!(world.copies().into_values().collect::<Vec<_>>(), [1]);
@@ -42,7 +42,7 @@ fn states_that_no_call_could_carry_at_once_reach_everyone_in_pages() {
     let raise = |world: &mut World, ids: std::ops::Range<usize>| {
         for id in ids {
             let event = long("large", &format!("id{id}"), 600_000);
-            world.input(0, Input::Raise(Raise { event, partial: false }));
+            world.input(0, Input::Raise(event));
         }
     };
     let known = |world: &World| {
@@ -68,7 +68,7 @@ fn many_tasks_that_start_together_are_pushed_in_few_calls() {
             id: format!("t{n}").into(),
             inline: BTreeMap::new(),
             version: 1,
-            ready: true,
+            progress: rpc::TaskProgress::READY,
         };
         world.input(0, Input::TaskStarted(task));
         world.run(SECOND / 500);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use alert::HandlerSpec;
 
 use super::world::{World, put_handler};
-use crate::{Command, CommandError, Done, Input, Raise, Readiness, TaskStarted};
+use crate::{Command, CommandError, Done, Input, Readiness, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -171,7 +171,12 @@ fn inline_task(warm: bool) -> Input {
     });
     let spec = HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid");
     let inline = [(TOPIC.into(), vec![spec])].into();
-    Input::TaskStarted(TaskStarted { id: "t".into(), inline, version: 1, ready: warm })
+    Input::TaskStarted(TaskStarted {
+        id: "t".into(),
+        inline,
+        version: 1,
+        progress: rpc::TaskProgress { is_warm: warm, ..rpc::TaskProgress::READY },
+    })
 }
 
 const TOPIC: &str = "main:t:alert2";
@@ -279,36 +284,18 @@ fn without_inline_deduplication_every_member_sends() {
 }
 
 #[test]
-fn a_partial_event_that_a_warm_member_does_not_raise_is_dropped() {
+fn an_event_from_filling_windows_is_dropped_while_another_member_is_warm() {
     let mut world = three();
     world.input(0, inline_task(true));
     world.input(1, inline_task(false));
     world.run(SECOND);
     let event = super::world::event("cpu", "a", 1);
-    world.input(1, Input::Raise(Raise { event, partial: true }));
+    world.input(1, Input::Raise(event));
     world.run(60 * SECOND);
     assert!(world.sent.is_empty(), "{:?}", world.sent);
     for n in 0..3 {
         assert_eq!(world.member(n).pending_count(), 0);
     }
-}
-
-#[test]
-fn a_warm_owner_knows_by_itself_that_it_would_not_have_raised_a_partial_event() {
-    let mut world = World::cluster(2);
-    let topics = ["a", "b", "c", "d", "e", "f"];
-    for topic in topics {
-        world.put_handler(0, topic, "h", "post");
-    }
-    world.input(0, inline_task(true));
-    world.input(1, inline_task(false));
-    world.run(SECOND);
-    for topic in topics {
-        let event = super::world::event(topic, "a", 1);
-        world.input(1, Input::Raise(Raise { event, partial: true }));
-    }
-    world.run(60 * SECOND);
-    assert!(world.sent.is_empty(), "{:?}", world.sent);
 }
 
 #[test]

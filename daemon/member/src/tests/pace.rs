@@ -34,7 +34,7 @@ fn pace_of_a_cluster_of_one() {
     for at in 0..events {
         now.elapsed += Duration::from_micros(20);
         let event = event("cpu", &format!("host=server{:03}", at % 500), at);
-        member.handle(now, Input::Raise(Raise { event, partial: false }));
+        member.handle(now, Input::Raise(event));
         let mut last = WriteNumber(0);
         loop {
             while let Some(output) = member.poll_output() {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use alert::Level;
 
 use super::world::{World, event};
-use crate::{Command, Done, Input, Raise, TaskStarted};
+use crate::{Command, Done, Input, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -24,7 +24,12 @@ fn shown(world: &World, topic: &str) -> Vec<Vec<(String, i64, Level, String)>> {
 /// A task `t` whose alert node has this anonymous topic.
 fn task(topic: &str) -> Input {
     let inline = BTreeMap::from([(topic.into(), Vec::new())]);
-    Input::TaskStarted(TaskStarted { id: "t".into(), inline, version: 1, ready: true })
+    Input::TaskStarted(TaskStarted {
+        id: "t".into(),
+        inline,
+        version: 1,
+        progress: rpc::TaskProgress::READY,
+    })
 }
 
 fn raise(world: &mut World, on: &[usize], topic: &str, id: &str, (at, level): (i64, Level)) {
@@ -34,7 +39,7 @@ fn raise(world: &mut World, on: &[usize], topic: &str, id: &str, (at, level): (i
     body.message = format!("{id} is {level}").into();
     for n in on {
         let event = event.clone();
-        world.input(*n, Input::Raise(Raise { event, partial: false }));
+        world.input(*n, Input::Raise(event));
     }
 }
 
@@ -205,18 +210,22 @@ fn two_that_know_different_ends_of_an_alert_agree_on_the_later_one() {
 }
 
 #[test]
-fn a_dropped_partial_event_is_neither_stored_nor_published() {
+fn an_event_of_a_task_that_is_warming_up_is_neither_stored_nor_published() {
     let mut world = World::cluster(3);
     world.put_handler(0, "cpu", "h", "post");
     world.put_handler(0, "cpu", "p", "publish");
     world.put_handler(0, "out", "h", "post");
     for n in 0..3 {
-        let task =
-            TaskStarted { id: "t".into(), inline: BTreeMap::new(), version: 1, ready: n != 2 };
+        let task = TaskStarted {
+            id: "t".into(),
+            inline: BTreeMap::new(),
+            version: 1,
+            progress: rpc::TaskProgress { is_warm: n != 2, ..rpc::TaskProgress::READY },
+        };
         world.input(n, Input::TaskStarted(task));
     }
     world.run(SECOND);
-    let partial = |at| Raise { event: event("cpu", "a", at), partial: true };
+    let partial = |at| event("cpu", "a", at);
     world.input(2, Input::Raise(partial(1)));
     world.run(30 * SECOND);
     assert!(world.sent.is_empty(), "{:?}", world.sent);
@@ -231,10 +240,15 @@ fn a_dropped_partial_event_is_neither_stored_nor_published() {
 }
 
 #[test]
-fn recovery_that_all_members_raise_partial_arrives_and_its_alert_outlives_a_restart() {
+fn a_recovery_that_a_member_hears_of_first_arrives_and_its_alert_outlives_a_restart() {
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
-    let task = || TaskStarted { id: "t".into(), inline: BTreeMap::new(), version: 1, ready: true };
+    let task = || TaskStarted {
+        id: "t".into(),
+        inline: BTreeMap::new(),
+        version: 1,
+        progress: rpc::TaskProgress::READY,
+    };
     for n in [0, 1] {
         world.input(n, Input::TaskStarted(task()));
     }
@@ -245,7 +259,7 @@ fn recovery_that_all_members_raise_partial_arrives_and_its_alert_outlives_a_rest
         for n in [0, 1] {
             // The second member is behind, and hears of the event before raising it.
             let event = event.clone();
-            world.input(n, Input::Raise(Raise { event, partial: true }));
+            world.input(n, Input::Raise(event));
             world.run(Duration::from_millis(5));
         }
         world.run(30 * SECOND);

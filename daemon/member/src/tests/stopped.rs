@@ -19,7 +19,12 @@ fn started(handlers: &[&str]) -> Input {
         HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid")
     };
     let inline = [(TOPIC.into(), handlers.iter().map(spec).collect())].into();
-    Input::TaskStarted(TaskStarted { id: "t".into(), inline, version: 1, ready: true })
+    Input::TaskStarted(TaskStarted {
+        id: "t".into(),
+        inline,
+        version: 1,
+        progress: rpc::TaskProgress::READY,
+    })
 }
 
 fn stopped(deleted: bool) -> Input {
@@ -179,4 +184,20 @@ fn an_event_raised_during_the_first_sync_survives_a_stop() {
     world.start(1);
     world.run(60 * SECOND);
     assert_eq!(world.sent.len(), 1, "{:?}", world.sent);
+}
+
+#[test]
+fn a_task_that_stops_while_its_member_is_sending_causes_no_duplicate() {
+    for stopping in 0..2 {
+        let mut world = World::cluster(2);
+        world.put_handler(0, "cpu", "h", "post");
+        for n in 0..2 {
+            world.input(n, started(&[]));
+        }
+        world.run(5 * SECOND);
+        world.raise(&[0, 1], "cpu", "a", 1);
+        world.input(stopping, stopped(false));
+        world.run(30 * SECOND);
+        assert_eq!(world.sent.len(), 1, "{:?}", world.sent);
+    }
 }

@@ -253,7 +253,7 @@ impl World {
     pub(super) fn raise(&mut self, on: &[usize], topic: &str, id: &str, at: i64) {
         for n in on {
             let event = event(topic, id, at);
-            self.input(*n, Input::Raise(Raise { event, partial: false }));
+            self.input(*n, Input::Raise(event));
         }
     }
 
@@ -473,7 +473,8 @@ impl World {
             Output::Record(update) => self.nodes[n].history.push(update),
             Output::ClusterChanged { .. }
             | Output::ClusterKey(_)
-            | Output::DefinitionChanged(_) => {}
+            | Output::DefinitionChanged(_)
+            | Output::PlacementChanged => {}
         }
     }
 

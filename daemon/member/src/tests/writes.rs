@@ -9,7 +9,12 @@ use crate::{Input, TaskStarted};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn runs(world: &mut World, n: usize, warm: bool) {
-    let task = TaskStarted { id: "t".into(), inline: BTreeMap::new(), version: 1, ready: warm };
+    let task = TaskStarted {
+        id: "t".into(),
+        inline: BTreeMap::new(),
+        version: 1,
+        progress: rpc::TaskProgress { is_warm: warm, ..rpc::TaskProgress::READY },
+    };
     world.input(n, Input::TaskStarted(task));
     world.run(SECOND);
 }

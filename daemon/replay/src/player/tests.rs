@@ -39,7 +39,6 @@ impl Host for Diary {
                 return Some(answer);
             }
             Effect::Log { text, .. } => text,
-            Effect::Remember { .. } => return None,
             other => format!("{other:?}"),
         };
         self.lines.push(format!("{} {text}", seconds(at)));
@@ -64,7 +63,6 @@ fn start(task_type: TaskType, script: &str) -> Player {
         sections: Arc::default(),
         influxdbs: BTreeSet::from(["".into()]),
         deadman: DeadmanTexts { id: "{{ .Group }}".into(), message: "".into() },
-        alive: BTreeMap::new(),
         sideloads: Arc::new(NoSideloads),
         inhibitors: alert::Inhibitors::default(),
         replay: None,

@@ -14,7 +14,7 @@ impl World {
     /// Checks a false alert that the receiver got from host `n`.
     pub(crate) fn check_false(&mut self, n: usize, name: &EventName) {
         let Some((raised, by)) = self.history.event(name).raised else { return };
-        if self.had_warm_peer(by, raised) {
+        if self.had_warm_peer(by, name, raised) {
             self.checks.require("false", self.now, false, || {
                 format!(
                     "m{n} sent {name}, raised by m{by} at {raised:.3?} while its windows filled"
@@ -25,7 +25,7 @@ impl World {
 
     /// True if a member with full windows was available to host `n`, and no fault has hidden that
     /// since `raised`.
-    pub(crate) fn had_warm_peer(&self, n: usize, raised: Duration) -> bool {
+    pub(crate) fn had_warm_peer(&self, n: usize, name: &EventName, raised: Duration) -> bool {
         let had_fault = self.history.faults.iter().any(|fault| {
             let aftermath =
                 if matches!(fault.kind, Kill | Stop) { Duration::ZERO } else { SETTLED };
@@ -36,7 +36,7 @@ impl World {
             other != n
                 && self.lists(n, other) == Some(true)
                 && self.cluster_of(other) == self.cluster_of(n)
-                && self.nodes[other].warm_since.is_some_and(|since| since + SETTLED < raised)
+                && self.warm_since(other, name).is_some_and(|since| since + SETTLED < raised)
         });
         !had_fault && has_peer && self.is_in_cluster(n)
     }

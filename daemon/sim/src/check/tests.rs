@@ -111,8 +111,17 @@ fn a_write_that_is_gone_and_a_deleted_topic_that_is_shown_are_reported() {
 }
 
 pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
-    let redundancy = Some(0);
-    ChaosPlan { members, minutes: 3, redundancy, delay: 10, every: 500, story: false, kinds }
+    let (redundancy, task_members) = (Some(0), 0);
+    ChaosPlan {
+        members,
+        minutes: 3,
+        redundancy,
+        task_members,
+        delay: 10,
+        every: 500,
+        story: false,
+        kinds,
+    }
 }
 
 #[test]
@@ -135,6 +144,21 @@ fn clean_stops_and_removals_cause_no_duplicates() {
         assert_eq!(world.checks.violations, [], "seed {seed}");
         let irregular = &world.checks.irregular;
         assert_eq!(irregular.get("twice") + irregular.get("twice-apart"), 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn tasks_move_between_members_without_a_gap_or_a_duplicate() {
+    use FaultKind::{Remove, Stop};
+    for (seed, (task_members, kind)) in (0..).zip([(1, Stop), (1, Remove), (2, Stop), (2, Remove)])
+    {
+        let plan = ChaosPlan { task_members, ..plan(4, vec![kind]) };
+        let world = ChaosRun::run(seed, &plan).world;
+        assert_eq!(world.checks.violations, [], "seed {seed}");
+        let irregular = &world.checks.irregular;
+        let bad = ["twice", "twice-apart", "unwatched"].map(|name| irregular.get(name));
+        assert_eq!(bad, [0; 3], "seed {seed}");
+        assert!(world.checks.checked.get("watched") > 50, "seed {seed}");
     }
 }
 

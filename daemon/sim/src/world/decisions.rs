@@ -26,7 +26,7 @@ fn add(decisions: &mut Counts, counters: &member::Counters) {
     let (dedup, gossip) = (&counters.dedup, &counters.gossip);
     let counts = [
         ("call-refused", counters.calls_refused),
-        ("partial-dropped", counters.events.partial_dropped),
+        ("warming-up", counters.events.warming_up),
         ("first-handled", dedup.primary_handled),
         ("handed-on", dedup.handed_on),
         ("next-handled", dedup.secondary_handled),

@@ -7,7 +7,7 @@ use member::{CallError, Input, Member, Output, Ticket, Unanswered};
 use model::Str;
 use rand::Rng;
 use rpc::{
-    Answer, Call, Header, Refusal, Request, decode_answer, decode_request, encode_answer,
+    Answer, Call, Header, Refusal, Request, SpecKey, decode_answer, decode_request, encode_answer,
     encode_request,
 };
 
@@ -119,6 +119,9 @@ impl World {
                 self.say(|| format!("m{n} has stopped"));
                 self.nodes[n].disk.flush();
                 self.end(n);
+            }
+            Output::PlacementChanged | Output::DefinitionChanged(SpecKey::Task { .. }) => {
+                self.schedule(super::tasks::PAUSE, Happening::Place(n, life, false));
             }
             Output::SaveSpecs(_) | Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}
             Output::Record(update) => self.recorded(n, &update),

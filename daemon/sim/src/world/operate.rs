@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, HandlerSpec, Position};
-use member::{Command, CommandError, Done, InboundId, Input, Member, Raise};
+use alert::{Body, Event, HandlerSpec, Position, Topics};
+use member::{Command, CommandError, Done, InboundId, Input, Member};
 use model::{ClusterId, MemberId, Str, Time};
 use rpc::{ClusterState, Frame, Header, Request};
 
+use super::tasks::HAND_OVER_TIMEOUT;
 use super::{Happening, World, addresses, member_id, new_cluster};
 use crate::chaos::FaultKind;
 use crate::history::EventName;
@@ -47,7 +48,8 @@ impl World {
         node.member = None;
         node.paused = None;
         node.stopping = false;
-        node.warm_since = None;
+        node.tasks.clear();
+        node.hands_over_until = None;
         // Inputs that are on their way to it are dropped.
         node.life += 1;
         self.waiting.retain(|(at, ..)| *at != n);
@@ -79,7 +81,11 @@ impl World {
             self.nodes[n].stopping = true;
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
-            self.input(n, Input::Stop);
+            if self.settings.task_members == 0 {
+                return self.input(n, Input::Stop);
+            }
+            self.nodes[n].hands_over_until = Some(self.now + HAND_OVER_TIMEOUT);
+            self.input(n, Input::HandOverTasks);
         }
     }
 
@@ -133,20 +139,20 @@ impl World {
 
     /// Raises an event on one member.
     pub(crate) fn raise_on(&mut self, n: usize, name: &EventName) {
-        if !self.nodes[n].is_up() || self.nodes[n].stopping {
+        if !self.nodes[n].gets_data() {
             return;
         }
         let now = self.now;
         self.history.event(name).raised.get_or_insert((now, n));
         self.note(name.to_string().as_bytes());
-        let partial = self.is_filling(n);
+        let partial = self.is_filling(n, name);
         let key = format!("{}/{}", name.topic, name.id);
         let position = self.nodes[n].positions.next(&key.into(), Time(name.at));
-        let event = event(name, position);
-        self.input(n, Input::Raise(Raise { event, partial }));
+        let event = event(name, position, self.task_of(name));
+        self.input(n, Input::Raise(event));
         if partial {
             // Members with full windows decide if there is an alert at all.
-            let full = self.nodes.iter().any(|node| node.warm_since.is_some());
+            let full = (0..self.nodes.len()).any(|n| self.warm_since(n, name).is_some());
             let seen = self.history.event(name);
             seen.asked |= full;
             if seen.asked {
@@ -154,13 +160,14 @@ impl World {
             }
         }
         let Some(member) = &self.nodes[n].member else { return };
-        let handlers: Vec<Str> = member
+        let mut handlers: Vec<Str> = member
             .topic_handlers()
             .iter()
             .filter(|spec| spec.topic == *name.topic && spec.kind != "publish")
             .filter(|spec| spec.id != COMES_AND_GOES)
             .map(|spec| spec.id.as_str().into())
             .collect();
+        handlers.extend(Topics::is_anonymous(&name.topic).then(|| "h".into()));
         if handlers.is_empty() {
             return;
         }
@@ -175,10 +182,10 @@ impl World {
 
     /// Raises a false alert, if the host's windows are still filling.
     pub(crate) fn raise_false(&mut self, n: usize, name: &EventName) {
-        if self.is_filling(n) {
+        if self.is_filling(n, name) {
             self.say(|| format!("m{n} raises {name}, and no other member does"));
             self.history.event(name).is_false = true;
-            if self.had_warm_peer(n, self.now) {
+            if self.had_warm_peer(n, name, self.now) {
                 self.checks.checked.add("false", 1);
             }
             self.raise_on(n, name);
@@ -198,12 +205,6 @@ impl World {
         self.input(to, Input::Request { id: InboundId(u64::MAX), header, request });
     }
 
-    /// True while the windows of the host's task are filling.
-    pub(crate) fn is_filling(&self, n: usize) -> bool {
-        let node = &self.nodes[n];
-        self.settings.windows.is_some() && node.is_up() && node.warm_since.is_none()
-    }
-
     /// True if the host's member has joined a cluster or has added another member.
     pub(crate) fn is_in_cluster(&self, n: usize) -> bool {
         self.nodes[n].member.as_ref().is_some_and(|m| m.state() == ClusterState::Initialized)
@@ -220,6 +221,7 @@ impl World {
         let (lost, before) = (self.on_disk(n), self.held());
         self.number += 1;
         self.nodes[n].disk = crate::disk::Disk::default();
+        self.nodes[n].saved.clear();
         self.nodes[n].id = member_id(1_000_000 + self.number as usize);
         self.nodes[n].cluster = self.number;
         self.excuse(lost, &before);
@@ -305,11 +307,15 @@ impl World {
 
 /// The command that defines a handler.
 pub(crate) fn handler(topic: &str, id: &str, to: Option<&str>) -> Command {
+    Command::PutHandler { spec: Arc::new(handler_spec(topic, id, to)), create: false, file: None }
+}
+
+pub(super) fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
     let (kind, options) = match to {
         None => ("post", serde_json::json!({"url": "http://receiver"})),
         Some(to) => ("publish", serde_json::json!({"topics": [to]})),
     };
-    let spec = HandlerSpec {
+    HandlerSpec {
         id: id.into(),
         topic: topic.into(),
         kind: kind.into(),
@@ -317,12 +323,12 @@ pub(crate) fn handler(topic: &str, id: &str, to: Option<&str>) -> Command {
         matching: String::new(),
         privileged: false,
         managed: None,
-    };
-    Command::PutHandler { spec: Arc::new(spec), create: false, file: None }
+    }
 }
 
-fn event(name: &EventName, position: Position) -> Event {
+fn event(name: &EventName, position: Position, task: Str) -> Event {
     let message = format!("{} is CRITICAL #{}", name.id, name.occurrence).into();
-    let body = Body { message, position, ..Body::sample(&name.id, Time(name.at)) };
+    let mut body = Body { message, position, ..Body::sample(&name.id, Time(name.at)) };
+    body.data.task = task;
     Event { version: 1, ..Event::new(name.topic.clone(), Arc::new(body)) }
 }

@@ -40,6 +40,9 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Share tasks and templates that are defined through the API with all members that have
         /// this option, including new ones. Definitions from a load directory are never shared.
         "share-definitions" = Bool(true);
+        /// Number of members that run each shared task; 0 means all. With 2 or more, a task goes on
+        /// without a pause when a member fails. Fewer lets the cluster carry more tasks.
+        "task-members" = Int(0), Between(0, 1000);
         /// Ed25519 public keys (32 bytes in base64) whose tokens may add and remove members. The
         /// Kubernetes operator uses one.
         "admin-keys" = List(&[]);

@@ -102,8 +102,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
     ConfigSection::table("task", "Tasks.").with(keys! {
         /// Has no effect: very old releases stored tasks there.
         "dir" = Text("./tasks");
-        /// Interval between snapshots of the state of user-defined functions. A crash loses the
-        /// changes since the last snapshot. 0s: take a snapshot only when a task stops.
+        /// Interval between snapshots of the state of tasks. A crash loses the changes since the
+        /// last snapshot. 0s: take a snapshot only when the member stops.
         "snapshot-interval" = Duration("1m0s"), ZeroOrWithin("1s", "24h");
     }),
     ConfigSection::table("storage", "The database.").with(keys! {

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use super::filter::AlertFilter;
 use super::graph::graph;
 use super::layout::{self, Tab, card};
-use super::tasks_view::{source, state_badge};
+use super::tasks_view::{runs_on, source, state_badge};
 use super::text::{LINE, NAME, PARAGRAPH, cut, moment};
 use super::{PageResult, inspect_task};
 use crate::http::AppState;
@@ -63,6 +63,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                     span .meta {
                         (source(&task))
                         @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
+                        (runs_on(&inspection))
                     }
                 }
                 h1 { (cut(id, LINE)) }

@@ -59,7 +59,7 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
                     a .title href=(task_address(id)) { (cut(id, LINE)) }
                     span .meta {
                         @if let Some(error) = &inspection.error { span .sentence { (cut(error, LINE)) } }
-                        @else { (source(&task)) }
+                        @else { (source(&task)) @if app.config.cluster.task_members > 0 { (runs_on(&inspection)) } }
                     }
                 }
                 span .age {
@@ -86,4 +86,12 @@ pub(super) fn source(task: &TaskDefinition) -> String {
     let kind = if task.kind == TaskKind::Stream { "Stream" } else { "Batch" };
     let dbrps: Vec<_> = task.dbrps.iter().map(|it| format!("{}.{}", it.db, it.rp)).collect();
     format!("{kind} from {}", cut(&dbrps.join(", "), NAME))
+}
+
+/// `, runs on host-a:9092, host-b:9092`
+pub(super) fn runs_on(inspection: &TaskInspection) -> String {
+    match inspection.members.join(", ") {
+        members if members.is_empty() => members,
+        members => format!(", runs on {}", cut(&members, LINE)),
+    }
 }

@@ -1,11 +1,13 @@
 //! Stateful functions: `count`, `sigma`, `spread`, `rand`.
 
+use serde::{Deserialize, Serialize};
+
 use super::function::{Body, Function, Outcome, Signature, function, invalid_arguments};
 use super::{Env, LKind as K, LValue};
 
 /// The state of an expression for one group. As in Kapacitor, two calls of the same function in an
 /// expression share their state.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FunctionState(Option<Box<Memory>>);
 
 impl FunctionState {
@@ -19,7 +21,7 @@ impl FunctionState {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Memory {
     count: i64,
     sigma: Running,
@@ -28,7 +30,7 @@ pub(super) struct Memory {
 }
 
 /// The running mean and sum of squared deviations (Welford's algorithm).
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Running {
     n: f64,
     mean: f64,

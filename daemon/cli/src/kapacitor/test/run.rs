@@ -178,7 +178,7 @@ impl Host for TestHost {
             Effect::Write(write) => self.write(now, &write),
             Effect::Request { token, request } => return self.request(at, token, request),
             _ if self.is_over => {}
-            Effect::Raise { topic, body, .. } => {
+            Effect::Raise { topic, body } => {
                 let told = self.receivers.raise(now, Event::new(topic, body));
                 self.record_deliveries(told);
             }
@@ -191,10 +191,7 @@ impl Host for TestHost {
                 self.log(at, &node, level, format!("{node}: {prefix}{text}"));
             }
             // Scripts with UDFs are rejected, and the other effects matter only to a member.
-            Effect::Agent { .. }
-            | Effect::Remember { .. }
-            | Effect::Inhibited { .. }
-            | Effect::CreateDatabase(_) => {}
+            Effect::Agent { .. } | Effect::Inhibited { .. } | Effect::CreateDatabase(_) => {}
         }
         None
     }

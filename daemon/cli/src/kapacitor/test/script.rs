@@ -66,7 +66,6 @@ impl Script {
             sections: Arc::new(sections(&named("endpoint"), &named("cluster"))),
             influxdbs: named("cluster").into_iter().chain(["".into()]).collect(),
             deadman: DeadmanTexts::default(),
-            alive: BTreeMap::new(),
             sideloads: Arc::new(NoSideloads),
             inhibitors: Inhibitors::default(),
             replay: None,

@@ -2,6 +2,9 @@
 
 use alert::Level;
 use model::{Duration, Time};
+use serde::{Deserialize, Serialize};
+
+use crate::snapshot::codec::plain_codec;
 
 /// The node's settings for firing.
 #[derive(Clone, Debug)]
@@ -20,7 +23,7 @@ pub(super) struct Rules {
 const WEIGHT_MIN: f64 = 0.8;
 const WEIGHT_RISE: f64 = 0.4;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct History {
     level: Level,
     /// A ring buffer of the last levels; empty without flapping detection.
@@ -35,6 +38,8 @@ pub(super) struct History {
     /// The topics have the recovery, but the receivers have not been notified.
     owes_recovery: bool,
 }
+
+plain_codec!(History);
 
 /// The effect of one message on an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +79,18 @@ impl History {
 
     pub(super) fn level(&self) -> Level {
         self.level
+    }
+
+    /// Updates a history from a snapshot with the level and time in its topics, which are newer. Returns
+    /// true if it has to start over from there.
+    pub(super) fn catch_up(&mut self, rules: &Rules, stored: Option<(Level, Time)>) -> bool {
+        let differs = self.published != stored.map_or(Level::Ok, |(level, _)| level);
+        if differs {
+            *self = Self::new(rules, stored);
+        } else if let Some((_, time)) = stored {
+            self.last = self.last.max(time);
+        }
+        differs
     }
 
     /// Records the level of the next message.

@@ -9,6 +9,7 @@ use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind, UnaryOp};
 
 use crate::message::PointView;
+use crate::snapshot::codec::codec;
 
 /// Values kept per field.
 const MAX_VALUES: usize = 60;
@@ -35,11 +36,13 @@ pub struct JudgedField {
 }
 
 /// The recent values of one alert. Empty while it is OK.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ValueLog {
     id: Option<Str>,
     fields: Vec<(Str, VecDeque<(Time, f64)>)>,
 }
+
+codec!(ValueLog { id, fields });
 
 impl ValueLog {
     /// Records an evaluation. `names` are the references of the conditions. `id` renders the alert's id.

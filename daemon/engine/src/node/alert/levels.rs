@@ -10,6 +10,7 @@ use super::Alert;
 use crate::graph::Out;
 use crate::lambda::{Expected, Expression, FunctionState};
 use crate::message::PointView;
+use crate::snapshot::codec::codec;
 use crate::task::Settings;
 
 const CONTEXT: &str = "error evaluating expression for level";
@@ -22,11 +23,13 @@ pub(super) struct Conditions {
 }
 
 /// The state of their functions in one group.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ConditionState {
     enter: [FunctionState; 3],
     reset: [FunctionState; 3],
 }
+
+codec!(ConditionState { enter, reset });
 
 impl ConditionState {
     pub(super) fn is_empty(&self) -> bool {

@@ -26,7 +26,7 @@ pub(super) struct OutageWatch {
     /// Shorter outages are ignored.
     shortest: Duration,
     /// Raises the events about InfluxDB, with the same handlers.
-    alert: Box<AlertNode>,
+    pub(super) alert: Box<AlertNode>,
     /// The time of the last count passed to `alert`.
     reported: Option<Time>,
     /// When points first arrived although InfluxDB had been down for a whole interval.

@@ -3,27 +3,26 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, HandlerSpec, Inhibitor, Inhibitors, Level, Position, Positions, Series, SeriesRow,
-    ServerInfo, Source,
+    Body, Data, HandlerSpec, Inhibitors, Level, Position, Positions, Series, SeriesRow, ServerInfo,
+    Source,
 };
-use model::{Batch, Duration, Group, Str, Time};
-use rustc_hash::FxHashMap;
+use model::{Batch, Duration, Group, Str};
 
 use super::forward::Additions;
 use super::history::{History, Rules};
+use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
 use super::levels::{ConditionState, Conditions};
 use super::outage::OutageWatch;
+use super::states::{AlertState, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
 use crate::effect::Effect;
 use crate::graph::Out;
-use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
-
-/// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
-const MAX_IDS: usize = 100_000;
+use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
+use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 
 /// The maximum `history`. Flapping detection walks it for every point.
 const MAX_HISTORY: i64 = 100_000;
@@ -34,33 +33,12 @@ pub(super) struct AlertNode {
     evaluator: Evaluator,
 }
 
-/// `None` while the alert is OK and its conditions have no state, which saves memory.
-type StateSlot = Option<Box<AlertState>>;
-
-#[derive(Default)]
-struct States {
-    /// The measurement of the first data.
-    name: Option<Str>,
-    groups: Groups<StateSlot>,
-    /// By alert id, for data whose id is not determined by its group.
-    ids: Groups<FxHashMap<Str, StateSlot>>,
-}
-
-/// The state of one alert id.
-struct AlertState {
-    conditions: ConditionState,
-    history: History,
-    texts: GroupTexts,
-    inhibitors: Vec<Inhibitor>,
-    values: ValueLog,
-}
-
 /// The part of the node that all groups share.
-struct Evaluator {
+pub(super) struct Evaluator {
     alert: Alert,
     conditions: Conditions,
     rules: Rules,
-    templates: Templates,
+    pub(super) templates: Templates,
     /// Forwarded data gets additional tags or fields.
     adds: bool,
     task: Str,
@@ -76,6 +54,8 @@ struct Evaluator {
     triggered: [i64; 4],
     inhibited: i64,
 }
+
+plain_codec!(Positions);
 
 /// The data behind an event.
 #[derive(Clone, Copy)]
@@ -123,29 +103,31 @@ impl AlertNode {
     }
 }
 
-impl States {
-    /// Returns the state for the alert id of this data.
-    fn of(&mut self, point: PointView<'_>, node: &Evaluator, out: &mut Out<'_>) -> &mut StateSlot {
-        let first = self.name.get_or_insert_with(|| point.name.clone());
-        if node.templates.group_determines_id(point, first) {
-            return self.groups.entry(point.group, || node.restore(point, out));
-        }
-        let id = node.id(point);
-        let ids = self.ids.entry(point.group, FxHashMap::default);
-        if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
-            ids.clear();
-        }
-        ids.entry(id).or_insert_with(|| node.restore(point, out))
-    }
-
-    /// Returns true if the group was known.
-    fn remove(&mut self, group: &Group) -> bool {
-        let had_ids = self.ids.remove(group).is_some();
-        self.groups.remove(group).is_some() || had_ids
-    }
-}
-
 impl RunningNode for AlertNode {
+    fn save(&self) -> SavedFields {
+        let mut fields = self.outage.as_ref().map(|it| it.alert.save()).unwrap_or_default();
+        fields.push(Box::new((self.states.clone(), self.evaluator.positions.clone())));
+        fields
+    }
+
+    fn restore(&mut self, from: &mut Decoder<'_>) -> Decoded<()> {
+        self.outage.iter_mut().try_for_each(|outage| outage.alert.restore(from))?;
+        (self.states, self.evaluator.positions) = from.read()?;
+        Ok(())
+    }
+
+    fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.outage.iter_mut().for_each(|outage| outage.alert.resume(resumption));
+        for tracked in self.states.iter_mut() {
+            // The topics are newer than a snapshot on disk, but may lag behind another member's task.
+            tracked.is_current &= resumption.origin == SnapshotOrigin::Peer;
+            if let Some(state) = &mut tracked.slot {
+                let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
+                self.evaluator.inhibit(state, is_on);
+            }
+        }
+    }
+
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
         let Self { states, outage, evaluator } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
@@ -198,7 +180,7 @@ impl RunningNode for AlertNode {
     }
 
     fn cardinality(&self) -> usize {
-        self.states.groups.len() + self.states.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
+        self.states.len()
     }
 
     fn counters(&self) -> Vec<(&'static str, i64)> {
@@ -214,9 +196,7 @@ impl RunningNode for AlertNode {
     }
 
     fn judged_values(&self, alert: &str) -> Option<JudgedValues> {
-        let by_id = self.states.ids.iter().filter_map(|(_, ids)| ids.get(alert));
-        let slots = self.states.groups.iter().map(|(_, slot)| slot).chain(by_id);
-        let state = slots.flatten().find(|state| state.values.is_of(alert))?;
+        let state = self.states.candidates(alert).find(|state| state.values.is_of(alert))?;
         Some(state.values.explain(&self.evaluator.alert.conditions))
     }
 
@@ -227,7 +207,7 @@ impl RunningNode for AlertNode {
 
 impl Evaluator {
     /// The alert id of this data. Template errors are reported later, with the event.
-    fn id(&self, point: PointView<'_>) -> Str {
+    pub(super) fn id(&self, point: PointView<'_>) -> Str {
         let mut texts = GroupTexts::new(point.group);
         let group = texts.group.clone();
         self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
@@ -238,40 +218,55 @@ impl Evaluator {
         TemplateData { point, task, group, server, event: None, message: None }
     }
 
-    /// Reads the state of a new alert id from the topics. The anonymous topic takes precedence, and a
-    /// topic that differs is updated.
-    fn restore(&self, point: PointView<'_>, out: &mut Out<'_>) -> StateSlot {
+    /// Reads the level of an alert id that is new or comes from the disk. The anonymous topic takes
+    /// precedence, and a topic that differs is updated.
+    pub(super) fn read_topics(
+        &self,
+        slot: &mut StateSlot,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) {
+        if self.anonymous.is_none() && self.named.is_none() {
+            return;
+        }
         let id = self.id(point);
         let stored = |topic: &Option<Str>| out.topic_state(topic.as_ref()?, &id);
         let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
-            (Some(own), Some(named)) if own.level != named.level => (own, self.named.clone()),
-            (Some(own), _) => (own, None),
-            (None, named) => (named?, self.anonymous.clone()),
+            (Some(own), Some(named)) if own.level != named.level => (Some(own), self.named.clone()),
+            (Some(own), _) => (Some(own), None),
+            (None, named) => (named, self.anonymous.clone()),
         };
-        let (level, time) = (state.level, out.plausible(state.time));
-        if let Some(topic) = outdated {
+        let active = state.as_ref().filter(|state| state.level != Level::Ok);
+        let active = active.map(|state| (state.level, out.plausible(state.time)));
+        if let Some((topic, state)) = outdated.zip(state) {
             out.effect(Effect::Restore { topic, id, state });
         }
-        (level != Level::Ok).then(|| self.new_state(Some((level, time)), point))
+        if active.is_some() {
+            slot.get_or_insert_with(|| self.new_state(point));
+        }
+        if let Some(state) = slot
+            && state.history.catch_up(&self.rules, active)
+        {
+            // It inhibits at once: its next event may be a long time away.
+            self.inhibit(state, active.is_some());
+        }
     }
 
-    fn new_state(&self, restored: Option<(Level, Time)>, point: PointView<'_>) -> Box<AlertState> {
-        let inhibitors = self.alert.inhibits.iter().map(|(category, names)| {
-            let tag =
-                |name: &Str| (name.clone(), point.tags.get(name).cloned().unwrap_or_default());
-            let tags = names.iter().map(tag).collect();
-            let mut inhibitor = self.inhibitors.register(category.clone(), tags);
-            // A restored alert inhibits at once: its next event may be a long time away.
-            inhibitor.set(restored.is_some());
-            inhibitor
-        });
+    fn new_state(&self, point: PointView<'_>) -> Box<AlertState> {
+        let inhibits = !self.alert.inhibits.is_empty();
         Box::new(AlertState {
             conditions: ConditionState::default(),
-            history: History::new(&self.rules, restored),
+            history: History::new(&self.rules, None),
             texts: GroupTexts::new(point.group),
-            inhibitors: inhibitors.collect(),
+            inhibition: inhibits.then(|| Inhibition::new(point.tags.clone())),
             values: ValueLog::default(),
         })
+    }
+
+    fn inhibit(&self, state: &mut AlertState, on: bool) {
+        if let Some(inhibition) = &mut state.inhibition {
+            inhibition.set(on, &self.alert.inhibits, &self.inhibitors);
+        }
     }
 
     /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
@@ -294,7 +289,7 @@ impl Evaluator {
         let mut conditions = ConditionState::default();
         let level = self.conditions.next_level(point, Level::Ok, &mut conditions, out)?;
         if level != Level::Ok || !conditions.is_empty() {
-            slot.insert(self.new_state(None, owner)).conditions = conditions;
+            slot.insert(self.new_state(owner)).conditions = conditions;
         }
         Some(level)
     }
@@ -318,7 +313,7 @@ impl Evaluator {
         };
         if fires || (state.history.holds_back(change) && !self.is_inhibited(subject)) {
             let duration = state.history.fire(change, time);
-            state.inhibitors.iter_mut().for_each(|inhibitor| inhibitor.set(level != Level::Ok));
+            self.inhibit(state, level != Level::Ok);
             if !self.alert.no_recoveries || level != Level::Ok {
                 let body = self.body(state, duration, subject, out);
                 return Some(self.fire(
@@ -403,9 +398,9 @@ impl Evaluator {
         if self.anonymous.is_some() || self.named.is_some() {
             body.position = self.positions.next(&body.id, body.time);
         }
-        let (body, partial) = (Arc::new(body), out.is_partial());
+        let body = Arc::new(body);
         for topic in self.anonymous.iter().chain(&self.named) {
-            out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(&body), partial });
+            out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(&body) });
         }
         body
     }

@@ -12,6 +12,7 @@ use template::{Mode, Object, Template, Value};
 
 use super::Alert;
 use crate::message::PointView;
+use crate::snapshot::codec::codec;
 
 const DEFAULT_ID: &str = "{{ .Name }}:{{ .Group }}";
 const DEFAULT_MESSAGE: &str = "{{ .ID }} is {{ .Level }}";
@@ -65,12 +66,15 @@ impl Text {
 }
 
 /// Cached texts of a group.
+#[derive(Clone)]
 pub(super) struct GroupTexts {
     /// The group id; empty if ungrouped.
     pub(super) group: Str,
     /// A measurement and the default id for it.
     id: Option<(Str, Str)>,
 }
+
+codec!(GroupTexts { group, id });
 
 impl GroupTexts {
     pub(super) fn new(group: &Group) -> Self {

@@ -8,6 +8,8 @@ use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::RunningNode;
+use crate::snapshot::codec::codec;
+use crate::snapshot::saves;
 
 pub(super) struct AggregateNode {
     aggregator: Aggregator,
@@ -21,12 +23,15 @@ struct Aggregator {
 }
 
 /// The measurement and time of a group's next result.
+#[derive(Clone)]
 struct GroupState {
     name: Str,
     time: Time,
     /// On a stream: the points with that time.
     open: Option<Box<Accumulator>>,
 }
+
+codec!(GroupState { name, time, open });
 
 impl AggregateNode {
     pub(super) fn new(function: Aggregate, call: Call, point_times: bool) -> Self {
@@ -68,6 +73,8 @@ impl Aggregator {
 }
 
 impl RunningNode for AggregateNode {
+    saves!(groups);
+
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let (aggregator, point) = (&self.aggregator, point.view());
         let fresh = || GroupState { name: point.name.clone(), time: point.time, open: None };

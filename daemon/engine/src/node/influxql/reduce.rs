@@ -4,10 +4,12 @@ use std::cmp::Ordering::{Equal, Greater, Less};
 
 use model::{BatchPoint, Str, Tags, Time, Value, ValueKind};
 use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
 
 use super::holt_winters::HoltWinters;
 use super::{add, order, subtract, total_order};
 use crate::message::PointView;
+use crate::snapshot::codec::{codec, plain_codec};
 
 #[derive(Clone, Copy)]
 pub(super) enum Aggregate {
@@ -47,12 +49,15 @@ pub(super) enum Aggregate {
 /// A point with the value of the function's field.
 pub(super) type Selected = (Value, BatchPoint);
 
+#[derive(Clone)]
 pub(super) struct Sample {
     pub(super) value: Value,
     pub(super) time: Time,
     /// `None` stands for the tags of the group.
     pub(super) tags: Option<Tags>,
 }
+
+codec!(Sample { value, time, tags });
 
 impl Sample {
     pub(super) fn new(value: Value, time: Time) -> Self {
@@ -70,7 +75,7 @@ pub(super) enum Outcome {
 }
 
 /// The state of a function over one batch, or one time of a stream. Each function uses only a few fields.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Accumulator {
     /// The type of all values; `None` before the first.
     pub(super) kind: Option<ValueKind>,
@@ -87,12 +92,16 @@ pub(super) struct Accumulator {
     seen: FxHashSet<Key>,
 }
 
+codec!(Accumulator { kind, count, sum, range, mean, squares, samples, points, seen });
+
 /// A hashable value.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum Key {
     Number(u64),
     Text(Str),
 }
+
+plain_codec!(Key);
 
 impl Key {
     fn of(value: &Value) -> Self {

@@ -10,6 +10,7 @@ use super::{Call, add, subtract};
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::node::{Step, Transform};
+use crate::snapshot::codec::codec;
 
 #[derive(Clone, Copy)]
 pub(super) enum Running {
@@ -27,7 +28,7 @@ pub(super) struct RunningFunctionNode {
     pub(super) call: Call,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct GroupState {
     kind: Option<ValueKind>,
     previous: Option<(Value, Time)>,
@@ -37,6 +38,8 @@ pub(super) struct GroupState {
     /// point, with its old time.
     result: Option<(Value, Time)>,
 }
+
+codec!(GroupState { kind, previous, sum, window, result });
 
 impl GroupState {
     fn step(&mut self, function: Running, value: &Value, time: Time) -> Option<Value> {

@@ -14,18 +14,26 @@ use model::{Group, Str, Time};
 use super::waiting::Specific;
 use super::{Arrival, MAX_HELD};
 use crate::group::{Grouper, Grouping, Groups};
+use crate::snapshot::codec::codec;
 
 pub(super) struct Matching {
     grouper: Grouper,
     /// Number of distinct `on` tags.
     tags: usize,
     inputs: usize,
+    pub(super) state: MatchingState,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct MatchingState {
     groups: Groups<OnGroup>,
     held: usize,
 }
 
+codec!(MatchingState { groups, held });
+
 /// The data waiting in one group of the `on` tags.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct OnGroup {
     /// By input: the time of its last message. It can move backwards.
     marks: Vec<Option<Time>>,
@@ -35,6 +43,8 @@ struct OnGroup {
     /// With more than two inputs: how many messages each has sent for a specific group.
     received: BTreeMap<Time, Groups<Vec<usize>>>,
 }
+
+codec!(OnGroup { marks, specific, matched, received });
 
 impl OnGroup {
     fn new(inputs: usize) -> Self {
@@ -77,7 +87,7 @@ impl Matching {
     pub(super) fn new(on: &[Str], inputs: usize) -> Self {
         let tags = on.iter().collect::<BTreeSet<_>>().len();
         let grouper = Grouper::new(Grouping::tags(on.to_vec()));
-        Self { grouper, tags, inputs, groups: Groups::default(), held: 0 }
+        Self { grouper, tags, inputs, state: MatchingState::default() }
     }
 
     fn is_specific(&self, group: &Group) -> bool {
@@ -93,7 +103,7 @@ impl Matching {
         let Arrival { time, input, ref group, .. } = arrival;
         let mut out = self.advance(group, input, time);
         let (is_specific, on, inputs) = (self.is_specific(group), self.on(group), self.inputs);
-        let state = self.groups.entry(&on, || OnGroup::new(inputs));
+        let state = self.state.groups.entry(&on, || OnGroup::new(inputs));
         if is_specific && inputs > 2 && !state.begins_set(&arrival) {
             out.push(arrival);
             return out;
@@ -105,7 +115,7 @@ impl Matching {
             out.extend(matched.iter().map(|matched| moved(matched, group)));
             if !is_sent || inputs > 2 {
                 state.specific.push(arrival, is_sent);
-                self.held += 1;
+                self.state.held += 1;
             }
         } else if !matched.iter().any(|known| known.input == input) {
             for waiting in state.specific.at(time) {
@@ -115,10 +125,10 @@ impl Matching {
                 out.push(moved(&arrival, &waiting.arrival.group));
             }
             if inputs == 2 {
-                self.held -= state.specific.remove(time);
+                self.state.held -= state.specific.remove(time);
             }
             state.matched.entry(time).or_default().push(arrival);
-            self.held += 1;
+            self.state.held += 1;
         }
         out
     }
@@ -126,15 +136,15 @@ impl Matching {
     /// Moves an input of a group to `time`. Returns the messages that no longer need to wait.
     pub(super) fn advance(&mut self, group: &Group, input: usize, time: Time) -> Vec<Arrival> {
         let (on, is_specific, full) =
-            (self.on(group), self.is_specific(group), self.held > MAX_HELD);
-        let state = self.groups.entry(&on, || OnGroup::new(self.inputs));
+            (self.on(group), self.is_specific(group), self.state.held > MAX_HELD);
+        let state = self.state.groups.entry(&on, || OnGroup::new(self.inputs));
         state.marks[input] = Some(time);
         let low_mark = state.marks.iter().copied().min().flatten();
         let mut out = Vec::new();
         if let Some(mark) = if full { Some(Time(i64::MAX)) } else { low_mark } {
-            self.held -= state.pass(mark, &mut out);
+            self.state.held -= state.pass(mark, &mut out);
             if is_specific || full {
-                self.held -= state.pass_matched(mark);
+                self.state.held -= state.pass_matched(mark);
             }
         }
         out
@@ -144,26 +154,26 @@ impl Matching {
     pub(super) fn delete(&mut self, group: &Group, all: bool) {
         let on = self.on(group);
         if on == *group {
-            if let Some(mut state) = self.groups.remove(&on) {
-                self.held -= state.pass(Time(i64::MAX), &mut Vec::new());
-                self.held -= state.pass_matched(Time(i64::MAX));
+            if let Some(mut state) = self.state.groups.remove(&on) {
+                self.state.held -= state.pass(Time(i64::MAX), &mut Vec::new());
+                self.state.held -= state.pass_matched(Time(i64::MAX));
             }
-        } else if let Some(state) = self.groups.get_mut(&on) {
-            self.held -= state.specific.delete(group);
+        } else if let Some(state) = self.state.groups.get_mut(&on) {
+            self.state.held -= state.specific.delete(group);
             state.received.values_mut().for_each(|groups| _ = groups.remove(group));
         }
         if all {
-            self.groups.iter_mut().for_each(|(_, state)| state.marks.fill(None));
+            self.state.groups.iter_mut().for_each(|(_, state)| state.marks.fill(None));
         }
     }
 
     /// Returns all unmatched data.
     pub(super) fn finish(&mut self) -> Vec<Arrival> {
         let mut out = Vec::new();
-        for (_, mut state) in self.groups.take() {
+        for (_, mut state) in self.state.groups.take() {
             state.pass(Time(i64::MAX), &mut out);
         }
-        self.held = 0;
+        self.state.held = 0;
         out
     }
 }

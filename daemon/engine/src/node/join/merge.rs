@@ -46,7 +46,7 @@ impl Merger {
             _ => None,
         };
         if let Some(merged) = merged {
-            out.held(&merged, set.partial);
+            out.held(&merged);
         }
     }
 

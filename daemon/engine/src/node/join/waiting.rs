@@ -9,16 +9,20 @@ use model::{Group, Time};
 use rustc_hash::FxHashMap;
 
 use super::Arrival;
+use crate::snapshot::codec::codec;
 
 /// Specific data. `is_sent` is true once it has been passed to its join.
+#[derive(Clone)]
 pub(super) struct Waiting {
     pub(super) arrival: Arrival,
     pub(super) is_sent: bool,
     number: u64,
 }
 
+codec!(Waiting { arrival, is_sent, number });
+
 /// The waiting data in one group of the `on` tags.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Specific {
     by_time: BTreeMap<Time, Vec<Waiting>>,
     length: usize,
@@ -27,6 +31,8 @@ pub(super) struct Specific {
     /// Deleted groups. Their entries with a smaller sequence number are dead.
     deleted: FxHashMap<Group, u64>,
 }
+
+codec!(Specific { by_time, length, next, deleted });
 
 /// Dead entries are removed when there is one deleted group for this many entries.
 const WAITING_PER_DELETED: usize = 8;
@@ -104,7 +110,7 @@ mod tests {
         let push = |all: &mut Specific, host: usize, time: i64| {
             let (group, time) = (group(host), Time(time));
             let message = Message::Barrier(group.clone(), time);
-            all.push(Arrival { time, input: 0, group, message, partial: false }, false);
+            all.push(Arrival { time, input: 0, group, message }, false);
         };
         (0..100).for_each(|host| push(&mut all, host, 1 + (host % 2) as i64));
         let mut gone = 0;

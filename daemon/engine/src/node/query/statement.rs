@@ -12,12 +12,13 @@ use crate::effect::Query;
 use crate::group::Groups;
 use crate::node::ensure;
 use crate::series::Series;
+use crate::snapshot::codec::codec;
 
 /// Maximum number of groups that are filled.
 const MAX_GROUPS: usize = 10_000;
 
 /// Consecutive queries for which a group is filled. After that, it is considered gone.
-const MAX_FILLED: u32 = 1_000;
+const MAX_FILLED: usize = 1_000;
 
 #[derive(Debug)]
 pub(super) struct Statement {
@@ -30,17 +31,19 @@ pub(super) struct Statement {
     /// The `fill(…)` clause; may be empty.
     fill: String,
     /// With `fill(NUMBER)`: the groups that have had rows.
-    filled: Groups<Filled>,
+    pub(super) filled: Groups<Filled>,
 }
 
-#[derive(Debug)]
-struct Filled {
+#[derive(Clone, Debug)]
+pub(super) struct Filled {
     name: Str,
     /// The fields of a row, all set to the fill number.
     fields: Fields,
     /// Queries since the last one that found rows.
-    missed: u32,
+    missed: usize,
 }
+
+codec!(Filled { name, fields, missed });
 
 impl Statement {
     pub(super) fn new(definition: &QueryDefinition) -> Result<Self, String> {

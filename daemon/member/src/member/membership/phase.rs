@@ -76,6 +76,7 @@ impl Member {
     pub(super) fn start_syncing(&mut self) {
         let now = self.now.elapsed;
         self.membership.phase = Phase::Syncing { until: now + READY_WAIT };
+        self.membership.entered = Some(now);
         // No call goes out before the first write is durable, so the wait starts only then.
         let can_call = self.gate.has_started();
         self.events.send_not_before(if can_call { now + POSITIONS_WAIT } else { Duration::MAX });
@@ -198,7 +199,9 @@ impl Member {
             && self
                 .peers
                 .values()
-                .all(|peer| peer.outbox.is_empty() && (is_removed || !peer.changes.has_states()));
+                .all(|peer| peer.outbox.is_empty() && (is_removed || !peer.changes.has_states()))
+            && !(matches!(self.membership.phase, Phase::Draining { handed_over: false, .. })
+                && self.placement().is_needed());
         match &mut self.membership.phase {
             Phase::Draining { callers, handed_over, .. }
                 if is_done && (!*handed_over || !callers.is_empty()) =>

@@ -79,8 +79,7 @@ impl Member {
             Specs => self.specs.row(key).map_or(0, |spec| encode(rows.specs.push_mut(spec)).len()),
             Tasks => {
                 let version = (self.boot(), self.tasks_version);
-                encode(rows.tasks.insert(TaskList { version, tasks: self.events.local_tasks() }))
-                    .len()
+                encode(rows.tasks.insert(TaskList { version, ..self.events.local_tasks() })).len()
             }
             States | OkStates => self.events.state_row(key).map_or(0, |state| {
                 let after_deletion = self.specs.deletion(&state.topic);
@@ -100,7 +99,7 @@ impl Member {
             && peer.tasks_version < Some(list.version)
         {
             peer.tasks_version = Some(list.version);
-            self.events.set_tasks_of(from, list.tasks);
+            self.events.set_tasks_of(from, list);
         }
         for state in rows.states {
             if state.after_deletion >= self.specs.deletion(&state.topic) {

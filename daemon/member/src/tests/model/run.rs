@@ -77,7 +77,7 @@ impl Run {
                     }
                     Order::Raise => {
                         let event = event("cpu", "a", 1);
-                        self.world.input(*at, Input::Raise(Raise { event, partial: false }));
+                        self.world.input(*at, Input::Raise(event));
                         None
                     }
                 };

@@ -1,0 +1,49 @@
+//! The `.inhibit()` calls of an alert node, for one alert id.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use alert::{Inhibitor, Inhibitors};
+use model::{Str, Tags};
+
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
+
+#[derive(Clone)]
+pub(super) struct Inhibition {
+    /// The tags of the alert's data.
+    tags: Tags,
+    pub(super) is_on: bool,
+    /// Shared with the copy in a snapshot, which would otherwise prolong the inhibition.
+    active: Arc<Mutex<Vec<Inhibitor>>>,
+}
+
+impl Inhibition {
+    pub(super) fn new(tags: Tags) -> Self {
+        Self { tags, is_on: false, active: Arc::default() }
+    }
+
+    /// `calls` has the category and the tag names of each call.
+    pub(super) fn set(&mut self, on: bool, calls: &[(Str, Vec<Str>)], inhibitors: &Inhibitors) {
+        self.is_on = on;
+        let mut active = self.active.lock().unwrap_or_else(PoisonError::into_inner);
+        if !on {
+            active.clear();
+        } else if active.is_empty() {
+            let tag = |name: &Str| (name.clone(), self.tags.get(name).cloned().unwrap_or_default());
+            for (category, names) in calls {
+                let tags = names.iter().map(tag).collect();
+                active.push_mut(inhibitors.register(category.clone(), tags)).set(true);
+            }
+        }
+    }
+}
+
+impl Codec for Inhibition {
+    fn encode(&self, to: &mut Encoder) {
+        (self.tags.clone(), self.is_on).encode(to);
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        let (tags, is_on) = from.read()?;
+        Ok(Self { is_on, ..Self::new(tags) })
+    }
+}

@@ -1,0 +1,102 @@
+//! The state of each alert id of a node.
+
+use model::{Group, Str};
+use rustc_hash::FxHashMap;
+
+use super::history::History;
+use super::inhibition::Inhibition;
+use super::judged::ValueLog;
+use super::levels::ConditionState;
+use super::run::Evaluator;
+use super::text::GroupTexts;
+use crate::graph::Out;
+use crate::group::Groups;
+use crate::message::PointView;
+use crate::snapshot::codec::codec;
+
+/// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
+const MAX_IDS: usize = 100_000;
+
+/// The state of one alert id.
+#[derive(Clone)]
+pub(super) struct AlertState {
+    pub(super) conditions: ConditionState,
+    pub(super) history: History,
+    pub(super) texts: GroupTexts,
+    /// `None` if the node inhibits nothing.
+    pub(super) inhibition: Option<Inhibition>,
+    pub(super) values: ValueLog,
+}
+
+codec!(AlertState { conditions, history, texts, inhibition, values });
+
+/// `None` while the alert is OK and its conditions have no state, which saves memory.
+pub(super) type StateSlot = Option<Box<AlertState>>;
+
+#[derive(Clone, Default)]
+pub(super) struct Tracked {
+    pub(super) slot: StateSlot,
+    /// False until the state has been compared with the topics.
+    pub(super) is_current: bool,
+}
+
+codec!(Tracked { slot, is_current });
+
+#[derive(Clone, Default)]
+pub(super) struct States {
+    /// The measurement of the first data.
+    name: Option<Str>,
+    groups: Groups<Tracked>,
+    /// By alert id, for data whose id is not determined by its group.
+    ids: Groups<FxHashMap<Str, Tracked>>,
+}
+
+codec!(States { name, groups, ids });
+
+impl States {
+    /// Returns the state for the alert id of this data.
+    pub(super) fn of(
+        &mut self,
+        point: PointView<'_>,
+        node: &Evaluator,
+        out: &mut Out<'_>,
+    ) -> &mut StateSlot {
+        let first = self.name.get_or_insert_with(|| point.name.clone());
+        let tracked = if node.templates.group_determines_id(point, first) {
+            self.groups.entry(point.group, Tracked::default)
+        } else {
+            let (id, ids) = (node.id(point), self.ids.entry(point.group, FxHashMap::default));
+            if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
+                ids.clear();
+            }
+            ids.entry(id).or_default()
+        };
+        if !tracked.is_current {
+            tracked.is_current = true;
+            node.read_topics(&mut tracked.slot, point, out);
+        }
+        &mut tracked.slot
+    }
+
+    /// Returns true if the group was known.
+    pub(super) fn remove(&mut self, group: &Group) -> bool {
+        let had_ids = self.ids.remove(group).is_some();
+        self.groups.remove(group).is_some() || had_ids
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.groups.len() + self.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
+    }
+
+    /// The states that may belong to this alert id.
+    pub(super) fn candidates(&self, id: &str) -> impl Iterator<Item = &AlertState> {
+        let by_id = self.ids.iter().filter_map(move |(_, ids)| ids.get(id));
+        let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
+        all.filter_map(|tracked| tracked.slot.as_deref())
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {
+        let by_id = self.ids.iter_mut().flat_map(|(_, ids)| ids.values_mut());
+        self.groups.iter_mut().map(|(_, tracked)| tracked).chain(by_id)
+    }
+}

@@ -1,0 +1,136 @@
+//! Snapshots of a task's state, so that it can continue after a restart or on another member.
+//!
+//! Taking a snapshot only clones the state of each node, which is cheap because [`crate::group::Groups`]
+//! copies on write. Any thread can then encode it while the task goes on.
+//!
+//! ```text
+//! snapshot = FORMAT, times, (node name, its fields)…, checksum of all this
+//! ```
+
+pub(crate) mod codec;
+mod values;
+
+use model::{Duration, Group, Str, Time};
+use xxhash_rust::xxh3::xxh3_64;
+
+use self::codec::{Codec, Decoder, Encoder};
+
+/// The first byte of a snapshot. Increase it whenever a node saves other fields.
+const FORMAT: u8 = 1;
+
+/// The reason why a snapshot cannot be restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SnapshotError {
+    #[error("the snapshot is damaged")]
+    Damaged,
+    #[error("the snapshot has format {0}, but this release supports {FORMAT}")]
+    Format(u8),
+    #[error("the snapshot belongs to a task with other nodes")]
+    OtherNodes,
+}
+
+/// The source of a snapshot, which tells how much it may have missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotOrigin {
+    /// Another member has just taken it.
+    Peer,
+    /// It was taken when the task was suspended.
+    Stop,
+    /// The task went on after it was taken, and then crashed.
+    Crash,
+}
+
+/// The wall-clock times of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SnapshotTimes {
+    /// The beginning and end of the last period in which no member kept this state up to date.
+    pub gap: (Time, Time),
+    pub taken: Time,
+}
+
+/// Copies of the fields that a node saves.
+pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
+
+/// The state of a task at one moment.
+pub struct Snapshot {
+    pub(crate) times: SnapshotTimes,
+    pub(crate) nodes: Vec<(Str, SavedFields)>,
+}
+
+impl Snapshot {
+    pub fn encode(self) -> Vec<u8> {
+        let mut to = Encoder::default();
+        to.bytes.push(FORMAT);
+        to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
+        for (name, fields) in self.nodes {
+            name.encode(&mut to);
+            for field in fields {
+                field.encode(&mut to);
+            }
+        }
+        let checksum = xxh3_64(&to.bytes);
+        to.bytes.extend(checksum.to_le_bytes());
+        to.bytes
+    }
+}
+
+impl SnapshotTimes {
+    /// Reads the times of an encoded snapshot.
+    pub fn of(bytes: &[u8]) -> Result<Self, SnapshotError> {
+        open(bytes).map(|(times, _)| times)
+    }
+}
+
+/// Checks a snapshot. Returns its times, and a decoder that is positioned at the number of nodes.
+pub(crate) fn open(bytes: &[u8]) -> Result<(SnapshotTimes, Decoder<'_>), SnapshotError> {
+    let (body, checksum) = bytes.split_last_chunk().ok_or(SnapshotError::Damaged)?;
+    let mut from = match body {
+        _ if xxh3_64(body) != u64::from_le_bytes(*checksum) => return Err(SnapshotError::Damaged),
+        [FORMAT, rest @ ..] => Decoder::new(rest),
+        [other, ..] => return Err(SnapshotError::Format(*other)),
+        [] => return Err(SnapshotError::Damaged),
+    };
+    Ok((SnapshotTimes { gap: from.read()?, taken: from.read()? }, from))
+}
+
+/// The circumstances in which nodes continue from a snapshot.
+pub(crate) struct Resumption<'a> {
+    pub(crate) origin: SnapshotOrigin,
+    pub(crate) taken: Time,
+    pub(crate) now: Time,
+    /// All groups in the snapshot.
+    pub(crate) groups: &'a [Group],
+}
+
+impl Resumption<'_> {
+    /// The time for which the task saw no data.
+    pub(crate) fn downtime(&self) -> Duration {
+        match self.origin {
+            SnapshotOrigin::Peer => Duration(0),
+            _ => self.now.since(self.taken).max(Duration(0)),
+        }
+    }
+
+    /// True if the downtime would distort a count over `interval`.
+    pub(crate) fn distorts(&self, interval: Duration) -> bool {
+        self.downtime().0 > interval.0 / 10
+    }
+}
+
+/// Implements `save` and `restore` of [`crate::node::RunningNode`] for the listed fields.
+macro_rules! saves {
+    ($($($field:ident).+),+) => {
+        fn save(&self) -> $crate::snapshot::SavedFields {
+            vec![$(Box::new(self.$($field).+.clone())),+]
+        }
+
+        fn restore(
+            &mut self,
+            from: &mut $crate::snapshot::codec::Decoder<'_>,
+        ) -> $crate::snapshot::codec::Decoded<()> {
+            $(self.$($field).+ = from.read()?;)+
+            Ok(())
+        }
+    };
+}
+pub(crate) use saves;

@@ -1,0 +1,37 @@
+//! Takes a snapshot of a task, and continues from one.
+
+use model::{Str, Time};
+
+use super::Task;
+use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
+
+impl Task {
+    /// Copies the state of all nodes. Statistics, and messages that are queued behind an open request,
+    /// are left out.
+    pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
+        let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.node.save()));
+        Snapshot { times, nodes: nodes.collect() }
+    }
+
+    /// Continues a task that has just started from an encoded snapshot of the same script.
+    pub fn restore(
+        mut self,
+        bytes: &[u8],
+        origin: SnapshotOrigin,
+        now: Time,
+    ) -> Result<Self, SnapshotError> {
+        let (times, mut from) = snapshot::open(bytes)?;
+        if from.read::<usize>()? != self.graph.slots.len() {
+            return Err(SnapshotError::OtherNodes);
+        }
+        for slot in &mut self.graph.slots {
+            if from.read::<Str>()? != slot.info.name {
+                return Err(SnapshotError::OtherNodes);
+            }
+            slot.node.restore(&mut from)?;
+        }
+        let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
+        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+        Ok(self)
+    }
+}

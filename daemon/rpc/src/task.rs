@@ -1,0 +1,69 @@
+//! The tasks that run on a member, and their state for a member that takes one over.
+
+use bytes::Bytes;
+use model::{BootGeneration, Str};
+use serde::{Deserialize, Serialize};
+
+/// All tasks that run on a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskList {
+    /// [`crate::Digests::boot`] and [`crate::Digests::tasks`]. The list with the higher version wins.
+    pub version: (BootGeneration, u64),
+    pub tasks: Vec<RunningTask>,
+    /// The tasks that could not start there.
+    pub failed: Vec<Str>,
+    /// True if the member is about to stop or to be removed, or its disk fails. It then wants others to take its tasks over.
+    pub is_leaving: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunningTask {
+    pub id: Str,
+    /// Hash of the script and vars. Tasks with the same id but different versions are different tasks.
+    pub version: u64,
+    pub progress: TaskProgress,
+}
+
+/// How far a task has come since it started on a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskProgress {
+    /// It has no windows, or they have filled.
+    pub is_warm: bool,
+    /// It still has to copy the state of another member.
+    pub is_taking_over: bool,
+    /// It has stopped, and is listed only until its pending events are done.
+    pub is_stopped: bool,
+}
+
+impl TaskProgress {
+    pub const READY: Self = Self { is_warm: true, is_taking_over: false, is_stopped: false };
+    pub const WARMING_UP: Self = Self { is_warm: false, ..Self::READY };
+    pub const TAKING_OVER: Self = Self { is_taking_over: true, ..Self::WARMING_UP };
+
+    pub fn is_ready(self) -> bool {
+        self.is_warm && !self.is_taking_over
+    }
+
+    /// Sorts the members that run a task: the lowest has the best state.
+    pub fn rank(self) -> impl Ord + Copy {
+        (self.is_stopped, self.is_taking_over, !self.is_warm)
+    }
+}
+
+/// Asks for the state of a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateRequest {
+    pub task: Str,
+    /// Hash of everything that the state depends on. The callee responds only if its task has the same.
+    pub key: u64,
+}
+
+/// The state of a running task. Members do not look inside the snapshots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskState {
+    pub snapshot: Bytes,
+    /// The snapshots of its user-defined functions, by node.
+    pub agents: Vec<(Str, Bytes)>,
+    /// Fingerprints of the last writes that the snapshot includes. The caller skips these writes.
+    pub writes: Vec<u64>,
+}
