@@ -84,6 +84,7 @@ spec:
                 type: boolean
               cluster:
                 default:
+                  taskMembers: 0
                   gossipMembers: 0
                   gossipInterval: 0s
                   gossipSyncInterval: 0s
@@ -137,6 +138,13 @@ spec:
                     - key
                     - name
                     type: object
+                  taskMembers:
+                    default: 0
+                    description: Number of members that run each task; 0 means all. With 2 or more, a task goes on without a pause when a member fails. If it is set, more replicas carry more tasks.
+                    format: int32
+                    maximum: 1000.0
+                    minimum: 0.0
+                    type: integer
                 type: object
               clusterDomain:
                 default: cluster.local

@@ -49,7 +49,7 @@ load:
 # De-duplication: redundancy, delayPerMember, fullSyncInterval.
 alert: {}
 
-# Gossip: gossipMembers, gossipInterval, gossipSyncInterval, keysSecretRef.
+# Spreading tasks, and gossip: taskMembers, gossipMembers, gossipInterval, gossipSyncInterval, keysSecretRef.
 cluster: {}
 
 # Certificate of the HTTP API: api, as {secretName, caSecretName}. Its Secret holds tls.crt, tls.key and ca.crt.

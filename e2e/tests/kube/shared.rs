@@ -11,5 +11,6 @@ mod lifecycle;
 mod load;
 mod logins;
 mod scale;
+mod spread;
 pub(crate) mod tls;
 mod volumes;

@@ -8,10 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::duration::Duration;
 use super::reference::{SecretKeyRef, SecretRef, UsersSecretRef};
 
-/// Gossip, by which members find and watch each other. The defaults suit all but very large clusters.
+/// How members share the tasks, and gossip, by which they find and watch each other.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
+    /// Number of members that run each task; 0 means all. With 2 or more, a task goes on without a pause when a member fails. If it is set, more replicas carry more tasks.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1000))]
+    pub task_members: i32,
     /// Number of members that receive each gossip message; 0 means 3. More converge faster and use more bandwidth.
     #[serde(default)]
     #[schemars(range(min = 0, max = 100))]
@@ -84,6 +88,7 @@ pub struct Http {
 impl Default for Cluster {
     fn default() -> Self {
         Self {
+            task_members: 0,
             gossip_members: 0,
             gossip_interval: zero(),
             gossip_sync_interval: zero(),

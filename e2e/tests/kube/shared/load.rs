@@ -29,7 +29,7 @@ fn g51_the_same_with_short_delays() {
 }
 
 /// One load at a time: two would measure the machine.
-static TURN: Mutex<()> = Mutex::new(());
+pub(super) static TURN: Mutex<()> = Mutex::new(());
 
 fn three_to_five_to_two(test: &str, delay_seconds: u64) {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);

@@ -111,8 +111,12 @@ fn cluster(desired: &Desired) -> Table {
         ("seeds", seeds.into()),
         ("admin-keys-file", format!("{CONFIG_DIR}/{ADMIN_KEYS}").into()),
     ]);
-    if spec.gossip_members != 0 {
-        cluster.insert("gossip-members".to_owned(), i64::from(spec.gossip_members).into());
+    for (option, count) in
+        [("task-members", spec.task_members), ("gossip-members", spec.gossip_members)]
+    {
+        if count != 0 {
+            cluster.insert(option.to_owned(), i64::from(count).into());
+        }
     }
     for (option, interval) in [
         ("gossip-interval", &spec.gossip_interval),
