@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (machine-dependent), alerts
 # through a cluster, misbehaving handlers, takeovers, throughput, a real influxd, simulated clusters, and a comparison with
-# Alertmanager. Takes twenty minutes; QUICK=1 skips valgrind and Alertmanager. Fails if a target
+# Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager. Fails if a target
 # is missed.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
@@ -36,6 +36,10 @@ awk 'NR == FNR { if (NF) k[$1 $2] = $3; next }
 missed=0
 echo
 "$here/groups.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
+echo
+"$here/state.py" --programs "$programs" --data "$data" || missed=1
+echo
+"$here/spread.py" --programs "$programs" --data "$data" --picture "$data/spread.svg" $([ -z "${QUICK:-}" ] || echo --members 1,6) || missed=1
 echo
 # In memory: the target is for the members, not for the disk of a shared machine.
 "$here/latency.py" --programs "$programs" --members 1,3 --seconds "$seconds" --data /dev/shm || missed=1

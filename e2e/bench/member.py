@@ -9,7 +9,7 @@ data_dir = "{dir}/data"
 [rpc]
   bind-address = "{host}:{rpc}"
 [cluster]
-  share-definitions = false
+  {cluster}
   bind-address = "{host}:{gossip}"
   keys = ["BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="]     # shared by all members, so that they can join each other
 [alert]
@@ -18,9 +18,9 @@ data_dir = "{dir}/data"
 [logging]
   file = "{dir}/log"
   level = "{level}"
-[[influxdb]]
-  enabled = false
+{sections}
 '''
+NO_INFLUXDB = '[[influxdb]]\n  enabled = false\n'
 
 
 def free_ports(n):
@@ -51,14 +51,17 @@ class Server:
 
 
 class Member(Server):
-    def __init__(self, programs, dir, delay, level, host='127.0.0.1', ports=None, within=()):
-        """`within`: a command that runs the program somewhere else, as in a network namespace."""
+    def __init__(self, programs, dir, delay, level, host='127.0.0.1', ports=None, within=(),
+                 cluster='share-definitions = false', sections=NO_INFLUXDB):
+        """`within`: a command that runs the program somewhere else, as in a network namespace. `cluster`: options of
+        [cluster]. `sections`: the rest of the configuration."""
         os.makedirs(dir, exist_ok=True)
         self.dir, self.host, self.within = dir, host, list(within)
         self.http, self.rpc, gossip = ports or free_ports(3)
         conf = os.path.join(dir, 'kapacitor.conf')
         with open(conf, 'w') as f:
-            f.write(CONF.format(dir=dir, host=host, http=self.http, rpc=self.rpc, gossip=gossip, delay=delay, level=level))
+            f.write(CONF.format(dir=dir, host=host, http=self.http, rpc=self.rpc, gossip=gossip, delay=delay, level=level,
+                                cluster=cluster, sections=sections))
         self.command = [*self.within, os.path.join(programs, 'kapacitord'), '-config', conf]
         self.start()
 
@@ -92,6 +95,23 @@ class Member(Server):
                     sums[series] = float(value)
         return sums
 
+    def define(self, id, script):
+        task = {'id': id, 'script': script, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled'}
+        self.call('POST', '/kapacitor/v1/tasks', task)
+
+    def add(self, other):
+        until('a member serves', lambda: other.call('GET', '/kapacitor/v1/ping') == '')
+        self.call('POST', '/kapacitor/v1/cluster/members', {'rpc-address': '%s:%d' % (other.host, other.rpc)})
+
+    def total_cpu(self):
+        """Seconds of CPU, including threads that have ended."""
+        fields = open('/proc/%d/stat' % self.process.pid).read().rpartition(')')[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+    def memory(self):
+        """Resident megabytes."""
+        return next(int(line.split()[1]) for line in open('/proc/%d/status' % self.process.pid) if line.startswith('VmRSS')) / 1024
+
     def cpu(self):
         """Seconds of CPU per thread name."""
         seconds, tasks = collections.Counter(), '/proc/%d/task' % self.process.pid
@@ -120,7 +140,7 @@ def form(members, task, handlers, topics=('t',)):
     for m in members:
         until('a member serves', lambda: m.call('GET', '/kapacitor/v1/ping') == '')
     for m in members[1:]:
-        members[0].call('POST', '/kapacitor/v1/cluster/members', {'rpc-address': '%s:%d' % (m.host, m.rpc)})
+        members[0].add(m)
     for m in members:
         m.call('POST', '/kapacitor/v1/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
     for topic in topics:
