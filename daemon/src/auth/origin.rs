@@ -40,6 +40,11 @@ impl Origins {
         !changes || self.allows(origin) || is_own()
     }
 
+    /// True if no page from this address may change anything.
+    pub(crate) fn refuses_pages_of(&self, host: &str) -> bool {
+        self.allowed.is_empty() && !self.is_ours(host)
+    }
+
     fn is_ours(&self, host: &str) -> bool {
         let Ok(host) = host.parse::<Authority>() else { return false };
         let name = host.host().trim_matches(['[', ']']);

@@ -67,9 +67,10 @@ pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Respon
     response
 }
 
-/// Writes a line of the access log. Probes and the status page are logged at debug level.
+/// Writes a line of the access log. Probes and views of the status page are logged at debug level.
 fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
-    let is_periodic = PROBED.contains(&uri.path()) || page::is_at(uri.path());
+    let is_periodic =
+        PROBED.contains(&uri.path()) || (method == Method::GET && page::is_at(uri.path()));
     let uri = without_password(uri);
     if is_periodic {
         tracing::debug!(service = "http", %method, uri, status, ?duration, "http request");

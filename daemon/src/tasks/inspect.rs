@@ -27,6 +27,8 @@ pub(crate) struct TaskInspection {
     pub(crate) judged: Option<JudgedValues>,
     /// The API addresses of the members that run it.
     pub(crate) members: Vec<Str>,
+    /// True if other members run it, and none of them responded.
+    pub(crate) is_unanswered: bool,
 }
 
 impl Tasks {
@@ -36,6 +38,7 @@ impl Tasks {
         let inspection = if self.is_elsewhere(&id) {
             let failed = |error: TaskError| TaskInspection {
                 error: Some(error.to_string()),
+                is_unanswered: true,
                 ..<_>::default()
             };
             self.ask_about(&id, &LiveQuestion::Inspect(request)).await.unwrap_or_else(failed)
@@ -43,18 +46,24 @@ impl Tasks {
             self.inspect_here(request).await
         };
         let members = self.runner.member.look(move |member| member.addresses_running(&id)).await;
-        TaskInspection { members: members.into_iter().flatten().collect(), ..inspection }
+        let members: Vec<_> = members.into_iter().flatten().collect();
+        let is_unanswered = inspection.is_unanswered && !members.is_empty();
+        TaskInspection { members, is_unanswered, ..inspection }
     }
 
     pub(super) async fn inspect_here(&self, request: InspectionRequest) -> TaskInspection {
         let InspectionRequest { task: id, alert } = request;
         let look = move |RunningTask { task, .. }: &RunningTask| {
-            (task.outline(), alert.and_then(|(node, alert)| task.judged_values(&node, &alert)))
+            (
+                task.outline(),
+                alert.as_ref().and_then(|(node, alert)| task.judged_values(node, alert)),
+            )
         };
-        let (nodes, judged) = self.runner.look(&id, look).await.unwrap_or_default();
+        let (nodes, judged) =
+            self.runner.look_at(&[&id], look).await.into_values().next().unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, nodes, judged, members: Vec::new() }
+        TaskInspection { error, nodes, judged, ..<_>::default() }
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

@@ -401,7 +401,7 @@ impl Runner {
     pub(crate) async fn look_at<T: Send + 'static>(
         &self,
         ids: &[impl AsRef<str>],
-        look: impl Fn(&RunningTask) -> T + Copy + Send + 'static,
+        look: impl Fn(&RunningTask) -> T + Clone + Send + 'static,
     ) -> BTreeMap<Str, T> {
         let mut all = BTreeMap::new();
         for ids in ids.chunks(INSPECT_CHUNK) {
@@ -409,8 +409,8 @@ impl Runner {
             for at in ids.iter().filter_map(|id| self.handle(id.as_ref())) {
                 keys[self.worker_index(at.key)].push(at.key);
             }
-            let looks =
-                self.workers.iter().zip(keys).map(|(worker, keys)| worker.look_at(keys, look));
+            let workers = self.workers.iter().zip(keys).filter(|(_, keys)| !keys.is_empty());
+            let looks = workers.map(|(worker, keys)| worker.look_at(keys, look.clone()));
             all.extend(futures::future::join_all(looks).await.into_iter().flatten().flatten());
         }
         all

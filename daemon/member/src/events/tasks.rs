@@ -198,7 +198,8 @@ impl Events {
             (id, TaskInstance { version, progress, since, not_before: Duration::ZERO })
         };
         let instances: Vec<_> = list.tasks.into_iter().map(instance).collect();
-        let was_ready = |id: &&Str| self.order.task(peer, id).is_some_and(|it| it.progress.is_ready());
+        let was_ready =
+            |id: &&Str| self.order.task(peer, id).is_some_and(|it| it.progress.is_ready());
         let were_ready: Vec<Str> = self.tasks.keys().filter(was_ready).cloned().collect();
         self.order.remove_tasks(peer, |_| true);
         for (id, instance) in instances {

@@ -25,7 +25,7 @@ use crate::clock;
 use crate::http::request::Params;
 use crate::http::response::ApiError;
 use crate::http::{AppState, history};
-use crate::tasks::inspect::InspectionRequest;
+use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 /// Changes of level that are read from the history.
 const MAX_CHANGES: usize = 200;
@@ -69,7 +69,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
         div #columns .columns {
             div {
                 (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
-                (card("Values", &values(facts.alert.level, inspection.judged.as_ref())))
+                (card("Values", &values(facts.alert.level, &inspection)))
                 (card("Notifications", &notifications(&facts, &history)))
             }
             div { (card("About", &about(&facts, history.history.last()))) }
@@ -115,7 +115,8 @@ async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<
 /// The levels of the history, and the current one in case the history lacks it.
 fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> {
     let mut changes: Vec<_> = records.iter().map(|record| (record.time, record.level)).collect();
-    changes.push((if changes.is_empty() { alert.since } else { alert.time }, alert.level));
+    let is_older = changes.first().is_none_or(|(first, _)| alert.since < *first);
+    changes.push((if is_older { alert.since } else { alert.time }, alert.level));
     changes.sort();
     changes.dedup_by_key(|(_, level)| *level);
     changes
@@ -160,9 +161,9 @@ fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time
     }
 }
 
-fn values(level: Level, judged: Option<&JudgedValues>) -> Markup {
+fn values(level: Level, inspection: &TaskInspection) -> Markup {
     html! {
-        @if let Some(JudgedValues { conditions, fields }) = judged {
+        @if let Some(JudgedValues { conditions, fields }) = &inspection.judged {
             @for field in fields { (plot(field)) }
             @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
             ul .legend .conditions {
@@ -172,6 +173,8 @@ fn values(level: Level, judged: Option<&JudgedValues>) -> Markup {
             }
         } @else if level == Level::Ok {
             p .meta { "Values are kept only while an alert is firing." }
+        } @else if let Some(error) = &inspection.error {
+            p .meta .sentence { (cut(error, LINE)) }
         } @else {
             p .meta { "The task has not evaluated this alert since it started." }
         }

@@ -121,13 +121,12 @@ fn sent(node: &NodeOutline) -> Option<u64> {
 
 /// Returns the CSS class and the second line of a node. A class marks a node that loses points.
 fn assess(node: &NodeOutline) -> (&'static str, String) {
-    let Some(NodeActivity { received, emitted, errors, alerts, last_error }) = &node.activity
-    else {
+    let Some(NodeActivity { received, emitted, errors, alerts, .. }) = &node.activity else {
         return ("", String::new());
     };
     let is_filter = ["from", "where", "sample"].contains(&&*node.kind);
     match (&*node.kind, *received, *emitted) {
-        _ if last_error.is_some() => ("critical", count(*errors as usize, "error")),
+        _ if *errors > 0 => ("critical", count(*errors as usize, "error")),
         _ if let Some(alerts) = alerts => ("", count(*alerts as usize, "event")),
         ("batch", ..) => ("", String::new()),
         ("stream", 0, _) => ("warning", "no points yet".to_owned()),
@@ -188,8 +187,8 @@ mod tests {
             ("window", 9, 2, 0, ("", "9 in")),
             ("eval", 9, 2, 7, ("critical", "7 errors")),
         ] {
-            let last_error = (errors > 0).then(Default::default);
-            let activity = NodeActivity { received, emitted, errors, alerts: None, last_error };
+            let activity =
+                NodeActivity { received, emitted, errors, alerts: None, last_error: None };
             let (tone, text) =
                 assess(&NodeOutline { activity: Some(activity), ..node(kind, &[1]) });
             assert_eq!((tone, &*text), expect, "{kind}");

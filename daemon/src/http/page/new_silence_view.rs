@@ -5,6 +5,7 @@
 use alert::Silence;
 use axum::Extension;
 use axum::body::Bytes;
+use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
 use maud::{Markup, html};
 use model::{Duration, Time};
@@ -12,7 +13,7 @@ use model::{Duration, Time};
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::{alert_row, level_counts};
 use super::snapshot::AlertSnapshot;
-use super::text::{address, count};
+use super::text::{NAME, address, count, cut, literal};
 use super::{PageResult, form};
 use crate::auth::access::Caller;
 use crate::clock;
@@ -33,6 +34,7 @@ const MAX_TAGS: usize = 20;
 pub(super) async fn preview(
     app: AppState,
     caller: Extension<Caller>,
+    headers: HeaderMap,
     params: Params,
 ) -> PageResult {
     let silence = parse(&params, Time(0), Duration(1))?;
@@ -48,6 +50,16 @@ pub(super) async fn preview(
             @if !is_blank { p .notice .critical .sentence { (error) } }
             div .card .padded .narrow { (editor(&silence)) }
         },
+    };
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+    let content = html! {
+        @if host.is_some_and(|host| app.origins.refuses_pages_of(host)) {
+            p #refused .notice .critical {
+                "Silences cannot be changed from this address. Use the member's IP address or " code { "hostname" }
+                ", or add this address to " code { "[http] allowed-origins" } "."
+            }
+        }
+        (content)
     };
     layout::page(&app, Tab::Silences, "New silence", content).await
 }
@@ -117,6 +129,12 @@ fn confirmation(
     html! {
         h1 { "New silence" }
         (snapshot.warning())
+        @for topic in snapshot.summaries_of(silence).into_iter().take(MAX_TAGS) {
+            p .notice .warning .summaries {
+                "These alerts will still count in the summaries of an " code { "aggregate" } " handler. To stop those, "
+                a href=(address("new-silence", [("topic", &*literal(topic))])) { "silence the topic " (cut(topic, NAME)) } "."
+            }
+        }
         div .columns .form-first {
             div .card .padded {
                 form #confirm method="post" action="new-silence" {

@@ -3,6 +3,7 @@
 "use strict";
 
 const MIN_PAUSE = 5000; // milliseconds between refreshes
+const HIDDEN_PAUSE = 60000; // in a background tab, whose title shows the headline
 const PAUSE_FACTOR = 10; // a slow response lengthens the pause, to spare a busy member
 const TIMEOUT = 15000; // milliseconds until a request counts as failed
 const TYPING_PAUSE = 250; // milliseconds between a keystroke and the search
@@ -33,7 +34,6 @@ function schedule(pause) {
 }
 
 async function refresh() {
-  if (document.hidden) return;
   const [address, start] = [currentAddress(), performance.now()];
   const stale = document.getElementById("stale");
   try {
@@ -53,7 +53,7 @@ async function refresh() {
   } catch {
     stale.hidden = false;
   }
-  schedule(Math.max(MIN_PAUSE, PAUSE_FACTOR * Math.min(performance.now() - start, 3000)));
+  schedule(Math.max(document.hidden ? HIDDEN_PAUSE : MIN_PAUSE, PAUSE_FACTOR * Math.min(performance.now() - start, 3000)));
 }
 
 // Makes `old` equal to `fresh`. Children are paired by id or, without one, by position.

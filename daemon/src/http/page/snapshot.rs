@@ -1,12 +1,12 @@
 //! A copy of the member's alerts and silences, so that views do their work outside the member's thread.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{CurrentAlert, Level, Silence, Topics};
 use maud::{Markup, html};
 use member::Member;
-use model::Time;
+use model::{Str, Time};
 
 use super::PageResult;
 use super::text::count;
@@ -16,11 +16,14 @@ use crate::clock;
 /// Maximum number of alerts that the page reads, highest level first.
 const MAX_ALERTS: usize = 50_000;
 
+#[derive(Default)]
 pub(super) struct AlertSnapshot {
     pub(super) now: Time,
     /// One for each topic of an alert, including recovered alerts.
     pub(super) alerts: Vec<CurrentAlert>,
     pub(super) silences: Vec<Silence>,
+    /// The topics to which the `aggregate` handlers of each topic publish.
+    pub(super) summary_topics: BTreeMap<Str, Vec<String>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -33,13 +36,20 @@ pub(super) struct ListedAlert<'a> {
 impl AlertSnapshot {
     pub(super) async fn take(app: &App) -> PageResult<Self> {
         let look = |member: &Member| {
-            // Summaries of `aggregate` never recover, and their alerts are listed anyway.
-            let alerts = member.topics().alerts(Level::Ok);
-            let alerts = alerts.filter(|alert| !alert.origin.source.is_handler());
-            (alerts.take(MAX_ALERTS).collect(), member.silences().cloned().collect())
+            let with_targets = |topic: Str| {
+                let actions = member.handlers_of(&topic).map(|handler| handler.action());
+                let aggregates = actions.filter(|action| action.kind.name == "aggregate");
+                let targets = aggregates.flat_map(|it| it.targets()).map(str::to_owned).collect();
+                (topic, targets)
+            };
+            Self {
+                now: clock::now(),
+                alerts: member.topics().alerts(Level::Ok).take(MAX_ALERTS).collect(),
+                silences: member.silences().cloned().collect(),
+                summary_topics: member.aggregated_topics().into_iter().map(with_targets).collect(),
+            }
         };
-        let (alerts, silences) = app.member.look(look).await?;
-        Ok(Self { now: clock::now(), alerts, silences })
+        Ok(app.member.look(look).await?)
     }
 
     /// A notice if firing alerts may be missing.
@@ -57,7 +67,9 @@ impl AlertSnapshot {
     pub(super) fn listed(&self) -> Vec<ListedAlert<'_>> {
         let active = self.silences.iter().filter(|silence| silence.is_active(self.now));
         let mut tests: Vec<_> = active.map(|silence| (silence.end, silence.matcher())).collect();
-        once_each(self.alerts.iter().map(|alert| {
+        // Summaries of `aggregate` never recover, and their alerts are listed anyway.
+        let alerts = self.alerts.iter().filter(|alert| !alert.origin.source.is_handler());
+        once_each(alerts.map(|alert| {
             let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
             ListedAlert { alert, silenced_until: ends.max() }
         }))
@@ -66,8 +78,18 @@ impl AlertSnapshot {
     /// The firing alerts that a silence matches, worst and newest first.
     pub(super) fn matching(&self, silence: &Silence) -> Vec<ListedAlert<'_>> {
         let mut matches = silence.matcher();
-        let found = self.alerts.iter().filter(|alert| alert.level > Level::Ok && matches(alert));
-        once_each(found.map(|alert| ListedAlert { alert, silenced_until: None }))
+        let found = self.alerts.iter().filter(|alert| matches(alert));
+        let mut found = once_each(found.map(|alert| ListedAlert { alert, silenced_until: None }));
+        found.retain(|it| it.alert.level > Level::Ok);
+        found
+    }
+
+    /// The topics with summaries in which the alerts of a silence will still count.
+    pub(super) fn summaries_of(&self, silence: &Silence) -> BTreeSet<&str> {
+        let mut matches = silence.matcher();
+        let found = self.alerts.iter().filter(|alert| matches(alert));
+        let topics = found.filter_map(|alert| self.summary_topics.get(&alert.topic));
+        topics.flatten().map(String::as_str).collect()
     }
 }
 
@@ -122,9 +144,29 @@ pub(super) mod tests {
             (vec![in_topic("a"), recovered], "none", ("b", false)),
         ] {
             let silence = Silence { topic: silenced.into(), end: Time(9), ..Silence::default() };
-            let snapshot = AlertSnapshot { now: Time(5), alerts, silences: vec![silence] };
+            let snapshot =
+                AlertSnapshot { now: Time(5), alerts, silences: vec![silence], ..<_>::default() };
             let [one] = snapshot.listed()[..] else { panic!("listed twice") };
             assert_eq!((&*one.alert.topic, one.silenced_until.is_some()), expect);
+        }
+    }
+
+    #[test]
+    fn a_silence_shows_the_summaries_that_it_matches_and_those_that_it_misses() {
+        let origin = EventOrigin { source: Source::of_handler("t", "sum"), ..<_>::default() };
+        let summary = CurrentAlert { topic: "pager".into(), origin, ..alert("", "hosts-down") };
+        let snapshot = AlertSnapshot {
+            alerts: vec![alert("ping", "host=a"), summary],
+            summary_topics: [("t".into(), vec!["pager".to_owned()])].into(),
+            ..<_>::default()
+        };
+        assert_eq!(snapshot.listed().len(), 1);
+        for (topic, id, missed) in [("t", "host=a", vec!["pager"]), ("pager", "hosts-down", vec![])]
+        {
+            let silence = Silence { topic: topic.into(), ..Silence::default() };
+            let ids: Vec<_> = snapshot.matching(&silence).iter().map(|it| &*it.alert.id).collect();
+            assert_eq!(ids, [id]);
+            assert_eq!(Vec::from_iter(snapshot.summaries_of(&silence)), missed);
         }
     }
 }

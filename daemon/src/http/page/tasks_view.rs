@@ -74,6 +74,7 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
 pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) -> Markup {
     let (tone, state) = match task.status {
         TaskStatus::Disabled => ("", "DISABLED"),
+        TaskStatus::Enabled if inspection.is_unanswered => ("warning", "UNKNOWN"),
         TaskStatus::Enabled if inspection.nodes.is_empty() => ("critical", "STOPPED"),
         TaskStatus::Enabled if inspection.error.is_some() => ("critical", "FAILING"),
         TaskStatus::Enabled => ("ok", "RUNNING"),
