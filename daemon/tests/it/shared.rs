@@ -124,9 +124,11 @@ async fn earlier_definitions_are_shared_and_files_are_not() {
     let dir = crate::daemon::quoted(&members[0].path("load"));
     members[0].set("[load]", "enabled", "true");
     members[0].set("[load]", "dir", &dir);
-    for member in &mut members {
-        member.set(SHARED.0, SHARED.1, SHARED.2);
-        member.restart().await;
+    for n in 0..2 {
+        members[n].set(SHARED.0, SHARED.1, SHARED.2);
+        members[n].restart().await;
+        // A restart changes the ports. If both changed at once, the members would lose each other.
+        all_see(&[&members[0], &members[1]], 2).await;
     }
     until("it is on the other one", async || {
         same(&members[1].tasks().await, &vec!["before".into()])
