@@ -170,25 +170,28 @@ fn is_named(group: &Group, by_name: bool, name: &Str) -> bool {
 pub(crate) struct Groups<S> {
     /// Positions in `pieces`.
     index: HashTable<u32>,
-    /// All pieces but the last are full. A single vector could leave half of its capacity unused.
-    pieces: Vec<Arc<Vec<Slot<S>>>>,
+    pieces: Vec<Piece<S>>,
+    /// Slots in use, including those of removed groups.
+    places: usize,
     last: usize,
 }
 
 /// A group with its state; `None` once it is removed.
 type Slot<S> = Option<(Group, S)>;
 
-/// Slots per piece; a power of two.
-const PIECE: usize = 64;
+type Piece<S> = Arc<[Slot<S>; PIECE]>;
+
+/// Slots per piece. More make a clone faster, but a write that touches many groups then copies much more.
+const PIECE: usize = 4;
 
 impl<S> Default for Groups<S> {
     fn default() -> Self {
-        Self { index: HashTable::new(), pieces: Vec::new(), last: 0 }
+        Self { index: HashTable::new(), pieces: Vec::new(), places: 0, last: 0 }
     }
 }
 
-fn slot<S>(pieces: &[Arc<Vec<Slot<S>>>], at: usize) -> Option<&(Group, S)> {
-    pieces.get(at / PIECE)?.get(at % PIECE)?.as_ref()
+fn slot<S>(pieces: &[Piece<S>], at: usize) -> Option<&(Group, S)> {
+    pieces.get(at / PIECE)?[at % PIECE].as_ref()
 }
 
 impl<S: Clone> Groups<S> {
@@ -208,21 +211,16 @@ impl<S: Clone> Groups<S> {
 
     /// Appends a new group and returns its position.
     fn add(&mut self, group: Group, state: S) -> usize {
-        if self.pieces.last().is_none_or(|piece| piece.len() == PIECE) {
+        let at = self.places;
+        if at.is_multiple_of(PIECE) {
             self.pieces.push(Arc::default());
         }
-        let at = self.places();
+        self.places += 1;
         let Self { index, pieces, .. } = self;
         let hash = |at: &u32| slot(pieces, *at as usize).map_or(0, |(group, _)| group.key_hash());
         index.insert_unique(group.key_hash(), at as u32, hash);
-        Arc::make_mut(pieces.last_mut().expect("pushed above")).push(Some((group, state)));
+        *self.slot_mut(at) = Some((group, state));
         at
-    }
-
-    /// Slots in use, including those of removed groups.
-    fn places(&self) -> usize {
-        let last = self.pieces.last().map_or(0, |piece| piece.len());
-        self.pieces.len().saturating_sub(1) * PIECE + last
     }
 
     pub(crate) fn get_mut(&mut self, group: &Group) -> Option<&mut S> {
@@ -249,7 +247,7 @@ impl<S: Clone> Groups<S> {
         let found = self.index.find_entry(group.key_hash(), |known| *known as usize == at);
         found.ok()?.remove();
         let state = self.slot_mut(at).take().map(|(_, state)| state);
-        if self.places() > 16 && self.index.len() * 2 < self.places() {
+        if self.places > 16 && self.index.len() * 2 < self.places {
             for (group, state) in self.take() {
                 self.add(group, state);
             }

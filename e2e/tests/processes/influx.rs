@@ -9,6 +9,7 @@ use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
 use serde_json::json;
 
+use crate::cluster::all_are_warm;
 use crate::member::EVERY;
 
 const SOON: Duration = Duration::from_secs(15);
@@ -254,6 +255,7 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
     }
     let (one, two) = (own_name(&first), own_name(&second));
     has(&influxd, "", &[("telegraf", &one, &first.url()), ("telegraf", &two, &second.url())]);
+    all_are_warm([&first, &second]);
     influxd.write("telegraf", "cpu,host=a value=99");
     let raised = "kapacitor_alert_events_raised_total";
     for member in [&first, &second] {

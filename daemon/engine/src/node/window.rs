@@ -134,10 +134,19 @@ struct Buffer {
 
 codec!(Buffer { name, next, points });
 
+/// Shares the tags of the previous point if they are equal. With more series than the parser caches, each point
+/// brings its own copy, which would take most of the memory of a window and most of the time of a snapshot.
+fn buffered(point: PointView<'_>, previous: Option<&BatchPoint>) -> BatchPoint {
+    let shared =
+        previous.map(|it| &it.tags).filter(|it| !it.is_same(point.tags) && *it == point.tags);
+    let tags = shared.unwrap_or(point.tags).clone();
+    BatchPoint { fields: point.fields.clone(), tags, time: point.time }
+}
+
 impl Buffer {
     fn push(&mut self, point: Option<PointView<'_>>) {
         if let Some(point) = point {
-            self.points.push(point.to_batch_point());
+            self.points.push(buffered(point, self.points.last()));
         }
     }
 
@@ -268,7 +277,7 @@ impl RunningNode for CountWindow {
         if ring.points.len() == period_count as usize {
             ring.points.pop_front();
         }
-        ring.points.push_back(point.to_batch_point());
+        ring.points.push_back(buffered(point, ring.points.back()));
         ring.remaining -= 1;
         if ring.remaining == 0 {
             ring.remaining = every_count;

@@ -43,7 +43,7 @@ impl Codec for Str {
 
 impl Codec for Tags {
     fn encode(&self, to: &mut Encoder) {
-        if let Some((_, number)) = to.last_tags.as_ref().filter(|(last, _)| last == self) {
+        if let Some((_, number)) = to.last_tags.as_ref().filter(|(last, _)| last.is_same(self)) {
             return to.plain(&{ *number });
         }
         let next = to.tags.len() + 1;

@@ -257,7 +257,7 @@ impl Member {
         let shown = tasks.iter().take(limit).map(|(id, instances)| {
             let runs = instances
                 .iter()
-                .map(|(id, task)| TaskRun { member: *id, ready: task.progress.is_warm });
+                .map(|(id, task)| TaskRun { member: *id, ready: task.progress.is_ready() });
             TaskView { id: id.clone(), runs: runs.collect() }
         });
         Cut { shown: shown.collect(), total: tasks.len() }
