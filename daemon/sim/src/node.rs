@@ -20,8 +20,8 @@ pub(crate) struct Node {
     /// Number of the cluster that the disk was initialized with.
     pub(crate) cluster: u64,
     pub(crate) member: Option<Member>,
-    /// Assigns positions to the events of the host's task.
-    pub(crate) positions: alert::Positions,
+    /// Assigns positions to the events of each task.
+    pub(crate) positions: BTreeMap<Str, alert::Positions>,
     /// Increases with each start and exit. Inputs for an earlier process are dropped.
     pub(crate) life: u64,
     /// Time of the last start.
@@ -64,7 +64,7 @@ impl Node {
             id,
             cluster,
             member: None,
-            positions: alert::Positions::default(),
+            positions: BTreeMap::new(),
             life: 0,
             since: Duration::ZERO,
             disk: Disk::default(),

@@ -267,7 +267,7 @@ impl World {
         node.paused = None;
         node.stopping = false;
         node.rewriting = None;
-        node.positions = alert::Positions::default();
+        node.positions.clear();
         let member = self.process(n, next_cluster, seed);
         let node = &mut self.nodes[n];
         node.member = Some(member);

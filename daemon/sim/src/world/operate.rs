@@ -147,8 +147,9 @@ impl World {
         self.note(name.to_string().as_bytes());
         let partial = self.is_filling(n, name);
         let key = format!("{}/{}", name.topic, name.id);
-        let position = self.nodes[n].positions.next(&key.into(), Time(name.at));
-        let event = event(name, position, self.task_of(name));
+        let task = self.task_of(name);
+        let positions = self.nodes[n].positions.entry(task.clone()).or_default();
+        let event = event(name, positions.next(&key.into(), Time(name.at)), task);
         self.input(n, Input::Raise(event));
         if partial {
             // Members with full windows decide if there is an alert at all.

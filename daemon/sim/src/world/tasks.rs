@@ -127,14 +127,19 @@ impl World {
         let hosts = member.others_running(id).into_iter().filter_map(|it| self.host_of(it.member));
         let responds =
             |other: &usize| self.nodes[*other].is_up() && self.network.connects(n, *other);
-        let mut copies = hosts.filter(responds).filter_map(|other| self.nodes[other].tasks.get(id));
-        let copy = copies.find(|task| task.warm_from.is_some()).cloned();
+        let copy = hosts.filter(responds).find_map(|other| {
+            let task = self.nodes[other].tasks.get(id).filter(|task| task.warm_from.is_some())?;
+            Some((task.clone(), self.nodes[other].positions.get(id).cloned().unwrap_or_default()))
+        });
         // Before the first event, no data can have been missed.
         let is_new = self.history.events.is_empty();
         let is_readable = !self.rng.random_bool(UNREADABLE);
         let (warm_from, seen) = match copy.filter(|_| is_readable) {
             _ if is_new => (None, Vec::new()),
-            Some(SimulatedTask { warm_from, seen, .. }) => (warm_from, seen),
+            Some((SimulatedTask { warm_from, seen, .. }, positions)) => {
+                self.nodes[n].positions.insert(id.clone(), positions);
+                (warm_from, seen)
+            }
             None if is_readable && self.nodes[n].saved.contains(id) => (None, Vec::new()),
             None => (self.settings.windows.map(|windows| self.now + windows), Vec::new()),
         };
