@@ -99,7 +99,9 @@ pub(crate) struct Runner {
     inhibitors: Inhibitors,
     /// The running tasks, each with its takeover, which ends when it is dropped.
     handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
+    /// Keys are consecutive, which spreads the tasks evenly over the workers.
     next_key: AtomicU64,
+    next_start: AtomicU64,
     pub(super) snapshots: SnapshotFiles,
     /// Held from taking a snapshot until it is written, so that it cannot outlive its task.
     saving: tokio::sync::Mutex<()>,
@@ -125,6 +127,7 @@ impl Runner {
             inhibitors: Inhibitors::default(),
             handles: Mutex::default(),
             next_key: AtomicU64::new(1),
+            next_start: AtomicU64::new(1),
             snapshots,
             saving: ().into(),
             takeovers: Takeovers::default(),
@@ -245,7 +248,7 @@ impl Runner {
         let (is_alone, is_shared) = self.member.look(look).await.unwrap_or((true, false));
         let handle = TaskHandle {
             key,
-            start: self.new_key().0,
+            start: self.next_start.fetch_add(1, Ordering::Relaxed),
             worker: self.workers[self.worker_index(key)].clone(),
             feed: feed.clone(),
             state_key: state_key(definition, is_shared, &settings),
