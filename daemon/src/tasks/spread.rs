@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use member::{Input, Member};
 use model::Str;
 use rpc::SpecKey;
@@ -69,17 +70,23 @@ impl Tasks {
             let _ = timeout(INTERVAL, changes.placement.notified()).await;
             sleep(PAUSE).await;
             let _changing = self.changing.lock().await;
-            let mut misplaced = self.misplaced().await;
+            let (starts, stops): (Vec<_>, Vec<_>) =
+                self.misplaced().await.into_iter().partition(|(_, runs_here)| *runs_here);
             // Starts come first, because a task may be running nowhere.
-            misplaced.sort_by_key(|(_, runs_here)| !runs_here);
-            for (id, runs_here) in misplaced {
-                let name = id.clone();
-                let may_stop = move |member: &Member| !member.placement().runs_here(&name);
-                // The successor may have failed since the decision.
-                if runs_here || self.runner.member.look(may_stop).await.unwrap_or(false) {
-                    log_failure(&id, self.place(&id, runs_here, ()).await);
-                }
+            for (id, _) in starts {
+                log_failure(&id, self.place(&id, true, ()).await);
             }
+            // A stop waits for the task's queue. On an overloaded member, that is short only if all stop at once.
+            join_all(stops.iter().map(|(id, _)| self.leave_to_others(id))).await;
+        }
+    }
+
+    async fn leave_to_others(&self, id: &str) {
+        let name = id.to_owned();
+        let may_stop = move |member: &Member| !member.placement().runs_here(&name);
+        // The successor may have failed since the decision.
+        if self.runner.member.look(may_stop).await.unwrap_or(false) {
+            log_failure(id, self.place(id, false, ()).await);
         }
     }
 
