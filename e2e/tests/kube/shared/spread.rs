@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, LONG, SOON};
 use crate::space::{Space, must};
 
 const TASKS: usize = 120;
-const POINTS_PER_SECOND: u64 = 200;
+const POINTS_PER_SECOND: u64 = 100;
 
 /// The CPU seconds that each of the members uses for ten seconds' worth of points.
 fn cpu(cluster: &Cluster<'_>, members: usize, events: &Events) -> Vec<f64> {
@@ -61,6 +61,8 @@ fn scaling_out_lowers_the_cpu_of_each_member() {
             let seen = (all, warm, hosts.len());
             if seen == (2 * TASKS, 2 * TASKS, members) { Ok(()) } else { Err(format!("{seen:?}")) }
         });
+        // Points have queued up while the tasks were moving.
+        cpu(&cluster, members, &events);
         cpu(&cluster, members, &events)
     };
     let before = measure(2);
