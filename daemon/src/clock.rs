@@ -29,6 +29,11 @@ pub(crate) fn zone() -> TimeZone {
     })
 }
 
+/// The current time on both clocks.
+pub(crate) fn both() -> member::Now {
+    member::Now { elapsed: elapsed(), wall: now() }
+}
+
 /// Monotonic time since the first call.
 pub(crate) fn elapsed() -> Duration {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();

@@ -47,6 +47,12 @@ impl Deliverer {
         fault::point("attempt");
         self.runtime.spawn(async move {
             let (kind, options) = (handler.action().kind, &handler.action().options);
+            if attempt.number > 1
+                && let Err(why) = services.write_log.allow_delivery(clock::elapsed()).await
+            {
+                return member
+                    .tell(Input::Attempted { token: attempt.token, outcome: retryable(why) });
+            }
             let tried = match services.sections().element(kind, options) {
                 _ if disabled => {
                     Err(format!("handler kind {:?} is disabled on this member", kind.name))

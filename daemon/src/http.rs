@@ -53,6 +53,7 @@ pub(crate) fn router(app: Arc<App>, problems: Arc<Problems>) -> Router {
         .nest("/kapacitor/v1", v1())
         .route("/write", post(write::write))
         .route("/api/v2/write", post(write::write))
+        .route("/subscription/write", post(write::write))
         .route("/cluster/write", post(write::write))
         .route("/cluster/api/v2/write", post(write::write))
         .route("/cluster/query", post(write::query))

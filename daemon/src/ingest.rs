@@ -1,21 +1,25 @@
-//! Routes written points to the tasks that want them.
+//! Logs writes, and routes their points to the tasks that want them.
 
 pub(crate) mod loopback_quota;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use engine::{Index, TaskKey};
 use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
-use model::{Point, Str, Time};
+use model::{Point, Str, Time, Value};
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
-use tokio::time::Instant;
+use replica::{Dbrp, Points, fingerprint};
+use rpc::{LogPosition, WriteKind};
+use rustc_hash::FxHasher;
+use tokio::time::timeout;
 
 use self::loopback_quota::LoopbackQuota;
 use crate::clock;
-use crate::workers::feed::{Feed, WRITE_TIMEOUT};
+use crate::workers::feed::{Admission, Feed, WRITE_TIMEOUT};
 use crate::workers::{Job, LoopbackPoints, POINT_BYTES, Worker};
+use crate::write_log::SharedLog;
 
 /// Size of the interner pool: one for each write that is likely to run concurrently.
 const INTERNERS: usize = 8;
@@ -39,8 +43,9 @@ pub(crate) struct Ingest {
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
-    /// Signalled whenever `received` gets a new key.
-    first_points: watch::Sender<()>,
+    pub(crate) log: Arc<SharedLog>,
+    /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
+    order: Mutex<()>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
 }
 
@@ -54,8 +59,12 @@ struct Routes {
 }
 
 impl Ingest {
-    pub(crate) fn new(default_retention_policy: &str) -> Self {
-        Self { default_retention_policy: default_retention_policy.to_owned(), ..Self::default() }
+    pub(crate) fn new(default_retention_policy: &str, log: Arc<SharedLog>) -> Self {
+        Self {
+            default_retention_policy: default_retention_policy.to_owned(),
+            log,
+            ..Self::default()
+        }
     }
 
     /// Starts routing matching points to a task.
@@ -87,6 +96,7 @@ impl Ingest {
     /// body. Points without a timestamp get `now`.
     pub(crate) async fn write(
         &self,
+        kind: WriteKind,
         database: &str,
         retention_policy: &str,
         precision: Precision,
@@ -98,19 +108,27 @@ impl Ingest {
             given => given,
         };
         let (database, policy) = (Str::from(database), Str::from(policy));
-        let Selection { points, measurements, .. } =
+        let Selection { points, measurements, uses_default_time, .. } =
             self.parse(&database, &policy, precision, now, body.as_ref())?;
         let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
         let bytes = body.as_ref().len() * points.len() / taken.max(1);
+        let dbrp = (database, policy);
+        let (database, policy) = &dbrp;
+        let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
+        let write = self
+            .is_wanted(database, policy)
+            .then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
         // Free the body before waiting for slow tasks.
         drop(body);
-        self.count(&database, &policy, measurements.iter().map(|m| (&m.name, m.lines)));
+        self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
         if retention_policy.is_empty()
-            && let Some(warning) = self.missed(&database, &policy)
+            && let Some(warning) = self.missed(database, policy)
         {
             tracing::warn!(service = "http", "{warning}");
         }
-        self.distribute(&database, &policy, points, bytes).await;
+        if let Some(write) = write {
+            self.distribute(&dbrp, (kind, write), points, bytes).await;
+        }
         Ok(taken)
     }
 
@@ -164,7 +182,7 @@ impl Ingest {
         let LoopbackPoints { database, retention_policy, points } = written;
         let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
         self.count(&database, &retention_policy, runs.map(|run| (&run[0].name, run.len())));
-        self.distribute(&database, &retention_policy, points, bytes).await;
+        self.distribute_own((database, retention_policy), points, bytes).await;
     }
 
     /// True if any task reads this database and retention policy.
@@ -175,7 +193,20 @@ impl Ingest {
 
     /// Ingests points that the member generates itself. They are not counted as received.
     pub(crate) async fn take_own(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) {
-        self.distribute(database, policy, points, 0).await;
+        self.distribute_own((database.clone(), policy.clone()), points, 0).await;
+    }
+
+    async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
+        if self.is_wanted(&dbrp.0, &dbrp.1) {
+            let write = fingerprint(&dbrp, hash_ends(&points), &[]);
+            self.distribute(&dbrp, (WriteKind::Local, write), points, bytes).await;
+        }
+    }
+
+    /// The end of the log. All writes up to there have been passed to the workers.
+    pub(crate) fn distributed(&self) -> LogPosition {
+        let _order = self.order.lock();
+        self.log.read().last()
     }
 
     /// Validates a body without ingesting it.
@@ -187,31 +218,35 @@ impl Ingest {
             .map(|_| ())
     }
 
-    /// Passes points to the tasks that want them. `bytes` is their approximate size as line protocol, which
-    /// is used to estimate their size in memory.
+    /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their
+    /// approximate size as line protocol, which is used to estimate their size in memory.
     async fn distribute(
         &self,
-        database: &Str,
-        policy: &Str,
+        dbrp: &Dbrp,
+        (kind, fingerprint): (WriteKind, u64),
         points: Vec<Arc<Point>>,
         bytes: usize,
     ) {
-        let (each, until) =
-            (POINT_BYTES.max(bytes / points.len().max(1)), Instant::now() + WRITE_TIMEOUT);
-        // Serve the tasks that keep up before waiting for those that do not.
+        let each = POINT_BYTES.max(bytes / points.len().max(1));
         let mut full = Vec::new();
-        for (target, key, points) in self.shares(database, policy, points) {
-            let bytes = points.len() * each;
-            if target.feed.admit_now(bytes) {
-                target.worker.give(Job::Points { key, points, bytes });
-            } else {
-                full.push((target, key, points, bytes));
+        {
+            let (shares, _order) = (self.shares(&dbrp.0, &dbrp.1, points), self.order.lock());
+            let now = clock::elapsed();
+            let Some(write) = self.log.write().add(now, dbrp, kind, fingerprint) else { return };
+            for (Target { worker, feed }, key, points) in shares {
+                let bytes = points.len() * each;
+                let admission = feed.admit(bytes, points.len(), now);
+                worker.give(match admission {
+                    Admission::Dropped => Job::Dropped { key },
+                    _ => Job::Points { key, points: Points { write, points, bytes } },
+                });
+                full.extend((admission == Admission::Full).then_some(feed));
             }
         }
-        for (target, key, points, bytes) in full {
-            if target.feed.admit(bytes, points.len(), until).await {
-                target.worker.give(Job::Points { key, points, bytes });
-            }
+        if !full.is_empty() {
+            let _ =
+                timeout(WRITE_TIMEOUT, futures::future::join_all(full.iter().map(|it| it.room())))
+                    .await;
         }
     }
 
@@ -236,27 +271,8 @@ impl Ingest {
             if received.len() >= COUNTED && !received.contains_key(&key) {
                 key.2 = "".into();
             }
-            let count = received.entry(key).or_insert_with(|| {
-                self.first_points.send_replace(());
-                0
-            });
-            *count += number as u64;
+            *received.entry(key).or_default() += number as u64;
         }
-    }
-
-    /// True if points for any of these databases and retention policies have arrived since the start.
-    pub(crate) fn has_received(&self, dbrps: &[(Str, Str)]) -> bool {
-        let received = self.received.lock();
-        dbrps.iter().any(|(database, policy)| {
-            let first = received.range((database.clone(), policy.clone(), "".into())..).next();
-            first.is_some_and(|((db, rp, _), _)| (db, rp) == (database, policy))
-        })
-    }
-
-    /// Waits until [`Self::has_received`] is true.
-    pub(crate) async fn wait_for_points(&self, dbrps: &[(Str, Str)]) {
-        let mut changes = self.first_points.subscribe();
-        while !self.has_received(dbrps) && changes.changed().await.is_ok() {}
     }
 
     /// Points received by (database, retention policy, measurement).
@@ -265,13 +281,30 @@ impl Ingest {
     }
 }
 
+/// Hashes the number of points and both ends, for points that have no line protocol.
+fn hash_ends(points: &[Arc<Point>]) -> u64 {
+    let mut hasher = FxHasher::default();
+    points.len().hash(&mut hasher);
+    for point in points.first().into_iter().chain(points.last()) {
+        (&point.name, &point.tags, point.time).hash(&mut hasher);
+        for (_, value) in &point.fields {
+            match value {
+                Value::Str(text) => text.hash(&mut hasher),
+                Value::Bool(flag) => flag.hash(&mut hasher),
+                number => number.as_float().map(f64::to_bits).hash(&mut hasher),
+            }
+        }
+    }
+    hasher.finish()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_missing_retention_policy_is_reported_once_per_database() {
-        let ingest = Ingest::new("");
+        let ingest = Ingest::new("", Arc::default());
         let pair = |db: &str, policy: &str| (Str::from(db), Str::from(policy));
         let wanted = [engine::Filter::default()];
         let tasks = [[pair("lab", "autogen")], [pair("here", "")], [pair("lab", "week")]];
@@ -288,9 +321,12 @@ mod tests {
 
     #[tokio::test]
     async fn points_of_further_measurements_are_counted_together() {
-        let ingest = Ingest::new("autogen");
+        let ingest = Ingest::new("autogen", Arc::default());
         let lines: Vec<String> = (0..COUNTED + 5).map(|n| format!("m{n} v=1 1\n")).collect();
-        ingest.write("d", "r", Precision::default(), Time(0), lines.concat()).await.expect("valid");
+        ingest
+            .write(WriteKind::Local, "d", "r", Precision::default(), Time(0), lines.concat())
+            .await
+            .expect("valid");
         let received = ingest.received();
         assert_eq!(received.len(), COUNTED + 1);
         assert_eq!(received[&("d".into(), "r".into(), "".into())], 5);

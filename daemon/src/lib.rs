@@ -47,6 +47,7 @@ mod udf;
 mod udp;
 mod watched;
 mod workers;
+mod write_log;
 
 pub use serve::serve;
 

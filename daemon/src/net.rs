@@ -3,6 +3,7 @@
 
 pub(crate) mod ask;
 pub(crate) mod call;
+pub(crate) mod compare;
 pub(crate) mod credentials;
 pub(crate) mod datagram;
 pub(crate) mod forward;

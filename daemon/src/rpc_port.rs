@@ -12,12 +12,13 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use member::{Command, Input};
 use model::{MemberId, Str};
-use rpc::{Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request};
+use rpc::{Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request, WriteKind};
 use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 use crate::app::App;
+use crate::clock;
 use crate::http::write::take;
 use crate::listener::ConnectionInfo;
 use crate::listener::bodies;
@@ -109,9 +110,11 @@ impl Port {
     /// Handles a call. The member always checks the caller first, even if the daemon does the actual work.
     async fn answered(&self, caller: &Caller, header: Header, request: Request) -> rpc::Answer {
         let path = request.call().path();
-        let for_daemon =
-            matches!(request.call(), Call::Write | Call::AddMe | Call::Ask | Call::State)
-                .then(|| request.clone());
+        let for_daemon = matches!(
+            request.call(),
+            Call::Write | Call::AddMe | Call::Ask | Call::State | Call::Compare
+        )
+        .then(|| request.clone());
         let answer = self.app.member.request(header, request).await;
         let answer = answer.unwrap_or_else(|_| Err(Refusal::NotNow("going down".into())));
         if let Err(Refusal::Removed { .. }) = &answer {
@@ -120,13 +123,17 @@ impl Port {
         let reply = answer?;
         match for_daemon {
             Some(Request::Write(write)) => {
-                let taken = take(&self.app.bodies, &self.app.ingest, write).await;
+                let taken =
+                    take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write).await;
                 taken.map(|_| reply).map_err(|refusal| Refusal::NotNow(refusal.text.into()))
             }
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
             Some(Request::Ask(question)) => self.answer_question(header.from, question).await,
             Some(Request::State(request)) => {
-                Ok(Reply::State(self.app.tasks.runner.state(request).await))
+                Ok(Reply::State(self.app.tasks.runner.state(header.from, request).await))
+            }
+            Some(Request::Compare(request)) => {
+                Ok(Reply::Log(self.app.ingest.log.write().serve(clock::elapsed(), request)))
             }
             _ => Ok(reply),
         }

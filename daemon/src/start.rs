@@ -23,6 +23,7 @@ use crate::history::chronograf;
 use crate::listener::{ListenerLimits, serve};
 use crate::logging::Log;
 use crate::member_notices::MemberNotices;
+use crate::net::compare::Comparison;
 use crate::problems::{self, Problems};
 use crate::store::Store;
 use crate::subscribe::{FirstPasses, warn_of_mode};
@@ -91,6 +92,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         tokio::spawn(app.auth.clone().watch()),
         tokio::spawn(net::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
+        tokio::spawn(comparison(&app).run()),
     ];
 
     background.extend(start_tasks(&app).await);
@@ -106,6 +108,16 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         tracing::warn!(service = "run", "{advice}");
     }
     Ok(Handle { addrs, app, http_stop, http, rpc_stop, inputs, background, stopped, store })
+}
+
+fn comparison(app: &App) -> Comparison {
+    Comparison {
+        log: app.ingest.log.clone(),
+        member: app.member.clone(),
+        caller: app.dialer.caller.clone(),
+        subscriptions: app.subscriptions.clone(),
+        workers: app.tasks.runner.workers.clone(),
+    }
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.

@@ -22,7 +22,7 @@ use influx::subscription::{
     DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
 };
 use influx::{Client, Error};
-use model::{ClusterId, MemberId};
+use model::{ClusterId, MemberId, Str};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use rpc::ClusterState;
 use tokio::sync::{mpsc, oneshot};
@@ -53,6 +53,8 @@ pub(crate) struct SubscriptionHealth {
     pub(crate) failures: u64,
     /// Databases and retention policies whose points InfluxDB fails to send here.
     unheard: Vec<String>,
+    /// The subscriptions that this member should have, if their writes can be compared with those of others.
+    compared: Option<DesiredSubscriptions>,
 }
 
 /// The identity that subscriptions are named after.
@@ -192,6 +194,12 @@ impl Subscriptions {
         *self.names.read()
     }
 
+    /// True if some InfluxDB should send this member the writes to a database and retention policy over HTTP.
+    pub(crate) fn includes(&self, (database, policy): &(Str, Str)) -> bool {
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
+        self.health_mut().values().flat_map(|it| &it.compared).any(|it| it.includes(&source))
+    }
+
     /// The state of each InfluxDB, by name.
     pub(crate) fn health(&self) -> BTreeMap<String, SubscriptionHealth> {
         self.health_mut().clone()
@@ -262,6 +270,9 @@ impl SubscriptionSync {
     ) {
         let mut pause = MIN_BACKOFF;
         let mut asked = Some(first);
+        if let Some(health) = all.health_mut().get_mut(&self.config.name) {
+            health.compared = (!self.is_udp()).then(|| self.desired(all.names()));
+        }
         loop {
             let result = self.pass(all.names()).await;
             all.note(&self.config.name, &result);
@@ -361,8 +372,14 @@ impl SubscriptionSync {
     fn destination(&self, port: u16) -> String {
         let host = address::join(&self.config.kapacitor_hostname, port);
         let scheme = self.config.subscription_protocol.as_str();
-        let path = if self.is_udp() { "" } else { &self.config.subscription_path };
-        format!("{scheme}://{host}{path}")
+        if self.is_udp() {
+            return format!("{scheme}://{host}");
+        }
+        // InfluxDB appends `/write`.
+        format!(
+            "{scheme}://{host}{}/subscription",
+            self.config.subscription_path.trim_end_matches('/')
+        )
     }
 
     /// True if this member would accept the points of an existing subscription.

@@ -10,7 +10,6 @@ use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
 use member::Input;
 use model::{Str, Time};
-use rpc::TaskProgress;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
@@ -26,6 +25,7 @@ use crate::ingest::loopback_quota::LoopbackQuota;
 use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
 use crate::workers::{Host, Job, LoopbackPoints, RequestId, RunningTask};
+use crate::write_log::SharedLog;
 
 /// How often a blocked replay checks the write queues.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -39,6 +39,7 @@ pub(crate) struct TaskHost {
     runtime: Handle,
     written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
+    log: Arc<SharedLog>,
 }
 
 impl TaskHost {
@@ -53,10 +54,11 @@ impl TaskHost {
         // Bounded by the loopback quota.
         let (written, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
+        let log = Arc::clone(&ingest.log);
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
-        Self { member, services, influxdbs, cluster_writer, runtime, written, loopback_quota }
+        Self { member, services, influxdbs, cluster_writer, runtime, written, loopback_quota, log }
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
@@ -215,7 +217,15 @@ impl Host for TaskHost {
         self.member.tell(Input::RestoreState { topic, id, state });
     }
 
-    fn progressed(&self, task: &Str, progress: TaskProgress) {
-        self.member.tell(Input::TaskProgressed(task.clone(), progress));
+    fn tell(&self, input: Input) {
+        self.member.tell(input);
+    }
+
+    fn copied(&self, task: &RunningTask) {
+        self.cluster_writer.forget(&task.id);
+    }
+
+    fn log(&self) -> &SharedLog {
+        &self.log
     }
 }

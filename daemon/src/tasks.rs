@@ -10,6 +10,7 @@ pub(crate) mod live;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod put;
+mod ready;
 mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
@@ -91,7 +92,7 @@ pub(crate) struct RunState {
 }
 
 impl RunState {
-    fn is_started(&self) -> bool {
+    pub(crate) fn is_started(&self) -> bool {
         self.executing || self.is_elsewhere
     }
 }

@@ -137,7 +137,17 @@ async fn take(
     let mut log_limit = LogRateLimit::default();
     while let Some(packet) = waiting.recv().await {
         let (database, policy) = (&config.database, &config.retention_policy);
-        match ingest.write(database, policy, Precision::default(), clock::now(), packet).await {
+        match ingest
+            .write(
+                rpc::WriteKind::Local,
+                database,
+                policy,
+                Precision::default(),
+                clock::now(),
+                packet,
+            )
+            .await
+        {
             Ok(points) => {
                 counts.points.fetch_add(points as u64, Ordering::Relaxed);
             }
@@ -178,7 +188,7 @@ mod tests {
 
     #[tokio::test]
     async fn packets_become_points_and_a_bad_line_refuses_its_packet() {
-        let ingest = Arc::new(Ingest::new("autogen"));
+        let ingest = Arc::new(Ingest::new("autogen", Arc::default()));
         let packets = UdpInputs::new(ingest.clone());
         let listener = packets.listen(&config(10)).expect("a free port");
         let [(address, counts)] = &packets.counts()[..] else { panic!("one socket") };

@@ -6,7 +6,6 @@
 
 pub(crate) mod feed;
 mod log;
-mod recent;
 mod running;
 mod written;
 
@@ -19,22 +18,29 @@ use std::time::Duration;
 use alert::Event;
 use connect::response::MemoryReservation;
 use engine::{Answer, Destination, Effect, NodeRequest, Snapshot, TaskKey, Token, World, Write};
-use model::{Point, Str, Time};
-use rpc::TaskProgress;
+use member::Input;
+use model::{MemberId, Str};
+use replica::{Output, Points, StateOffer, Stop};
+use rpc::{LogPosition, StateReply, StateRequest};
 use tokio::sync::oneshot;
 
 pub(crate) use log::log_line;
-pub(crate) use recent::RecentWrites;
-pub(crate) use running::{Hold, RestoredTask, RunningTask};
+pub(crate) use running::{Need, RunningTask, Supply};
 pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 
 use self::feed::Feed;
-use self::running::Admitted;
 use crate::clock;
 use crate::udf::Agent;
+use crate::write_log::SharedLog;
 
 /// Points that one task processes before the worker moves on to the next.
 const SLICE: usize = 512;
+
+/// A wake-up time that moves by less than this stays as it is.
+const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
+
+/// Gets a task's answer to another member, and the task if it runs here.
+type Served = Box<dyn FnOnce(Result<(StateOffer, &RunningTask), StateReply>) + Send>;
 
 /// Reads from a worker's tasks.
 type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
@@ -43,34 +49,30 @@ type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
 pub(crate) enum Job {
     /// Start a task, with any points that were held for its key.
     Start(Box<RunningTask>),
-    /// Let a held task go on, with another state if there is one. See [`RunningTask::start`].
-    Resume { key: TaskKey, start: u64, state: Option<Box<RestoredTask>>, hold: Hold },
-    /// Points for a task; `bytes` were admitted to its feed.
-    Points { key: TaskKey, points: Arc<[Arc<Point>]>, bytes: usize },
+    /// The outcome of a task's [`Need`], with new agents if it is a state. See [`RunningTask::start`].
+    Supply { key: TaskKey, start: u64, supply: Supply, agents: Option<Vec<Agent>> },
+    /// Answer another member's request for the state of a task. All writes up to `last` were given before.
+    Serve { key: TaskKey, from: MemberId, request: StateRequest, last: LogPosition, served: Served },
+    /// Points for a task, which its feed has admitted.
+    Points { key: TaskKey, points: Points },
+    /// The feed of a task has dropped points.
+    Dropped { key: TaskKey },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// Read from the tasks, optionally after one task has processed its queued points.
     Look { after: Option<TaskKey>, look: Look },
     /// Stop a task: flush its pending output, remove it and signal `done`.
-    Stop { key: TaskKey, after_stop: AfterStop, done: oneshot::Sender<Option<Snapshot>> },
+    Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Option<Snapshot>> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
     Abort { key: TaskKey },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
     /// Recheck paused tasks.
     Wake,
+    /// Recheck all tasks, because they may have missed writes.
+    Check,
     /// End the thread and abandon any running tasks.
     End,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AfterStop {
-    /// The task processes all its queued points and is then removed.
-    Remove,
-    /// Like `Remove`, but its nodes keep their buffered data, and `done` gets a snapshot.
-    Suspend,
-    /// The task restarts under the same key and inherits the unprocessed points.
-    Restart,
 }
 
 /// Identifies a request. `run` distinguishes successive tasks with the same key.
@@ -99,8 +101,11 @@ pub(crate) trait Host: World + Send + Sync {
     fn create_database(&self, to: &Arc<Destination>);
     /// Copies an event's state from another topic.
     fn restore(&self, topic: Str, id: Str, state: alert::EventState);
-    /// Reports that a task has taken over its state, or that its windows have filled.
-    fn progressed(&self, task: &Str, progress: TaskProgress);
+    /// Passes news about a task to the member.
+    fn tell(&self, input: Input);
+    /// A task has copied the state of another member, which has done whatever led to that state.
+    fn copied(&self, task: &RunningTask);
+    fn log(&self) -> &SharedLog;
 }
 
 /// A handle on a worker thread; it ends with [`Job::End`].
@@ -164,12 +169,12 @@ impl Worker {
 
 struct Loop {
     tasks: BTreeMap<TaskKey, RunningTask>,
-    /// Tasks that have queued points or agents.
+    /// Tasks that have queued points, responses or agents.
     busy: BTreeSet<TaskKey>,
     /// The wake-up times of tasks.
-    timeouts: BTreeSet<(Time, TaskKey)>,
+    timeouts: BTreeSet<(Duration, TaskKey)>,
     /// Points held for tasks that are restarting.
-    held: BTreeMap<TaskKey, (VecDeque<Admitted>, Arc<Feed>)>,
+    held: BTreeMap<TaskKey, (VecDeque<Points>, Arc<Feed>)>,
     /// The number of task starts so far.
     runs: u64,
     host: Arc<dyn Host>,
@@ -188,18 +193,24 @@ impl Loop {
             let is_busy = self.run_slices();
             let wait = match self.timeouts.first() {
                 _ if is_busy => Duration::ZERO,
-                Some((due, _)) => due.since(clock::now()).to_std(),
+                Some((due, _)) => due.saturating_sub(clock::elapsed()),
                 None => Duration::MAX,
             };
-            // Timeouts that are due run before jobs.
-            if wait.is_zero() {
-                self.wake_tasks();
-            } else if let Ok(job) = inbox.recv_timeout(wait) {
+            let first = if wait.is_zero() { None } else { inbox.recv_timeout(wait).ok() };
+            let mut must_check = false;
+            for job in first.into_iter().chain(inbox.try_iter()) {
+                must_check |= matches!(job, Job::Check);
                 self.take(job);
             }
-            for job in inbox.try_iter() {
-                self.take(job);
+            if must_check {
+                self.tasks
+                    .keys()
+                    .copied()
+                    .collect::<Vec<_>>()
+                    .into_iter()
+                    .for_each(|key| _ = self.run_slice(key));
             }
+            self.wake_tasks();
         }
     }
 
@@ -207,31 +218,60 @@ impl Loop {
         match job {
             Job::Start(mut running) => {
                 self.runs += 1;
-                (running.run, running.reported) = (self.runs, Some(running.progress()));
-                if let Some((inbox, _)) = self.held.remove(&running.key) {
-                    running.inbox = inbox;
+                running.run = self.runs;
+                let (key, held) = (running.key, self.held.remove(&running.key));
+                for points in held.into_iter().flat_map(|(inbox, _)| inbox) {
+                    running.replica.handle_points(points);
                 }
-                let key = running.key;
                 self.tasks.insert(key, *running);
-                self.schedule(key);
+                self.run_slice(key);
             }
-            Job::Resume { key, start, state, hold } => {
+            Job::Supply { key, start, supply, agents } => {
                 let is_it = |it: &&mut RunningTask| it.start == start && it.stopping.is_none();
                 let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
-                if let Some(state) = state {
+                if let Some(agents) = agents {
                     self.runs += 1;
-                    running.run = self.runs;
-                    running.replace_state(*state);
+                    (running.run, running.agents) = (self.runs, agents);
+                    running.is_saved.set(false);
                 }
-                running.hold = hold;
-                self.settle(key);
+                let (now, replica) = (clock::elapsed(), &mut running.replica);
+                match supply {
+                    Supply::Response(it) => {
+                        replica.handle_response(now, it, &self.host.log().read());
+                    }
+                    Supply::Loaded(state) => replica.handle_loaded(now, state.map(|it| *it)),
+                }
+                self.run_slice(key);
             }
-            Job::Points { key, points, bytes } => {
+            Job::Serve { key, from, request, last, served } => {
+                while self.run_slice(key) && request.needs.is_some() {}
+                if let Some(running) = self.tasks.get_mut(&key).filter(|_| request.needs.is_some())
+                {
+                    running.replica.finish_write(clock::both(), &*self.host);
+                    self.settle(key);
+                }
+                let Some(running) = self.tasks.get(&key) else {
+                    return served(Err(StateReply::Absent));
+                };
+                let offer = running.replica.serve(
+                    clock::both(),
+                    (from, &request),
+                    last,
+                    &self.host.log().read(),
+                );
+                served(offer.map(|offer| (offer, running)));
+            }
+            Job::Points { key, points } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.inbox.push_back((points, 0, bytes));
+                    running.replica.handle_points(points);
                     self.busy.insert(key);
                 } else if let Some((inbox, _)) = self.held.get_mut(&key) {
-                    inbox.push_back((points, 0, bytes));
+                    inbox.push_back(points);
+                }
+            }
+            Job::Dropped { key } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.handle_dropped(clock::elapsed());
                 }
             }
             Job::Answer {
@@ -240,22 +280,19 @@ impl Loop {
                 reservation: _reservation,
             } => {
                 if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
-                    running.task.handle_answer(clock::now(), token, answer, &*self.host);
-                    self.settle(key);
+                    running.replica.handle_answer(clock::elapsed(), token, answer);
+                    self.run_slice(key);
                 }
             }
             Job::Look { after, look } => {
                 while after.is_some_and(|key| self.run_slice(key)) {}
                 look(&self.tasks);
             }
-            Job::Stop { key, after_stop, done } => {
+            Job::Stop { key, how, done } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
-                    running.stopping = Some((after_stop, done));
-                    if running.hold == Hold::UntilState {
-                        return self.end(key);
-                    }
-                    running.hold = Hold::None;
-                    self.settle(key);
+                    running.stopping = Some((how, done));
+                    running.replica.stop(how);
+                    self.run_slice(key);
                 }
             }
             Job::Abort { key } => self.end(key),
@@ -264,19 +301,20 @@ impl Loop {
                     release(&inbox, &feed);
                 }
             }
-            Job::Wake => {}
+            Job::Wake | Job::Check => {}
             Job::End => self.ended = true,
         }
     }
 
     fn wake_tasks(&mut self) {
-        let now = clock::now();
-        let due = self.timeouts.iter().take_while(|(time, _)| *time <= now);
-        let keys: Vec<TaskKey> = due.map(|(_, key)| *key).collect();
-        for key in keys {
+        if self.timeouts.is_empty() {
+            return;
+        }
+        let due = self.timeouts.extract_if(..(clock::elapsed(), TaskKey(u64::MAX)), |_| true);
+        for (_, key) in due.collect::<Vec<_>>() {
             if let Some(running) = self.tasks.get_mut(&key) {
-                running.task.handle_timeout(now, &*self.host);
-                self.settle(key);
+                running.timeout = None;
+                self.run_slice(key);
             }
         }
     }
@@ -287,73 +325,44 @@ impl Loop {
         let mut busy = false;
         for key in keys {
             busy |= self.run_slice(key);
-            busy |= self.poll_agents(key);
         }
         busy
-    }
-
-    /// Passes the output of a task's agents to the task. Returns true if there was any.
-    fn poll_agents(&mut self, key: TaskKey) -> bool {
-        let Some(running) = self.tasks.get_mut(&key) else { return false };
-        if running.agents.is_empty() || !running.task.has_room() || !self.host.has_room(running) {
-            return false;
-        }
-        let mut heard = false;
-        for agent in &mut running.agents {
-            let said = agent.take();
-            if !said.is_empty() {
-                heard = true;
-                running.task.handle_agent(clock::now(), &agent.node, said, &*self.host);
-            }
-        }
-        if heard {
-            self.settle(key);
-        }
-        heard
     }
 
     /// Runs one slice of a task. Returns false if it could not run.
     fn run_slice(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
-        if running.hold != Hold::None
-            || !running.task.wants_points()
-            || !self.host.has_room(running)
-            || !running.agents.iter().all(Agent::has_room)
-        {
-            return false;
+        let (now, host) = (clock::both(), &*self.host);
+        running.replica.check(now.elapsed, &host.log().read());
+        let has_room = host.has_room(running);
+        let takes_points = has_room && running.agents.iter().all(Agent::has_room);
+        let mut has_run = running.replica.step(now, if takes_points { SLICE } else { 0 }, host);
+        if running.replica.is_held(now.elapsed) {
+            running.feed.widen();
+        } else if has_room && !running.agents.is_empty() && running.task().has_room() {
+            for agent in &mut running.agents {
+                let said = agent.take();
+                if !said.is_empty() {
+                    has_run = true;
+                    running.replica.handle_agent(now.wall, &agent.node, said, host);
+                }
+            }
         }
-        let Some((points, from, bytes)) = running.inbox.front_mut() else { return false };
-        let to = points.len().min(*from + SLICE);
-        let is_skipped = *from == 0 && running.recent.skips(points, clock::elapsed());
-        if !is_skipped {
-            *from += running.task.handle_points(clock::now(), &points[*from..to], &*self.host);
-        }
-        if *from == points.len() {
-            running.recent.add(points, clock::elapsed());
-        }
-        if is_skipped || *from == points.len() {
-            let bytes = *bytes;
-            running.inbox.pop_front();
-            running.feed.release(bytes);
-        }
+        running.is_saved.set(running.is_saved.get() && !has_run);
         self.settle(key);
-        true
+        has_run
     }
 
-    /// Carries out a task's effects, and removes the task if it has finished.
+    /// Carries out a task's outputs, and removes the task if it has finished.
     fn settle(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
-        running.is_saved.set(false);
-        running.stop_if_drained(&*self.host);
-        // The member must know of the progress before it gets the events.
-        if !running.reported.is_some_and(TaskProgress::is_ready)
-            && running.reported.replace(running.progress()) != running.reported
-        {
-            self.host.progressed(&running.id, running.progress());
+        if let freed @ 1.. = running.replica.take_freed() {
+            running.feed.release(freed);
         }
         let mut raised = Vec::new();
         let mut written = Vec::new();
-        while let Some(effect) = running.task.poll_effect() {
+        while let Some(output) = running.replica.poll_output() {
+            let Some(effect) = running.carry_out(output, &*self.host) else { continue };
             match effect {
                 Effect::Request { token, request } => {
                     let request_id = RequestId { key, run: running.run, token };
@@ -385,7 +394,7 @@ impl Loop {
         for written in written {
             self.host.loopback(running, written);
         }
-        if running.stopping.is_some() && running.task.is_finished() {
+        if running.replica.is_finished() {
             self.end(key);
         } else {
             self.schedule(key);
@@ -395,13 +404,16 @@ impl Loop {
     /// Updates a task's entries in `busy` and `timeouts`. Call it whenever they may have changed.
     fn schedule(&mut self, key: TaskKey) {
         let Some(running) = self.tasks.get_mut(&key) else { return };
-        if running.inbox.is_empty() && running.agents.is_empty() {
-            self.busy.remove(&key);
-        } else {
+        if running.replica.has_input() || !running.agents.is_empty() {
             self.busy.insert(key);
+        } else {
+            self.busy.remove(&key);
         }
-        let timeout = running.task.poll_timeout().filter(|_| running.hold == Hold::None);
-        if timeout != running.timeout {
+        let timeout = running.replica.poll_timeout(clock::both());
+        if timeout
+            .zip(running.timeout)
+            .is_none_or(|(new, old)| new.abs_diff(old) > TIMEOUT_PRECISION)
+        {
             if let Some(before) = std::mem::replace(&mut running.timeout, timeout) {
                 self.timeouts.remove(&(before, key));
             }
@@ -410,18 +422,20 @@ impl Loop {
     }
 
     fn end(&mut self, key: TaskKey) {
-        let Some(running) = self.tasks.remove(&key) else { return };
+        let Some(mut running) = self.tasks.remove(&key) else { return };
         self.busy.remove(&key);
         if let Some(timeout) = running.timeout {
             self.timeouts.remove(&(timeout, key));
         }
-        let is_suspended = matches!(running.stopping, Some((AfterStop::Suspend, _)));
-        let snapshot = is_suspended.then(|| running.snapshot()).flatten();
-        let (after_stop, done) = running.stopping.unzip();
-        if after_stop == Some(AfterStop::Restart) {
-            self.held.insert(key, (running.inbox, running.feed));
+        let (how, done) = running.stopping.unzip();
+        let is_suspended = how == Some(Stop::Suspend);
+        let snapshot = is_suspended.then(|| running.replica.snapshot(clock::now())).flatten();
+        running.feed.release(running.replica.take_freed());
+        let inbox = running.replica.into_points();
+        if how == Some(Stop::Restart) {
+            self.held.insert(key, (inbox, running.feed));
         } else {
-            release(&running.inbox, &running.feed);
+            release(&inbox, &running.feed);
         }
         if let Some(done) = done {
             let _ = done.send(snapshot);
@@ -429,11 +443,28 @@ impl Loop {
     }
 }
 
-/// Releases the queue space of points that will not be processed.
-fn release(inbox: &VecDeque<Admitted>, feed: &Feed) {
-    for (_, _, bytes) in inbox {
-        feed.release(*bytes);
+impl RunningTask {
+    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a node.
+    fn carry_out(&self, output: Output, host: &dyn Host) -> Option<Effect> {
+        // The receiver is gone only if the task is stopping.
+        match output {
+            Output::Ask(ask) => _ = self.needs.send(Need::Ask(ask)),
+            Output::Load => _ = self.needs.send(Need::Load),
+            Output::Tell(input) => host.tell(input),
+            Output::Copied => host.copied(self),
+            Output::FellBehind(cause) => {
+                let text = "the task is behind, and waits for the state of another member";
+                tracing::warn!(service = "tasks", task = %self.id, %cause, "{text}");
+            }
+            Output::Effect(effect) => return Some(effect),
+        }
+        None
     }
+}
+
+/// Releases the queue space of points that will not be processed.
+fn release(inbox: &VecDeque<Points>, feed: &Feed) {
+    feed.release(inbox.iter().map(|points| points.bytes).sum());
 }
 
 #[cfg(test)]

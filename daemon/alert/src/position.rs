@@ -43,10 +43,14 @@ pub struct Positions {
 }
 
 impl Positions {
+    /// The position of the last event of this id, if it is remembered.
+    pub fn last(&self, id: &str) -> Option<Position> {
+        self.recent.get(id).or_else(|| self.older.get(id)).copied()
+    }
+
     /// The position of the next event of this id.
     pub fn next(&mut self, id: &Str, time: Time) -> Position {
-        let last = self.recent.get(id).or_else(|| self.older.get(id)).copied();
-        let position = last.unwrap_or(Position::FIRST).next(time);
+        let position = self.last(id).unwrap_or(Position::FIRST).next(time);
         if self.recent.len() >= REMEMBERED && !self.recent.contains_key(id) {
             self.older = std::mem::take(&mut self.recent);
         }

@@ -173,6 +173,16 @@ impl Topics {
         self.closed.remove(topic).is_some() || open
     }
 
+    /// Deletes the state of an event id.
+    pub fn remove(&mut self, topic: &str, id: &str) {
+        let Some(topic) = self.open.get_mut(topic).or_else(|| self.closed.get_mut(topic)) else {
+            return;
+        };
+        if let Some(entry) = topic.states.remove(id) {
+            topic.levels[entry.level() as usize] -= 1;
+        }
+    }
+
     /// Level and time of an event id in an open or closed topic. Alert nodes need this for each new
     /// group.
     pub fn level_of(&self, topic: &str, id: &str) -> Option<(Level, Time)> {

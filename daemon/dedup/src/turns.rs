@@ -271,6 +271,33 @@ impl Dedup {
         }
     }
 
+    /// Stops retrying the events that are being sent, so that each waits for this member's turn again.
+    pub fn stop_all(&mut self) {
+        for id in self.queues_where(|queue| queue.sending.is_some()) {
+            self.stop(id);
+        }
+    }
+
+    /// Drops the waiting events that match, without marking them as done, and returns them.
+    pub fn withdraw(
+        &mut self,
+        now: Duration,
+        matches: impl Fn(&Event) -> bool,
+        cluster: &impl Cluster,
+    ) -> Vec<PendingEvent> {
+        self.now = now;
+        let mut withdrawn = Vec::new();
+        for id in self.queues_where(|queue| queue.events.values().any(|it| matches(&it.event))) {
+            self.stop(id);
+            let Some(queue) = self.queues.get_mut(&id) else { continue };
+            withdrawn.extend(pending_events(queue).filter(|it| matches(&it.event)));
+            let removed = queue.events.extract_if(.., |_, it| matches(&it.event));
+            self.backlog.subtract(removed.map(|(_, waiting)| waiting));
+            self.decide(id, cluster);
+        }
+        withdrawn
+    }
+
     /// Reports all deliveries in progress to a member that may have just started.
     pub fn report_deliveries(&mut self, to: MemberId) {
         for id in self.queues_where(|queue| queue.sending.is_some()) {

@@ -78,7 +78,7 @@ pub enum SubscriptionChange {
 pub enum DropReason {
     /// Subscriptions are disabled, or the source is no longer selected.
     Unwanted,
-    /// It sends to another address, or to none.
+    /// It sends to another address or path, or to none.
     WrongDestination,
     /// The member would reject its writes: the credentials are wrong or missing, or the port is not open.
     Rejected,
@@ -105,7 +105,9 @@ pub fn plan(
         let reason = if is_ours {
             if !needed.contains(&subscription.source) {
                 DropReason::Unwanted
-            } else if !same_destination(&subscription.destinations, &desired.destination) {
+            } else if !same_destination(&subscription.destinations, &desired.destination)
+                || !same_path(&subscription.destinations, &desired.destination)
+            {
                 DropReason::WrongDestination
             } else if !accepts(subscription) {
                 DropReason::Rejected
@@ -138,7 +140,8 @@ pub fn plan(
 }
 
 impl DesiredSubscriptions {
-    fn includes(&self, source: &Source) -> bool {
+    /// True if the member should subscribe to this source.
+    pub fn includes(&self, source: &Source) -> bool {
         let lists = |map: &BTreeMap<String, Vec<String>>| {
             let policies = map.get(&source.database);
             policies.is_some_and(|all| all.is_empty() || all.contains(&source.policy))
@@ -183,6 +186,11 @@ fn same_destination(present: &[Url], needed: &str) -> bool {
     present.scheme() == needed.scheme()
         && host(present) == host(&needed)
         && (needed.port() == Some(0) || port(present) == port(&needed))
+}
+
+fn same_path(present: &[Url], needed: &str) -> bool {
+    let ([present], Ok(needed)) = (present, Url::parse(needed)) else { return false };
+    present.path().trim_end_matches('/') == needed.path().trim_end_matches('/')
 }
 
 /// Reads all retention policies and all subscriptions from the server.
@@ -279,10 +287,11 @@ mod tests {
 
     #[test]
     fn wrong_unwanted_and_legacy_ones_are_dropped_and_foreign_ones_stay() {
-        let sources = [source("d", "r"), source("d", "s"), source("e", "r")];
+        let sources = [source("d", "r"), source("d", "s"), source("d", "t"), source("e", "r")];
         let now = [
             present("d", "r", "kapacitor-1", &["http://elsewhere:9092"]),
-            present("d", "s", "kapacitor-1", &["http://me:9092/path"]),
+            present("d", "s", "kapacitor-1", &["http://me:9092/"]),
+            present("d", "t", "kapacitor-1", &["http://me:9092/path"]),
             present("e", "r", "kapacitor-2", &["http://other:9092"]),
             present("e", "r", "kapacitor", &["http://me:9092"]),
             present("gone", "r", "kapacitor-1", &["http://me:9092"]),
@@ -291,8 +300,10 @@ mod tests {
             statements(&desired(), &sources, &now),
             [
                 r#"DROP SUBSCRIPTION "kapacitor-1" ON "d"."r""#,
+                r#"DROP SUBSCRIPTION "kapacitor-1" ON "d"."t""#,
                 r#"DROP SUBSCRIPTION "kapacitor-1" ON "gone"."r""#,
                 r#"CREATE SUBSCRIPTION "kapacitor-1" ON "d"."r" DESTINATIONS ANY 'http://me:9092'"#,
+                r#"CREATE SUBSCRIPTION "kapacitor-1" ON "d"."t" DESTINATIONS ANY 'http://me:9092'"#,
                 r#"CREATE SUBSCRIPTION "kapacitor-1" ON "e"."r" DESTINATIONS ANY 'http://me:9092'"#,
                 r#"DROP SUBSCRIPTION "kapacitor" ON "e"."r""#,
             ]
@@ -338,7 +349,7 @@ mod tests {
         let sources = BTreeSet::from([source("d", "r")]);
         for (destination, token, stays_without, stays_with) in [
             ("http://me:9092", None, true, false),
-            ("http://~subscriber:good@ME:9092/path", Some("good"), false, true),
+            ("http://~subscriber:good@ME:9092/", Some("good"), false, true),
             ("http://~subscriber:old@me:9092", Some("old"), false, false),
             ("http://ann:good@me:9092", None, false, false),
             ("http://~subscriber:good@other:9092", Some("good"), false, false),

@@ -8,9 +8,11 @@ mod delivery_order;
 mod handlers;
 mod history;
 mod journal;
+mod late;
 mod raise;
 pub(crate) mod states;
 mod tasks;
+mod unconfirmed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -27,6 +29,7 @@ use crate::output::Output;
 use crate::persist::Record;
 use delivery_order::DeliveryOrder;
 use handlers::Handlers;
+use late::LateDeliveries;
 use states::States;
 use tasks::LocalTask;
 
@@ -66,6 +69,7 @@ pub(crate) struct Events {
     pub(crate) order: DeliveryOrder,
     pub(crate) dedup: Dedup,
     pub(crate) delivery: Delivery,
+    late: LateDeliveries,
     /// Events that `publish` and `aggregate` produced, waiting to be raised.
     derived: VecDeque<Event>,
     /// The topics that those events have visited. Without this, events would multiply wherever several paths lead from
@@ -95,6 +99,7 @@ impl Events {
             order: DeliveryOrder::new(me, config.deduplicate_inline, now),
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
+            late: LateDeliveries::default(),
             derived: VecDeque::new(),
             published: BTreeSet::new(),
             alone_from: Some(Duration::ZERO),
@@ -123,7 +128,9 @@ impl Events {
             was_busy = true;
         }
         self.published.clear();
-        while let Some(attempt) = self.delivery.poll_attempt() {
+        while self.order.not_before <= self.now.elapsed
+            && let Some(attempt) = self.delivery.poll_attempt()
+        {
             self.attempt(attempt);
         }
         was_busy
@@ -136,7 +143,10 @@ impl Events {
     /// The time at which [`Events::tick`] is due.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         let window = self.handlers.next_window().map(|at| self.now.at(at).max(self.now.elapsed));
-        let timeouts = [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window];
+        // Retries wait for this time, too.
+        let held =
+            Some(self.order.not_before).filter(|at| self.now.elapsed < *at && *at < Duration::MAX);
+        let timeouts = [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window, held];
         timeouts.into_iter().flatten().min()
     }
 

@@ -25,7 +25,7 @@ pub struct Now {
 
 impl Now {
     /// Converts a wall time to monotonic time.
-    pub(crate) fn at(&self, wall: Time) -> Duration {
+    pub fn at(&self, wall: Time) -> Duration {
         let nanos = wall.since(self.wall).0;
         let distance = Duration::from_nanos(nanos.unsigned_abs());
         if nanos < 0 { self.elapsed.saturating_sub(distance) } else { self.elapsed + distance }
@@ -68,8 +68,12 @@ pub enum Input {
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.
     TaskStarted(TaskStarted),
-    /// A local task has taken over its state, or its windows have filled.
+    /// A local task has fallen behind, has taken over its state, or its windows have filled.
     TaskProgressed(Str, TaskProgress),
+    /// A local task goes on while this member is cut off, or has since learnt if it was right.
+    TaskConfirmed(Str, Confirmation),
+    /// No other member answers (true), or one does again (false).
+    CutOff(bool),
     /// A task could not start here.
     TaskFailed(Str),
     /// This member is about to stop, so others should take over the tasks that run nowhere else.
@@ -97,6 +101,17 @@ pub enum Input {
     Stop,
     /// Due at [`crate::Member::next_timeout`].
     Tick,
+}
+
+/// What is known about the events that a task raises while its member is cut off from the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Confirmation {
+    /// From now on its events are unconfirmed: they may be due to points that only this member missed.
+    Pending,
+    /// No member has a better state, so its events stand.
+    Confirmed,
+    /// It has copied a better state. Its unconfirmed events are withdrawn, unless they were delivered.
+    Replaced,
 }
 
 /// The file that a topic handler is loaded from.

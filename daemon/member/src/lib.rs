@@ -27,8 +27,8 @@ pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
-    CallError, CallId, Command, InboundId, Input, Now, SeenFile, SpecFile, TaskStarted, Ticket,
-    Unanswered,
+    CallError, CallId, Command, Confirmation, InboundId, Input, Now, SeenFile, SpecFile,
+    TaskStarted, Ticket, Unanswered,
 };
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
@@ -37,6 +37,6 @@ pub use persist::{
     stored_key, stored_member,
 };
 pub use view::{
-    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, TaskRun, TaskView,
-    TopicView,
+    Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
+    TaskRun, TaskView, TopicView,
 };

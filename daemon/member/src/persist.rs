@@ -44,6 +44,7 @@ impl Write {
             Ok(Record::Done(..)) => "done",
             Ok(Record::Dropped(_)) => "dropped",
             Ok(Record::Forget) => "forget",
+            Ok(Record::Withdrawn(..)) => "withdrawn",
             Err(_) => "damaged",
         }
     }
@@ -97,6 +98,8 @@ pub(crate) enum Record {
     Dropped(Str),
     /// The member was removed from its cluster, which invalidates all earlier pending events and positions.
     Forget,
+    /// The events of an id in a topic, from the first position to the second, are neither pending nor its state.
+    Withdrawn(Str, Str, (alert::Position, alert::Position)),
 }
 
 impl Record {

@@ -119,3 +119,16 @@ pub enum Readiness {
     /// Leaving its cluster or shutting down.
     Leaving,
 }
+
+/// The member that a task should ask for its state next.
+#[derive(Clone, Debug)]
+pub enum NextSource {
+    /// It is too soon after the start to know which members are up.
+    Unknown,
+    /// All members that are up have been asked.
+    Nobody,
+    /// This one is known to run the task.
+    Running(Callee),
+    /// This one may have just started the task.
+    Possible(Callee),
+}

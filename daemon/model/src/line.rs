@@ -13,6 +13,7 @@ mod strict;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -108,11 +109,20 @@ impl std::error::Error for LineErrors {}
 /// The inputs for parsing that do not come from the body.
 struct Context<'a> {
     default_time: Time,
+    uses_default_time: Cell<bool>,
     precision: Precision,
     database: &'a Str,
     retention_policy: &'a Str,
     wanted: &'a dyn Wanted,
     version: u64,
+}
+
+impl Context<'_> {
+    /// The time of a line that has none.
+    fn default_time(&self) -> Time {
+        self.uses_default_time.set(true);
+        self.default_time
+    }
 }
 
 /// An upper bound for the number of lines: quoted values may also contain line feeds.
@@ -164,7 +174,16 @@ pub fn select(
 ) -> Result<Selection, LineErrors> {
     let default_time = default_time.truncate(Duration(precision.nanos()));
     let version = wanted.version();
-    let context = Context { default_time, precision, database, retention_policy, wanted, version };
+    let uses_default_time = Cell::new(false);
+    let context = Context {
+        default_time,
+        uses_default_time,
+        precision,
+        database,
+        retention_policy,
+        wanted,
+        version,
+    };
     let mut selection = Selection::default();
     let mut recent = None;
     let mut errors = LineErrors::default();
@@ -192,5 +211,6 @@ pub fn select(
             }
         }
     }
+    selection.uses_default_time = context.uses_default_time.get();
     if errors.lines.is_empty() { Ok(selection) } else { Err(errors) }
 }

@@ -24,16 +24,27 @@ pub enum Call {
     Write,
     Ask,
     State,
+    Compare,
 }
 
 impl Call {
     /// All calls, in the order of RPC.md.
-    pub const ALL: [Self; 13] = {
-        use Call::{
-            AddMe, Ask, Drain, Frame, Hello, Join, Pull, Push, Roster, State, Sync, TakeKey, Write,
-        };
-        [Hello, Join, TakeKey, AddMe, Roster, Drain, Frame, Sync, Pull, Push, Write, Ask, State]
-    };
+    pub const ALL: [Self; 14] = [
+        Self::Hello,
+        Self::Join,
+        Self::TakeKey,
+        Self::AddMe,
+        Self::Roster,
+        Self::Drain,
+        Self::Frame,
+        Self::Sync,
+        Self::Pull,
+        Self::Push,
+        Self::Write,
+        Self::Ask,
+        Self::State,
+        Self::Compare,
+    ];
 
     /// Path, request limit, response limit, and deadline in seconds.
     const fn properties(self) -> (&'static str, usize, usize, u64) {
@@ -51,6 +62,7 @@ impl Call {
             Self::Write => ("/rpc/v1/write", 33 * MIB, 64 * KIB, 3),
             Self::Ask => ("/rpc/v1/ask", MIB, 20 * MIB, 5),
             Self::State => ("/rpc/v1/state", 64 * KIB, 512 * MIB, 10),
+            Self::Compare => ("/rpc/v1/compare", 4 * KIB, 20 * MIB, 1),
         }
     }
 

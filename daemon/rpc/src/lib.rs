@@ -5,6 +5,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod call;
+mod compare;
 mod membership;
 mod message;
 mod refusal;
@@ -18,13 +19,16 @@ mod write;
 mod tests;
 
 pub use call::{Call, MAX_INBOUND_CALLS};
+pub use compare::{CompareRequest, LogPage, LogPosition, LoggedWrite, WriteKind};
 pub use membership::{ClusterState, HelloReply, Join, RosterEntries};
 pub use message::{Answer, Frame, Header, Question, Reply, Request};
 pub use refusal::Refusal;
 pub use spec::{PastWrite, SpecKey, SpecState, Stamp};
 pub use sync::{Digests, Pull, PullPage, RangeDigest, RowKey, SharedRows, SharedTable};
 pub use sync::{StateVersion, TopicState};
-pub use task::{RunningTask, StateRequest, TaskList, TaskProgress, TaskState};
+pub use task::{
+    RunningTask, Standing, StateReply, StateRequest, TaskList, TaskProgress, TaskState,
+};
 pub use wire::{WireError, decode, encode};
 pub use wire::{decode_answer, decode_request, encode_answer, encode_request};
 pub use write::Write;

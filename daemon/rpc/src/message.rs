@@ -8,11 +8,12 @@ use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
 use crate::call::Call;
+use crate::compare::{CompareRequest, LogPage};
 use crate::membership::{HelloReply, Join, RosterEntries};
 use crate::refusal::Refusal;
 use crate::spec::{SpecKey, SpecState};
 use crate::sync::{Digests, Pull, PullPage, SharedRows};
-use crate::task::{StateRequest, TaskState};
+use crate::task::{StateReply, StateRequest};
 use crate::write::Write;
 
 /// Identifies the caller and the intended callee.
@@ -53,6 +54,8 @@ pub enum Request {
     Ask(Question),
     /// Asks the daemon for the state of a task.
     State(StateRequest),
+    /// Asks the daemon which writes it has received.
+    Compare(CompareRequest),
 }
 
 /// A batch of de-duplication messages, in order.
@@ -82,8 +85,8 @@ pub enum Reply {
     Page(Box<PullPage>),
     /// JSON, in response to [`Request::Ask`].
     Text(Str),
-    /// `None` if the task does not run on the callee, or has no state yet.
-    State(Option<TaskState>),
+    State(StateReply),
+    Log(LogPage),
 }
 
 /// The response to a call.
@@ -105,6 +108,7 @@ impl Request {
             Self::Write(_) => Call::Write,
             Self::Ask(_) => Call::Ask,
             Self::State(_) => Call::State,
+            Self::Compare(_) => Call::Compare,
         }
     }
 }

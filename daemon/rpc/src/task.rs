@@ -1,8 +1,10 @@
 //! The tasks that run on a member, and their state for a member that takes one over.
 
 use bytes::Bytes;
-use model::{BootGeneration, Str};
+use model::{BootGeneration, MemberId, Str};
 use serde::{Deserialize, Serialize};
+
+use crate::compare::{LogPage, LogPosition};
 
 /// All tasks that run on a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +31,7 @@ pub struct RunningTask {
 pub struct TaskProgress {
     /// It has no windows, or they have filled.
     pub is_warm: bool,
-    /// It still has to copy the state of another member.
+    /// It is starting or behind, and computes nothing until it has copied the state of another member.
     pub is_taking_over: bool,
     /// It has stopped, and is listed only until its pending events are done.
     pub is_stopped: bool,
@@ -56,6 +58,32 @@ pub struct StateRequest {
     pub task: Str,
     /// Hash of everything that the state depends on. The callee responds only if its task has the same.
     pub key: u64,
+    /// The state must include the caller's writes up to here. `None` only asks if the task is running.
+    pub needs: Option<LogPosition>,
+    /// How far the caller has read the callee's log.
+    pub read: Option<LogPosition>,
+}
+
+/// The response to a [`StateRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StateReply {
+    /// The task does not run there.
+    Absent,
+    /// The task is starting or behind there.
+    Quiet(Standing),
+    /// The task is running there, but the caller did not want its state, or has to ask again.
+    Running,
+    State(Box<TaskState>),
+}
+
+/// Ranks the members on which a task is quiet. If it is running nowhere, the lowest goes on, and the others copy it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Standing {
+    pub is_starting: bool,
+    /// The writes that it got late or not at all.
+    pub missed: u64,
+    pub has_stalled: bool,
+    pub member: MemberId,
 }
 
 /// The state of a running task. Members do not look inside the snapshots.
@@ -64,6 +92,8 @@ pub struct TaskState {
     pub snapshot: Bytes,
     /// The snapshots of its user-defined functions, by node.
     pub agents: Vec<(Str, Bytes)>,
-    /// Fingerprints of the last writes that the snapshot includes. The caller skips these writes.
-    pub writes: Vec<u64>,
+    /// The snapshot includes the writes up to these positions, so the caller skips them.
+    pub includes: Vec<LogPosition>,
+    /// The rest of the callee's log.
+    pub page: LogPage,
 }

@@ -37,6 +37,8 @@ fn entry() -> Entry {
     }
 }
 
+const PLACE: LogPosition = LogPosition { log: 7, number: 4 };
+
 fn spec() -> (SpecKey, SpecState) {
     let stamp = Stamp { version: 5, member: member(1) };
     (
@@ -151,7 +153,8 @@ fn requests() -> Vec<Request> {
             lines: "cpu,host=a usage=91".into(),
         }),
         Request::Ask(Question { about: "history".into(), json: "{}".into() }),
-        Request::State(StateRequest { task: "t".into(), key: 3 }),
+        Request::State(StateRequest { task: "t".into(), key: 3, needs: Some(PLACE), read: None }),
+        Request::Compare(CompareRequest { after: Some(PLACE), is_writing: true }),
     ]
 }
 
@@ -174,11 +177,28 @@ fn answers() -> Vec<Answer> {
         Ok(Reply::Digests(Digests::default())),
         Ok(Reply::Page(Box::new(PullPage { rows: rows(), next: Some(1) }))),
         Ok(Reply::Text("[]".into())),
-        Ok(Reply::State(Some(TaskState {
+        Ok(Reply::State(StateReply::State(Box::new(TaskState {
             snapshot: "s".into(),
             agents: vec![("f2".into(), "a".into())],
-            writes: vec![4],
+            includes: vec![PLACE],
+            page: LogPage::default(),
+        })))),
+        Ok(Reply::State(StateReply::Quiet(Standing {
+            is_starting: false,
+            missed: 2,
+            has_stalled: true,
+            member: member(2),
         }))),
+        Ok(Reply::Log(LogPage {
+            last: PLACE,
+            dbrps: vec![("telegraf".into(), "autogen".into())],
+            writes: vec![LoggedWrite {
+                fingerprint: u64::MAX,
+                dbrp: 0,
+                kind: WriteKind::Subscription,
+                age_ms: 20,
+            }],
+        })),
         Err(Refusal::Removed { epoch: 3 }),
         Err(Refusal::Busy { retry_after_ms: 5 }),
         Err(Refusal::Version { got: 2 }),

@@ -12,12 +12,20 @@ use alert::handler::{Http, Options};
 use connect::response::head;
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use tower::BoxError;
+use tower::util::MapFutureLayer;
 
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
+use crate::clock;
 use crate::tls::{UNUSABLE, read_pem};
+use crate::write_log::SharedLog;
 
 /// Bytes of a response to keep for the log, or for the point of an `httpPost` node.
 pub(crate) const CAPTURE_LIMIT: usize = 4096;
+
+/// A connection is closed if the receiver's host acknowledges nothing for this long. Otherwise a request that is stuck
+/// in the network would still arrive minutes later, after newer ones.
+const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
 
 const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 
@@ -26,14 +34,15 @@ pub(crate) struct Clients {
     trusting_the_system: reqwest::Client,
     trusting_all: reqwest::Client,
     guard: Guard,
+    log: Arc<SharedLog>,
 }
 
 impl Clients {
     /// The clients resolve names through the guard.
-    pub(crate) fn new(guard: &Guard) -> Result<Self, TlsError> {
-        let client = |trust: Trust| open(&trust.into(), guard);
+    pub(crate) fn new(guard: &Guard, log: Arc<SharedLog>) -> Result<Self, TlsError> {
+        let client = |trust: Trust| open(&trust.into(), guard, &log);
         let (trusting_the_system, trusting_all) = (client(Trust::System)?, client(Trust::All)?);
-        Ok(Self { trusting_the_system, trusting_all, guard: guard.clone() })
+        Ok(Self { trusting_the_system, trusting_all, guard: guard.clone(), log })
     }
 
     /// The client for the TLS options of a section. Their files are read for each request, so a
@@ -44,12 +53,26 @@ impl Clients {
         if authority.is_empty() && certificate.is_empty() {
             return Ok(if skip { &self.trusting_all } else { &self.trusting_the_system }.clone());
         }
-        open(&tls(section, skip)?, &self.guard).map_err(|_| UNUSABLE.to_owned())
+        open(&tls(section, skip)?, &self.guard, &self.log).map_err(|_| UNUSABLE.to_owned())
     }
 }
 
-fn open(tls: &Tls, guard: &Guard) -> Result<reqwest::Client, TlsError> {
-    Ok(http_client_builder(tls, USER_AGENT, guard)?.build()?)
+fn open(tls: &Tls, guard: &Guard, log: &Arc<SharedLog>) -> Result<reqwest::Client, TlsError> {
+    let log = Arc::clone(log);
+    let check = MapFutureLayer::new(move |connecting| connect(connecting, Arc::clone(&log)));
+    let builder = http_client_builder(tls, USER_AGENT, guard)?;
+    Ok(builder.tcp_user_timeout(UNACKNOWLEDGED).connector_layer(check).build()?)
+}
+
+/// A new connection may be the first sign that the network is back, so it is checked before a request is sent.
+async fn connect<T>(
+    connecting: impl Future<Output = Result<T, BoxError>>,
+    log: Arc<SharedLog>,
+) -> Result<T, BoxError> {
+    let began = clock::elapsed();
+    let connection = connecting.await?;
+    log.allow_delivery(began).await?;
+    Ok(connection)
 }
 
 /// Reads the TLS options of a section.

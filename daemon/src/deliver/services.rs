@@ -17,6 +17,7 @@ use crate::overrides::Overrides;
 
 /// The clients and other resources for outgoing requests.
 pub(crate) struct Services {
+    pub(crate) write_log: Arc<crate::write_log::SharedLog>,
     pub(crate) overrides: Arc<Overrides>,
     pub(crate) guard: Guard,
     pub(crate) clients: Clients,

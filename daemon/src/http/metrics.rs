@@ -76,8 +76,9 @@ async fn tasks(out: &mut Families, app: &App) {
     let (executing, all) = app.tasks.counts();
     out.gauge("kapacitor_tasks", "Defined tasks.")
         .by("executing", [(true, executing), (false, all - executing)]);
-    let look = |RunningTask { task, feed, .. }: &RunningTask| {
-        (task.stats(clock::now()).nodes, feed.clone(), task.is_warming_up())
+    let look = |RunningTask { replica, feed, .. }: &RunningTask| {
+        let task = replica.task();
+        (task.stats(clock::now()).nodes, feed.clone(), replica.is_behind(), task.is_warming_up())
     };
     let tasks = app.tasks.runner.look_at(&app.tasks.runner.running(), look).await;
     let nodes = |value: fn(&NodeStats) -> u64| {
@@ -87,13 +88,20 @@ async fn tasks(out: &mut Families, app: &App) {
     };
     tokio::task::block_in_place(|| {
         out.counter("kapacitor_task_points_dropped_total", "Points dropped by a full task queue.")
-            .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.dropped())));
+            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.dropped())));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
-            .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.waiting())));
+            .by("task", tasks.iter().map(|(id, (_, feed, ..))| (id, feed.waiting())));
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.").by(
             "task",
             tasks.iter().map(|(id, (.., is_warming_up))| (id, u8::from(*is_warming_up))),
         );
+        out.gauge(
+            "kapacitor_tasks_behind",
+            "Tasks that are quiet because they may have missed points.",
+        )
+        .value(tasks.values().filter(|(_, _, is_behind, _)| *is_behind).count());
+        out.counter("kapacitor_task_copies_total", "States of tasks copied from other members.")
+            .value(app.tasks.runner.takeovers.copies.load(Relaxed));
         out.counter("kapacitor_node_collected_total", "Messages that a node received.")
             .series(["node", "task"], nodes(|node| node.collected));
         out.counter("kapacitor_node_errors_total", "Errors of a node.")
@@ -156,6 +164,7 @@ async fn alerts(out: &mut Families, app: &App, counters: &Counters) -> ApiResult
     .value(events.too_many_hops);
     let decisions = [
         ("warming-up", events.warming_up),
+        ("withdrawn", events.withdrawn),
         ("handed-on", dedup.handed_on),
         ("offered", events.offered),
         ("suppressed", dedup.suppressed),

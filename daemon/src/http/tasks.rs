@@ -63,7 +63,9 @@ async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -
         app.tasks.check(request, &right)?;
         return Ok(no_content());
     }
-    changed_task(&app, &app.tasks.create(request, &right).await?, true).await
+    let id = app.tasks.create(request, &right).await?;
+    app.tasks.wait_until_ready(&id).await;
+    changed_task(&app, &id, true).await
 }
 
 async fn create_template(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
@@ -105,7 +107,12 @@ async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiRes
 async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
     let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
     let is_redefined = request.defines();
-    changed_task(&app, &app.tasks.patch(&id, request, &right).await?, is_redefined).await
+    let was_started = app.tasks.task(&id).is_some_and(|(_, state)| state.is_started());
+    let id = app.tasks.patch(&id, request, &right).await?;
+    if !was_started {
+        app.tasks.wait_until_ready(&id).await;
+    }
+    changed_task(&app, &id, is_redefined).await
 }
 
 async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {

@@ -1,5 +1,6 @@
 //! Accepts line protocol: `POST /write` for the tasks of this member, `POST /cluster/write` for the
-//! tasks of all members. `/api/v2/write` accepts the parameters of InfluxDB 2.
+//! tasks of all members, and `POST /subscription/write` for InfluxDB, which sends the same to each
+//! member. `/api/v2/write` accepts the parameters of InfluxDB 2.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::Response;
 use model::Str;
 use model::line::Precision;
-use rpc::Write;
+use rpc::{Write, WriteKind};
 use serde_json::json;
 
 use super::AppState;
@@ -42,13 +43,15 @@ pub(super) async fn write(
         let write =
             Write { database, retention_policy, precision, time: clock::now(), packed, lines };
         if !uri.path().starts_with("/cluster/") {
-            return take(&app.bodies, &app.ingest, write).await.map(drop);
+            let is_subscription = uri.path().starts_with("/subscription/");
+            let kind = if is_subscription { WriteKind::Subscription } else { WriteKind::Local };
+            return take(&app.bodies, &app.ingest, kind, write).await.map(drop);
         }
         let others = app.forwarder.others().await?;
         // Each call to another member holds a copy of the body.
         let copies = app.bodies.reserve(write.lines.len() * others.len());
         let _copies = copies.ok_or_else(|| ApiError::unavailable(OVERLOADED))?;
-        let points = take(&app.bodies, &app.ingest, write.clone()).await?;
+        let points = take(&app.bodies, &app.ingest, WriteKind::Cluster, write.clone()).await?;
         app.forwarder.forward(others, write, points).await;
         Ok(())
     };
@@ -66,7 +69,12 @@ pub(super) async fn query(Params(mut params): Params, form: String) -> ApiResult
 }
 
 /// Passes the points of a write to the tasks of this member. Returns the number of points.
-pub(crate) async fn take(bodies: &Arc<Bodies>, ingest: &Ingest, write: Write) -> ApiResult<usize> {
+pub(crate) async fn take(
+    bodies: &Arc<Bodies>,
+    ingest: &Ingest,
+    kind: WriteKind,
+    write: Write,
+) -> ApiResult<usize> {
     let Write { database, retention_policy, precision, time, packed, mut lines } = write;
     let mut _reserved = None;
     if packed {
@@ -81,7 +89,10 @@ pub(crate) async fn take(bodies: &Arc<Bodies>, ingest: &Ingest, write: Write) ->
         Ingest::check(&lines).map_err(ApiError::bad)?;
         return Err(ApiError::bad("database is required"));
     }
-    ingest.write(&database, &retention_policy, precision, time, lines).await.map_err(ApiError::bad)
+    ingest
+        .write(kind, &database, &retention_policy, precision, time, lines)
+        .await
+        .map_err(ApiError::bad)
 }
 
 /// Returns the database, retention policy and time precision of a write.

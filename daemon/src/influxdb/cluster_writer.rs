@@ -29,6 +29,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 enum Message {
     Write(Str, Write),
     CreateDatabase(Arc<Destination>),
+    /// Write the buffered points of a task, even if another member is its writer.
+    WriteBuffered(Str),
+    /// Drop the buffered points of a task.
+    Forget(Str),
     /// Replies once all earlier messages have been handled.
     Flush(oneshot::Sender<()>),
 }
@@ -56,6 +60,17 @@ impl ClusterWriter {
     pub(crate) fn write(&self, task: &Str, write: Write) {
         // The receiver lives as long as the member does.
         let _ = self.messages.send(Message::Write(task.clone(), write));
+    }
+
+    /// Another member has copied the state of a task from here. It may be the writer, and will not produce the
+    /// points that led to that state.
+    pub(crate) fn write_buffered(&self, task: &Str) {
+        let _ = self.messages.send(Message::WriteBuffered(task.clone()));
+    }
+
+    /// A task has copied a better state, so its buffered points may be wrong.
+    pub(crate) fn forget(&self, task: &Str) {
+        let _ = self.messages.send(Message::Forget(task.clone()));
     }
 
     /// Creates a database before any later write to it.
@@ -94,6 +109,8 @@ impl WriteGate {
                     None => return,
                     Some(Message::Write(task, write)) => self.take(task, write).await,
                     Some(Message::CreateDatabase(to)) => self.writer.create_database(&to),
+                    Some(Message::WriteBuffered(task)) => self.write_buffered(&task),
+                    Some(Message::Forget(task)) => drop(self.take_buffered(&task)),
                     Some(Message::Flush(done)) => drop(done.send(())),
                 },
                 _ = polls.tick(), if !self.buffered.is_empty() => self.look().await,
@@ -122,10 +139,15 @@ impl WriteGate {
     }
 
     fn write_buffered(&mut self, task: &Str) {
-        for (_, write) in self.buffered.remove(task).into_iter().flatten() {
-            self.bytes -= write.lines.len();
+        for (_, write) in self.take_buffered(task) {
             self.writer.write(task, write);
         }
+    }
+
+    fn take_buffered(&mut self, task: &Str) -> VecDeque<(Instant, Write)> {
+        let writes = self.buffered.remove(task).unwrap_or_default();
+        self.bytes -= writes.iter().map(|(_, write)| write.lines.len()).sum::<usize>();
+        writes
     }
 
     /// Drops expired points, and the oldest ones while the buffer is over its limit.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use member::CallError;
-use rpc::{Answer, Header, Refusal, Request};
+use rpc::{Answer, Call, Header, Refusal, Request};
 
 use super::credentials::Credentials;
 use crate::listener::rejections::Rejections;
@@ -24,8 +24,26 @@ pub(crate) struct Caller {
     pub(crate) refused: Arc<Rejections>,
 }
 
-/// An HTTP client for calls.
-pub(super) fn http2(tls: rustls::ClientConfig) -> reqwest::Result<reqwest::Client> {
+/// The HTTP clients for calls.
+pub(super) struct Clients {
+    general: reqwest::Client,
+    /// Comparisons tell if a member is cut off. So they have a connection that no large call holds up, and that is
+    /// replaced as soon as packets get lost, instead of waiting for TCP to resend them.
+    comparing: reqwest::Client,
+}
+
+impl Clients {
+    pub(super) fn new(tls: rustls::ClientConfig) -> reqwest::Result<Self> {
+        let comparing = http2(tls.clone()).tcp_user_timeout(Call::Compare.deadline()).build()?;
+        Ok(Self { general: http2(tls).build()?, comparing })
+    }
+
+    pub(super) fn of(&self, call: Call) -> reqwest::Client {
+        if call == Call::Compare { &self.comparing } else { &self.general }.clone()
+    }
+}
+
+fn http2(tls: rustls::ClientConfig) -> reqwest::ClientBuilder {
     reqwest::Client::builder()
         .http2_prior_knowledge()
         .http2_keep_alive_interval(Duration::from_secs(5))
@@ -35,7 +53,6 @@ pub(super) fn http2(tls: rustls::ClientConfig) -> reqwest::Result<reqwest::Clien
         .tcp_nodelay(true)
         .no_proxy()
         .tls_backend_preconfigured(tls)
-        .build()
 }
 
 impl Caller {
@@ -59,7 +76,7 @@ impl Caller {
         request: &Request,
     ) -> Result<Answer, CallError> {
         let call = request.call();
-        let client = self.credentials.client();
+        let client = self.credentials.client(call);
         let body = rpc::encode_request(header, request);
         let url = format!("https://{to}{}", call.path());
         let sent = client.post(url).header("Content-Type", CONTENT_TYPE).body(body).send().await;

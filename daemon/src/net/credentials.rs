@@ -11,7 +11,7 @@ use rpc::Call;
 use rustls_pki_types::CertificateDer;
 use tokio::sync::watch;
 
-use super::call::http2;
+use super::call::Clients;
 use crate::tls::{self, Acceptor};
 
 /// How long the code of an invitation is valid.
@@ -27,7 +27,7 @@ struct KeysInUse {
     configured: Vec<Key>,
     /// The cluster's generated key, used if none is configured.
     own: Key,
-    client: reqwest::Client,
+    clients: Clients,
 }
 
 impl KeysInUse {
@@ -40,9 +40,9 @@ impl Credentials {
     pub(crate) fn new(configured: Vec<Key>, own: Key) -> anyhow::Result<Self> {
         let ring = if configured.is_empty() { vec![own.clone()] } else { configured.clone() };
         let tls = tls::keyed(&ring)?;
-        let client = http2(tls.client)?;
+        let clients = Clients::new(tls.client)?;
         Ok(Self {
-            state: Mutex::new(KeysInUse { configured, own, client }),
+            state: Mutex::new(KeysInUse { configured, own, clients }),
             acceptor: watch::Sender::new(tls.acceptor),
         })
     }
@@ -58,8 +58,8 @@ impl Credentials {
     }
 
     /// The client for calls to members.
-    pub(crate) fn client(&self) -> reqwest::Client {
-        self.state().client.clone()
+    pub(crate) fn client(&self, call: Call) -> reqwest::Client {
+        self.state().clients.of(call)
     }
 
     /// True if the keys come from the configuration.
@@ -108,7 +108,7 @@ impl Credentials {
     /// Issues new certificates from the current keys.
     fn renew(&self, state: &mut KeysInUse) {
         let renewed = tls::keyed(&state.ring()).and_then(|tls| {
-            state.client = http2(tls.client)?;
+            state.clients = Clients::new(tls.client)?;
             self.acceptor.send_replace(tls.acceptor);
             Ok(())
         });

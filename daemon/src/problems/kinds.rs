@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use gossip::Status;
 use member::Readiness;
+use replica::Cause;
 
 use super::REMEMBERED;
 use super::observer::Observation;
@@ -44,7 +45,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 20] = [
+pub(super) const KINDS: [ProblemKind; 21] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("section", Duration::ZERO, sections),
@@ -57,6 +58,7 @@ pub(super) const KINDS: [ProblemKind; 20] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("behind", Duration::ZERO, lagging_tasks),
     kind("member-away", RESTART, members_away),
     kind("member-not-ready", RESTART, members_not_ready),
     kind("options", Duration::ZERO, options),
@@ -171,6 +173,26 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.losses.iter().map(|(what, lost, why)| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
         Symptom { count: *lost, ..symptom(what, text, remedy) }
+    });
+    found.collect()
+}
+
+fn lagging_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let found = seen.lagging_tasks.iter().map(|(cause, tasks)| {
+        let (subject, remedy) = match cause {
+            Cause::MissedWrite(database) => (
+                format!("database {database}"),
+                "check its subscription with SHOW SUBSCRIPTIONS, and the network between the writer and this member",
+            ),
+            Cause::Stall => ("stalls".to_owned(), "check for VM snapshots, swapping and CPU limits on its host"),
+            Cause::CutOff => ("network".to_owned(), "check the network between the members"),
+            Cause::DroppedPoints => ("load".to_owned(), "give it more CPU, or spread the tasks with task-members"),
+        };
+        let text = match &tasks[..] {
+            [task] => format!("task {task} keeps falling behind: {cause}"),
+            _ => format!("{} tasks keep falling behind: {cause}", tasks.len()),
+        };
+        Symptom { count: tasks.len() as u64, ..symptom(subject, text, remedy) }
     });
     found.collect()
 }

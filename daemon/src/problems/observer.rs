@@ -41,6 +41,8 @@ pub(super) struct Observation<'a> {
     pub(super) now: Time,
     pub(super) member: MemberFacts,
     pub(super) failing_tasks: Vec<(Str, engine::Failure)>,
+    /// The tasks that have been behind for long or often, by cause.
+    pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
     pub(super) audit: &'a Audit,
@@ -60,6 +62,15 @@ pub(super) struct Audit {
     pub(super) options: Vec<String>,
     /// Databases whose points have stopped, and the time of the last ones.
     pub(super) silent: Vec<(Str, Time)>,
+}
+
+/// Facts from the workers.
+#[derive(Default)]
+struct TaskFacts {
+    failing: Vec<(Str, engine::Failure)>,
+    lagging: BTreeMap<replica::Cause, Vec<Str>>,
+    /// The number of points that each task has dropped.
+    dropped: Vec<(Str, u64)>,
 }
 
 /// Facts from the member thread.
@@ -180,7 +191,8 @@ impl Observer {
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
-        let (failing_tasks, dropped) = self.tasks(now).await;
+        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, dropped } =
+            self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
@@ -192,7 +204,7 @@ impl Observer {
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
         let (app, audit) = (&*self.app, &*self.audit);
-        let seen = Observation { app, now, member, failing_tasks, losses, audit };
+        let seen = Observation { app, now, member, failing_tasks, lagging_tasks, losses, audit };
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
         let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
@@ -201,10 +213,12 @@ impl Observer {
         Ok(())
     }
 
-    /// Returns the tasks that fail, and the number of points that each task has dropped.
-    async fn tasks(&self, now: Time) -> (Vec<(Str, engine::Failure)>, Vec<(Str, u64)>) {
+    async fn tasks(&self, now: Time) -> TaskFacts {
         let tasks = &self.app.tasks.runner;
-        let look = |running: &RunningTask| (running.task.failure(), running.feed.dropped());
+        let look = |running: &RunningTask| {
+            let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
+            (running.task().failure(), cause, running.feed.dropped())
+        };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
             let is_certain = failure.messages >= CERTAIN_FAILURES
@@ -212,12 +226,17 @@ impl Observer {
             let is_query = failure.node.starts_with("query");
             is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
         };
-        let (mut failing, mut dropping) = (Vec::new(), Vec::new());
-        for (id, (failure, dropped)) in seen {
-            failing.extend(failure.filter(is_tasks_fault).map(|failure| (id.clone(), failure)));
-            dropping.extend((dropped > 0).then_some((id, dropped)));
+        let mut facts = TaskFacts::default();
+        for (id, (failure, cause, dropped)) in seen {
+            if let Some(cause) = cause {
+                facts.lagging.entry(cause).or_default().push(id.clone());
+            }
+            facts
+                .failing
+                .extend(failure.filter(is_tasks_fault).map(|failure| (id.clone(), failure)));
+            facts.dropped.extend((dropped > 0).then_some((id, dropped)));
         }
-        (failing, dropping)
+        facts
     }
 
     fn losses(

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::mpsc::Receiver;
 
 use model::{Duration, Time};
+use replica::Points;
 
 use super::points::PointWriter;
 use super::runs::{POLL, RunControl, RunResult};
@@ -38,7 +39,9 @@ pub(super) fn record(
         if let missing @ 1.. = feed.dropped() {
             break Err(format!("{missing} points are missing: the disk was too slow").into());
         }
-        if let Ok(Job::Points { points, bytes, .. }) = jobs.recv_timeout(POLL) {
+        if let Ok(Job::Points { points: Points { points, bytes, .. }, .. }) =
+            jobs.recv_timeout(POLL)
+        {
             for point in points.iter() {
                 if point.time > stop {
                     break 'recording Ok(());
@@ -65,6 +68,7 @@ mod tests {
 
     use engine::TaskKey;
     use model::line::{self, Interner, Precision};
+    use replica::Logged;
 
     use super::super::points::PointReader;
     use super::*;
@@ -76,7 +80,10 @@ mod tests {
         let points =
             line::parse(lines.as_bytes(), Time(0), precision, &mut Interner::new(), &name, &name)
                 .expect("valid");
-        Job::Points { key: TaskKey(1), points: points.into(), bytes: 0 }
+        Job::Points {
+            key: TaskKey(1),
+            points: Points { write: Logged::default(), points: points.into(), bytes: 0 },
+        }
     }
 
     fn read_all(path: &Path) -> Vec<std::sync::Arc<model::Point>> {
@@ -107,11 +114,13 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_recording_with_a_hole_has_failed() {
+    #[test]
+    fn a_recording_with_a_hole_has_failed() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (feed, now) = (Feed::default(), tokio::time::Instant::now());
-        assert!(feed.admit(QUEUE_BYTES, 1, now).await && !feed.admit(1, 7, now).await);
+        let feed = Feed::default();
+        for second in 0..3 {
+            feed.admit(QUEUE_BYTES, 7, std::time::Duration::from_secs(second));
+        }
         let (_sender, inbox) = channel();
         let (path, control) = (dir.path().join("r.srpl"), RunControl::default());
         let result = record(&path, Time(50), Duration(0), &inbox, &feed, &control);

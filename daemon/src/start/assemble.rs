@@ -58,6 +58,7 @@ use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 use crate::udf::Functions;
 use crate::udp::UdpInputs;
 use crate::workers::Worker;
+use crate::write_log::SharedLog;
 
 /// Maximum number of task threads. There is at most one per core.
 const MAX_WORKERS: usize = 8;
@@ -90,14 +91,15 @@ impl Base {
     ) -> anyhow::Result<Self> {
         let Restored { member, header, addresses } = restored;
         let (handle, mailbox) = MemberHandle::mailbox();
-        let services = services(&config, &store, &member, &addresses.api)?;
+        let write_log = Arc::<SharedLog>::default();
+        let services = services(&config, &store, &member, &addresses.api, write_log.clone())?;
         let credentials =
             Credentials::new(keys::configured(&config.cluster), member.key().clone())?;
         let caller = Caller {
             credentials: Arc::new(credentials),
             refused: Arc::new(Rejections::new("rpc")),
         };
-        let ingest = Arc::new(Ingest::new(&config.default_retention_policy));
+        let ingest = Arc::new(Ingest::new(&config.default_retention_policy, write_log));
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
         let writer = Writer::new(influxdbs.clone(), Runtime::current());
@@ -163,7 +165,7 @@ impl Base {
     }
 
     /// Reads the task definitions without starting any task.
-    fn open_tasks(&self) -> anyhow::Result<Arc<Tasks>> {
+    fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
         let Self { config, store, services, names, .. } = self;
         let server = Arc::new(ServerInfo {
             hostname: config.hostname.as_str().into(),
@@ -177,6 +179,9 @@ impl Base {
         let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
+            cluster_writer: self.task_host.cluster_writer.clone(),
+            subscriptions,
+            delay_per_member: config.alert.delay_per_member,
             disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
@@ -200,7 +205,8 @@ impl Base {
 
     /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.
     pub(super) fn into_app(self, port: u16, log: Log) -> anyhow::Result<App> {
-        let tasks = self.open_tasks()?;
+        let subscriptions = Arc::new(Subscriptions::new(self.names));
+        let tasks = self.open_tasks(subscriptions.clone())?;
         let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
         let recordings =
             Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
@@ -213,7 +219,6 @@ impl Base {
         });
         let Caller { credentials, refused } = dialer.caller.clone();
         let packets = UdpInputs::new(ingest.clone());
-        let subscriptions = Arc::new(Subscriptions::new(self.names));
         let here =
             LocalEndpoint { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
         let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
@@ -270,11 +275,13 @@ fn services(
     store: &Arc<Store>,
     member: &Member,
     api: &str,
+    write_log: Arc<SharedLog>,
 ) -> anyhow::Result<Arc<Services>> {
     let scheme = if config.http.https.is_some() { "https" } else { "http" };
     Ok(Arc::new(Services {
         overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
-        clients: Clients::new(&config.guard)?,
+        clients: Clients::new(&config.guard, write_log.clone())?,
+        write_log,
         guard: config.guard.clone(),
         hostname: config.hostname.clone(),
         kafka: Producers::default(),

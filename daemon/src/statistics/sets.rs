@@ -46,7 +46,7 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         add("udp", json!({"bind": address.to_string()}), values);
     }
     let runner = &app.tasks.runner;
-    let running = runner.look_at(&runner.running(), |it| it.task.stats(clock::now())).await;
+    let running = runner.look_at(&runner.running(), |it| it.task().stats(clock::now())).await;
     tokio::task::block_in_place(|| {
         for (id, stats) in running {
             let Some((task, _)) = app.tasks.task(&id) else { continue };

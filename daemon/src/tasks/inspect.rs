@@ -53,7 +53,8 @@ impl Tasks {
 
     pub(super) async fn inspect_here(&self, request: InspectionRequest) -> TaskInspection {
         let InspectionRequest { task: id, alert } = request;
-        let look = move |RunningTask { task, .. }: &RunningTask| {
+        let look = move |running: &RunningTask| {
+            let task = running.task();
             (
                 task.outline(),
                 alert.as_ref().and_then(|(node, alert)| task.judged_values(node, alert)),

@@ -80,7 +80,8 @@ impl Tasks {
         ids: &[String],
         wanted: WantedFields,
     ) -> BTreeMap<Str, LiveFields> {
-        let look = move |RunningTask { id, task, .. }: &RunningTask| {
+        let look = move |running: &RunningTask| {
+            let (id, task) = (&running.id, running.task());
             let (now, WantedFields { stats, dot, labels }) = (clock::now(), wanted);
             (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, labels, now)))
         };

@@ -11,9 +11,10 @@ use engine::{DeadmanTexts, Plan, Settings, Snapshot, Task, TaskKey};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::tz::TimeZone;
-use member::{Input, Member, TaskStarted};
+use member::{Input, Member, NextSource, TaskStarted};
 use model::Str;
 use parking_lot::Mutex;
+use replica::{Replica, Stop, TaskSpec};
 use rpc::SpecKey;
 use tokio::sync::oneshot;
 use tokio::task::{JoinSet, block_in_place, spawn_blocking};
@@ -22,20 +23,23 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::definition::TaskDefinition;
 use super::snapshots::SnapshotFiles;
-use super::takeover::{Takeovers, TaskStart};
+use super::takeover::Takeovers;
 use super::{TaskError, TaskResult, script};
+use crate::clock;
 use crate::config::Deadman;
 use crate::deliver::services::Services;
 use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
+use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::ingest::{Ingest, Target};
 use crate::kubernetes;
 use crate::member_handle::MemberHandle;
 use crate::net::call::Caller;
 use crate::sideload::Sideloads;
+use crate::subscribe::Subscriptions;
 use crate::udf;
 use crate::workers::feed::Feed;
-use crate::workers::{AfterStop, Hold, Job, RunningTask, Worker};
+use crate::workers::{Job, RunningTask, Worker};
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -59,8 +63,7 @@ pub(super) struct TaskHandle {
     pub(super) start: u64,
     pub(super) worker: Worker,
     pub(super) feed: Arc<Feed>,
-    /// See [`state_key`].
-    pub(super) state_key: u64,
+    pub(super) spec: Arc<TaskSpec>,
     /// The agents of its user-defined functions.
     pub(super) agents: Arc<Mutex<Vec<Arc<udf::AgentStatus>>>>,
 }
@@ -78,6 +81,10 @@ pub(super) enum StopReason {
 pub(crate) struct TaskContext {
     pub(crate) services: Arc<Services>,
     pub(crate) influxdbs: Arc<InfluxDbs>,
+    pub(crate) cluster_writer: Arc<ClusterWriter>,
+    pub(crate) subscriptions: Arc<Subscriptions>,
+    /// `[alert] delay-per-member`
+    pub(crate) delay_per_member: Duration,
     pub(crate) disabled_handlers: BTreeSet<Str>,
     pub(crate) zone: TimeZone,
     pub(crate) functions: Arc<udf::Functions>,
@@ -90,14 +97,14 @@ pub(crate) struct TaskContext {
 }
 
 pub(crate) struct Runner {
-    workers: Vec<Worker>,
+    pub(crate) workers: Vec<Worker>,
     pub(crate) ingest: Arc<Ingest>,
     pub(super) member: MemberHandle,
     pub(super) caller: Caller,
     cluster: Mutex<ClusterInfo>,
     pub(crate) common: TaskContext,
     inhibitors: Inhibitors,
-    /// The running tasks, each with its takeover, which ends when it is dropped.
+    /// The running tasks, each with the supplier of its state, which ends when it is dropped.
     handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
     /// Keys are consecutive, which spreads the tasks evenly over the workers.
     next_key: AtomicU64,
@@ -105,7 +112,7 @@ pub(crate) struct Runner {
     pub(super) snapshots: SnapshotFiles,
     /// Held from taking a snapshot until it is written, so that it cannot outlive its task.
     saving: tokio::sync::Mutex<()>,
-    pub(super) takeovers: Takeovers,
+    pub(crate) takeovers: Takeovers,
 }
 
 impl Runner {
@@ -165,7 +172,7 @@ impl Runner {
         let Some(old) = self.handle(&task.id) else {
             return self.start(self.new_key(), Arc::default(), task, has_state).await;
         };
-        end(&task.id, &old, AfterStop::Restart, Instant::now() + STOP_TIMEOUT).await;
+        end(&task.id, &old, Stop::Restart, Instant::now() + STOP_TIMEOUT).await;
         let TaskHandle { key, worker, feed, .. } = old;
         self.stopped(&task.id, StopReason::Disabled).await;
         self.start(key, feed, task, has_state).await.inspect_err(|_| {
@@ -222,6 +229,11 @@ impl Runner {
         }
     }
 
+    /// The key of a shared task's state on all members.
+    pub(super) fn shared_state_key(&self, task: &TaskDefinition) -> u64 {
+        state_key(task, true, &self.settings(task))
+    }
+
     /// True if the task reads `[stats]`, which differ between members.
     pub(super) fn reads_statistics(&self, task: &TaskDefinition) -> bool {
         let is_read =
@@ -241,48 +253,52 @@ impl Runner {
         let (id, version) = (settings.task_id.clone(), definition.version());
         let name = id.clone();
         let look = move |member: &Member| {
-            let is_alone =
-                member.knows_tasks_of_others() && member.others_running(&name).is_empty();
-            (is_alone, member.specs().value(&SpecKey::task(&name)).is_some())
+            let is_alone = matches!(member.next_source(&name, &[]), NextSource::Nobody);
+            (member.id(), is_alone, member.specs().value(&SpecKey::task(&name)).is_some())
         };
-        let (is_alone, is_shared) = self.member.look(look).await.unwrap_or((true, false));
+        let stopping = |_| TaskError::Failed("this member is shutting down".into());
+        let (member, is_alone, is_shared) = self.member.look(look).await.map_err(stopping)?;
+        let (state_key, patience) =
+            (state_key(definition, is_shared, &settings), self.common.delay_per_member);
+        let spec = Arc::new(TaskSpec { plan, settings, key: state_key, member, patience });
         let handle = TaskHandle {
             key,
             start: self.next_start.fetch_add(1, Ordering::Relaxed),
             worker: self.workers[self.worker_index(key)].clone(),
             feed: feed.clone(),
-            state_key: state_key(definition, is_shared, &settings),
+            spec: spec.clone(),
             agents: Arc::default(),
         };
         let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         for handler in inline.values_mut().flatten() {
             handler.privileged = definition.privileged;
         }
-        let mut running = RunningTask::new(key, id.clone(), task, feed.clone());
+        let replica = if is_alone || self.reads_statistics(definition) {
+            let stored = block_in_place(|| self.load(&spec));
+            Replica::running(spec.clone(), task, stored, clock::both())
+        } else {
+            Replica::starting(spec.clone(), task, clock::both(), &self.ingest.log.read())
+        };
+        let (mut running, needs) = RunningTask::new(key, replica, feed.clone());
         (running.start, running.version) = (handle.start, version);
         running.writes_history =
-            self.common.history_influxdb && !plan.writes_to(chronograf::DATABASE);
-        let start = TaskStart { plan, settings, handle: handle.clone() };
-        if !is_alone && !self.reads_statistics(definition) {
-            running.hold = Hold::UntilState;
-            feed.widen();
-        } else if let Some(restored) = block_in_place(|| self.restore(&start)) {
-            running.replace_state(restored);
+            self.common.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
+        let (progress, worker) = (running.replica.progress(), handle.worker.clone());
+        if !progress.is_taking_over {
+            running.agents = block_in_place(|| self.start_agents(&handle));
         }
-        let (progress, worker) = (running.progress(), handle.worker.clone());
         self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
         worker.give(Job::Start(Box::new(running)));
         self.ingest.connect(
             key,
-            &start.settings.dbrps,
-            &start.plan.wanted(),
+            &spec.settings.dbrps,
+            &spec.plan.wanted(),
             Target { worker, feed },
         );
-        let mut takeover = JoinSet::new();
-        if progress.is_taking_over {
-            takeover.spawn(self.clone().take_over(start, has_state));
-        }
-        self.handles.lock().insert(definition.id.clone(), (handle, takeover));
+        let mut supplier = JoinSet::new();
+        let has_state = progress.is_taking_over.then_some(has_state);
+        supplier.spawn(self.clone().supply(handle.clone(), needs, has_state));
+        self.handles.lock().insert(definition.id.clone(), (handle, supplier));
         Ok(())
     }
 
@@ -291,8 +307,7 @@ impl Runner {
         let running = self.handles.lock().remove(id).map(|(handle, _)| handle);
         if let Some(handle) = running {
             self.ingest.disconnect(handle.key);
-            let after =
-                if reason == StopReason::Moved { AfterStop::Suspend } else { AfterStop::Remove };
+            let after = if reason == StopReason::Moved { Stop::Suspend } else { Stop::Remove };
             end(id, &handle, after, Instant::now() + STOP_TIMEOUT).await;
         }
         self.stopped(id, reason).await;
@@ -321,8 +336,8 @@ impl Runner {
         let handles = std::mem::take(&mut *self.handles.lock());
         let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
             self.ingest.disconnect(handle.key);
-            let snapshot = end(&id, &handle, AfterStop::Suspend, deadline).await;
-            (id, handle.state_key, snapshot)
+            let snapshot = end(&id, &handle, Stop::Suspend, deadline).await;
+            (id, handle.spec.key, snapshot)
         };
         let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
         let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
@@ -357,16 +372,16 @@ impl Runner {
         };
         for id in self.running() {
             let _saving = self.saving.lock().await;
-            let Some(TaskHandle { key, start, worker, state_key, .. }) = self.handle(&id) else {
+            let Some(TaskHandle { key, start, worker, spec, .. }) = self.handle(&id) else {
                 continue;
             };
             let changed = move |running: &RunningTask| {
                 let is_due = running.start == start && !running.is_saved.replace(true);
-                is_due.then(|| running.snapshot()).flatten()
+                is_due.then(|| running.replica.snapshot(clock::now())).flatten()
             };
             if let Some(snapshot) = worker.look(key, changed).await.flatten() {
                 result = result
-                    .and(self.on_disk(move |files| files.write(&id, state_key, snapshot)).await);
+                    .and(self.on_disk(move |files| files.write(&id, spec.key, snapshot)).await);
             }
         }
         warn_if_unsaved(result);
@@ -422,7 +437,7 @@ impl Runner {
     /// Returns the data of an `httpOut` node, or `None` if no such node is running.
     pub(super) async fn http_out(&self, id: &str, endpoint: &str) -> Option<String> {
         let endpoint = endpoint.to_owned();
-        self.look(id, move |running| running.task.http_out(&endpoint)).await?
+        self.look(id, move |running| running.task().http_out(&endpoint)).await?
     }
 
     /// Ends the worker threads. No task can start after this.
@@ -437,14 +452,9 @@ impl Runner {
 }
 
 /// Waits until a task has ended, and aborts it at the deadline. Returns its snapshot if it was suspended.
-async fn end(
-    task: &str,
-    at: &TaskHandle,
-    after_stop: AfterStop,
-    deadline: Instant,
-) -> Option<Snapshot> {
+async fn end(task: &str, at: &TaskHandle, how: Stop, deadline: Instant) -> Option<Snapshot> {
     let (done, mut ended) = oneshot::channel();
-    at.worker.give(Job::Stop { key: at.key, after_stop, done });
+    at.worker.give(Job::Stop { key: at.key, how, done });
     if let Ok(snapshot) = timeout_at(deadline, &mut ended).await {
         return snapshot.ok()?;
     }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use engine::{Snapshot, SnapshotOrigin, SnapshotTimes};
 use model::Time;
+use replica::StoredSnapshot;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::clock;
@@ -19,13 +20,6 @@ use crate::store::{FILE_MODE, create_dir};
 /// This file exists while the member is down after it has saved all tasks.
 const STOPPED: &str = "stopped";
 const TEMPORARY: &str = "writing";
-
-/// A snapshot from the disk.
-pub(super) struct StoredSnapshot {
-    pub(super) bytes: bytes::Bytes,
-    pub(super) times: SnapshotTimes,
-    pub(super) origin: SnapshotOrigin,
-}
 
 /// All methods block on the disk. Only one thread at a time may write.
 #[derive(Clone)]

@@ -1,141 +1,148 @@
 //! The queue in front of one task, bounded in bytes.
 //!
-//! A writer waits at most one second in total for full queues. A task whose queue is still full then drops
-//! points until the queue is half empty. Dropped points are counted and logged. A slow task never blocks the
-//! others.
+//! Points are queued at once, so that all tasks get writes in the same order. Their writer then waits for full queues,
+//! at most one second in total. A queue that has been full for that long drops points until it is half empty. Dropped
+//! points are counted and logged. A slow task never blocks the others.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 /// Bytes of points that may wait for one task.
 pub(crate) const QUEUE_BYTES: usize = 8 << 20;
 
-/// Bytes of points that may wait while a task copies its state.
+/// Bytes of points that may wait while a task is held, for example to copy its state.
 const HELD_BYTES: usize = 16 * QUEUE_BYTES;
 
 /// How long a writer waits for full queues.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Queued,
+    /// The points are queued, but their writer should wait for [`Feed::room`].
+    Full,
+    Dropped,
+}
+
 /// The queue accounting that writers and the worker share.
 #[derive(Debug, Default)]
 pub(crate) struct Feed {
-    waiting: AtomicUsize,
-    is_widened: AtomicBool,
-    dropping: AtomicBool,
-    dropped: AtomicU64,
+    queue: Mutex<Queue>,
     drained: Notify,
 }
 
+#[derive(Debug, Default)]
+struct Queue {
+    bytes: usize,
+    /// The size of the last write. One write always fits.
+    last: usize,
+    is_widened: bool,
+    full_since: Option<Duration>,
+    is_dropping: bool,
+    dropped: u64,
+}
+
+impl Queue {
+    fn is_full(&self) -> bool {
+        self.bytes > self.last.max(if self.is_widened { HELD_BYTES } else { QUEUE_BYTES })
+    }
+}
+
 impl Feed {
-    /// Reserves `bytes` if they fit.
-    pub(crate) fn admit_now(&self, bytes: usize) -> bool {
-        let admits = !self.dropping.load(Ordering::Relaxed) && self.fits(bytes);
-        if admits {
-            self.waiting.fetch_add(bytes, Ordering::Relaxed);
+    /// Reserves `bytes` for this many points, unless they must be dropped. `now` is monotonic.
+    pub(crate) fn admit(&self, bytes: usize, points: usize, now: Duration) -> Admission {
+        let mut queue = self.queue.lock();
+        if !queue.is_dropping && queue.full_since.is_some_and(|at| at + WRITE_TIMEOUT <= now) {
+            queue.is_dropping = true;
+            let text = "queue of the task is full, dropping points until it is half empty";
+            tracing::warn!(service = "tasks", waiting = queue.bytes, "{text}");
         }
-        admits
+        if queue.is_dropping {
+            queue.dropped += points as u64;
+            return Admission::Dropped;
+        }
+        (queue.bytes, queue.last) = (queue.bytes + bytes, bytes);
+        queue.full_since = queue.full_since.or(Some(now)).filter(|_| queue.is_full());
+        if queue.is_full() { Admission::Full } else { Admission::Queued }
     }
 
-    fn fits(&self, bytes: usize) -> bool {
-        let waiting = self.waiting.load(Ordering::Relaxed);
-        let limit = if self.is_widened.load(Ordering::Relaxed) { HELD_BYTES } else { QUEUE_BYTES };
-        waiting == 0 || waiting + bytes <= limit
+    /// Waits until the queue is no longer full.
+    pub(crate) async fn room(&self) {
+        loop {
+            let drained = self.drained.notified();
+            if self.queue.lock().full_since.is_none() {
+                return;
+            }
+            drained.await;
+        }
     }
 
     /// Lets more points wait, until the task has caught up with them.
     pub(crate) fn widen(&self) {
-        self.is_widened.store(true, Ordering::Relaxed);
-    }
-
-    /// Reserves `bytes`, waiting until `until` at the latest. Returns false if the points must be dropped.
-    pub(crate) async fn admit(&self, bytes: usize, points: usize, until: Instant) -> bool {
-        if self.dropping.load(Ordering::Relaxed) || !self.wait_for_room(bytes, until).await {
-            let began = !self.dropping.swap(true, Ordering::Relaxed);
-            self.dropped.fetch_add(points as u64, Ordering::Relaxed);
-            if began {
-                tracing::warn!(
-                    service = "tasks",
-                    waiting = self.waiting.load(Ordering::Relaxed),
-                    "queue of the task is full, dropping points until it is half empty"
-                );
-            }
-            return false;
-        }
-        self.waiting.fetch_add(bytes, Ordering::Relaxed);
-        true
-    }
-
-    async fn wait_for_room(&self, bytes: usize, until: Instant) -> bool {
-        let room = async {
-            loop {
-                let drained = self.drained.notified();
-                if self.fits(bytes) {
-                    return;
-                }
-                drained.await;
-            }
-        };
-        tokio::time::timeout_at(until, room).await.is_ok()
+        self.update(|queue| queue.is_widened = true);
     }
 
     /// Releases a reservation after the task has processed the points.
     pub(crate) fn release(&self, bytes: usize) {
-        let before = self.waiting.fetch_sub(bytes, Ordering::Relaxed);
-        if before - bytes <= QUEUE_BYTES / 2 {
-            self.dropping.store(false, Ordering::Relaxed);
-            self.is_widened.store(false, Ordering::Relaxed);
+        self.update(|queue| {
+            queue.bytes -= bytes;
+            if queue.bytes <= QUEUE_BYTES / 2 {
+                (queue.is_dropping, queue.is_widened) = (false, false);
+            }
+        });
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Queue)) {
+        let mut queue = self.queue.lock();
+        change(&mut queue);
+        if !queue.is_full() && queue.full_since.take().is_some() {
+            self.drained.notify_waiters();
         }
-        self.drained.notify_waiters();
     }
 
     /// Points that were dropped since the task started.
     pub(crate) fn dropped(&self) -> u64 {
-        self.dropped.load(Ordering::Relaxed)
+        self.queue.lock().dropped
     }
 
     /// Bytes currently queued.
     pub(crate) fn waiting(&self) -> usize {
-        self.waiting.load(Ordering::Relaxed)
+        self.queue.lock().bytes
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+
+    use super::Admission::{Dropped, Full, Queued};
     use super::*;
 
-    fn soon() -> Instant {
-        Instant::now() + Duration::from_millis(200)
-    }
-
-    #[tokio::test]
-    async fn a_full_queue_drops_until_it_has_drained_to_half() {
-        let feed = Feed::default();
-        assert!(feed.admit(QUEUE_BYTES - 1, 1, soon()).await);
-        assert!(!feed.admit(2, 7, soon()).await, "waits its time, then drops");
+    #[test]
+    fn a_queue_that_stays_full_drops_until_it_has_drained_to_half() {
+        let (feed, at) = (Feed::default(), Duration::from_millis);
+        assert_eq!(feed.admit(QUEUE_BYTES - 2, 1, at(0)), Queued);
+        assert_eq!([feed.admit(3, 1, at(0)), feed.admit(1, 1, at(999))], [Full, Full]);
+        assert_eq!(feed.room().now_or_never(), None);
+        assert_eq!(feed.admit(2, 7, at(1000)), Dropped);
         feed.release(QUEUE_BYTES / 4);
-        assert!(!feed.admit(2, 3, soon()).await, "still more than half");
-        feed.release(QUEUE_BYTES / 4 + 1);
-        assert!(feed.admit(2, 1, soon()).await);
-        assert_eq!(feed.dropped(), 10);
+        assert_eq!(feed.admit(2, 3, at(1001)), Dropped, "still more than half");
+        feed.release(QUEUE_BYTES / 4 + 2);
+        assert_eq!((feed.admit(2, 1, at(1002)), feed.dropped()), (Queued, 10));
     }
 
-    #[tokio::test]
-    async fn however_many_queues_are_full_a_writer_waits_once() {
-        let feeds: Vec<Feed> = std::iter::repeat_with(Feed::default).take(50).collect();
-        let (began, until) = (Instant::now(), soon());
-        for feed in &feeds {
-            assert!(feed.admit(QUEUE_BYTES, 1, until).await);
-            assert!(!feed.admit(1, 1, until).await);
+    #[test]
+    fn a_task_that_keeps_up_with_its_writer_loses_nothing_however_large_the_writes() {
+        for bytes in [QUEUE_BYTES * 3 / 4, QUEUE_BYTES * 2] {
+            let feed = Feed::default();
+            assert_eq!(feed.admit(bytes, 1, Duration::ZERO), Queued);
+            for second in 1..5 {
+                assert_eq!(feed.admit(bytes, 1, Duration::from_secs(second)), Full);
+                feed.release(bytes);
+                assert_eq!(feed.room().now_or_never(), Some(()));
+            }
         }
-        assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
-    }
-
-    #[tokio::test]
-    async fn one_write_larger_than_the_queue_passes_an_empty_queue() {
-        let feed = Feed::default();
-        assert!(feed.admit(QUEUE_BYTES * 2, 1, soon()).await);
     }
 }

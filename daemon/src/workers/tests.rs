@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use engine::{Settings, Task};
-use model::{Fields, Tags, Time, Value};
+use engine::Settings;
+use model::{Fields, Point, Tags, Time, Value};
+use replica::{Logged, Replica, TaskSpec};
 
 use super::*;
 use crate::member_handle::MemberHandle;
@@ -14,6 +15,13 @@ use crate::tasks::script;
 struct StalledHost {
     member: MemberHandle,
     raised: AtomicUsize,
+    log: SharedLog,
+}
+
+impl StalledHost {
+    fn new(member: MemberHandle) -> Arc<Self> {
+        Arc::new(Self { member, raised: AtomicUsize::new(0), log: SharedLog::default() })
+    }
 }
 
 impl World for StalledHost {}
@@ -40,7 +48,13 @@ impl Host for StalledHost {
 
     fn restore(&self, _: Str, _: Str, _: alert::EventState) {}
 
-    fn progressed(&self, _: &Str, _: TaskProgress) {}
+    fn tell(&self, _: Input) {}
+
+    fn copied(&self, _: &RunningTask) {}
+
+    fn log(&self) -> &SharedLog {
+        &self.log
+    }
 }
 
 fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
@@ -64,11 +78,16 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
         seed: 1,
     };
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
-    let task = Task::start(&plan, &settings).expect("it starts");
-    (key, feed.clone(), RunningTask::new(key, id.into(), task, feed))
+    let member = MemberId::from_uuid(uuid::Uuid::nil());
+    let spec = Arc::new(TaskSpec { plan, settings, key: 0, member, patience: Duration::ZERO });
+    let replica =
+        Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
+    (key, feed.clone(), RunningTask::new(key, replica, feed).0)
 }
 
-fn points(n: i64) -> Arc<[Arc<Point>]> {
+/// Admits `n` points to a feed.
+fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
+    feed.admit(bytes, 1, clock::elapsed());
     let point = |at| Point {
         database: "d".into(),
         retention_policy: "r".into(),
@@ -77,13 +96,17 @@ fn points(n: i64) -> Arc<[Arc<Point>]> {
         fields: Fields::from_unsorted(vec![("v".into(), Value::Int(at))]),
         time: Time(at),
     };
-    (1..=n).map(|at| Arc::new(point(at))).collect()
+    Points {
+        write: Logged::default(),
+        points: (1..=n).map(|at| Arc::new(point(at))).collect(),
+        bytes,
+    }
 }
 
 #[tokio::test]
 async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let around = Arc::new(StalledHost { member, raised: AtomicUsize::new(0) });
+    let around = StalledHost::new(member);
     let worker = Worker::start(0, around.clone());
     let alerts = "stream|from()|alert().crit(lambda: TRUE).topic('t')";
     let (alerting, feed, start) = running(1, "alerting", alerts);
@@ -92,10 +115,9 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
     worker.give(Job::Start(Box::new(start)));
     let bytes = 1000;
     for (key, feed) in [(alerting, &feed), (other, &of_other)] {
-        assert!(feed.admit(bytes, 1, tokio::time::Instant::now()).await);
-        worker.give(Job::Points { key, points: points(5000), bytes });
+        worker.give(Job::Points { key, points: points(5000, bytes, feed) });
     }
-    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[1].collected;
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
     assert_eq!(worker.look(other, taken).await, Some(5000));
     assert_eq!(worker.look(alerting, taken).await, Some(SLICE as u64));
     assert_eq!(around.raised.load(Ordering::Relaxed), SLICE);
@@ -106,15 +128,14 @@ async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
 #[tokio::test]
 async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let worker = Worker::start(0, Arc::new(StalledHost { member, raised: AtomicUsize::new(0) }));
+    let worker = Worker::start(0, StalledHost::new(member));
     let (key, feed, start) = running(1, "t", "stream|from()|httpOut('o')");
     worker.give(Job::Start(Box::new(start)));
     // Keep the worker busy until both the points and the read are queued.
     let (ends, end) = channel::<()>();
     let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
-    assert!(feed.admit(1000, 5000, tokio::time::Instant::now()).await);
-    worker.give(Job::Points { key, points: points(5000), bytes: 1000 });
-    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[1].collected;
+    worker.give(Job::Points { key, points: points(5000, 1000, &feed) });
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
     let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
     ends.send(()).expect("the worker listens");
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
@@ -126,7 +147,7 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
 #[tokio::test]
 async fn a_task_whose_agent_is_full_keeps_its_points() {
     let (member, _mailbox) = MemberHandle::mailbox();
-    let around = Arc::new(StalledHost { member, raised: AtomicUsize::new(0) });
+    let around = StalledHost::new(member);
     let worker = Worker::start(0, around);
     let (key, feed, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
     // Nothing listens on this socket.
@@ -142,43 +163,8 @@ async fn a_task_whose_agent_is_full_keeps_its_points() {
     let wake: crate::udf::Wake = Arc::new(|| {});
     start.agents = functions.start(&"t".into(), vec![spec], &wake);
     worker.give(Job::Start(Box::new(start)));
-    assert!(feed.admit(1, 20_000, tokio::time::Instant::now()).await);
-    worker.give(Job::Points { key, points: points(20_000), bytes: 1 });
-    let taken = |running: &RunningTask| running.task.stats(Time(0)).nodes[2].collected;
+    worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[2].collected;
     assert_eq!(worker.look(key, taken).await, Some(10 * SLICE as u64), "5 000 and what is begun");
-    worker.give(Job::End);
-}
-
-#[tokio::test]
-async fn a_task_that_takes_over_skips_the_writes_that_the_copied_state_includes() {
-    let (member, _mailbox) = MemberHandle::mailbox();
-    let worker = Worker::start(0, Arc::new(StalledHost { member, raised: AtomicUsize::new(0) }));
-    let script = "stream|from()|stateCount(lambda: TRUE)|httpOut('o')";
-    let ((source, _, first), (key, _, mut second)) =
-        (running(1, "t", script), running(2, "t", script));
-    second.hold = Hold::UntilState;
-    let write = |key, n| worker.give(Job::Points { key, points: points(n), bytes: 0 });
-    worker.give(Job::Start(Box::new(first)));
-    worker.give(Job::Start(Box::new(second)));
-    // The source gets the write of 3 points before the copy, and the other task only afterwards.
-    for (key, n) in [(source, 1), (source, 2), (key, 2), (source, 3), (key, 4)] {
-        write(key, n);
-    }
-    let copy = |it: &RunningTask| (it.snapshot(), it.recent.fingerprints(clock::elapsed()));
-    let (snapshot, writes) = worker.look(source, copy).await.expect("it runs");
-    let bytes = snapshot.expect("it has a state").encode();
-    let task =
-        running(3, "t", script).2.task.restore(&bytes, engine::SnapshotOrigin::Peer, Time(0));
-    let recent = RecentWrites::copied(&writes, clock::elapsed());
-    let state = RestoredTask {
-        task: task.expect("it fits"),
-        agents: Vec::new(),
-        recent,
-        gap: (Time(0), Time(0)),
-    };
-    worker.give(Job::Resume { key, start: 0, state: Some(Box::new(state)), hold: Hold::None });
-    write(key, 3);
-    let count = worker.look(key, |it| it.task.http_out("o")).await.flatten().expect("it runs");
-    assert!(count.ends_with(",10,4]]}]}"), "1 + 2 + 3 + 4 points: {count}");
     worker.give(Job::End);
 }

@@ -18,6 +18,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("replay", &["model", "alert", "engine"]),
     ("rpc", &["model", "gossip", "dedup", "alert"]),
     ("member", &["model", "gossip", "dedup", "alert", "rpc"]),
+    ("replica", &["model", "tick", "engine", "rpc", "member"]),
     ("connect", &[]),
     ("client", &["model", "alert", "connect"]),
     ("influx", &["connect"]),
@@ -28,7 +29,7 @@ const TABLE: &[(&str, &[&str])] = &[
         "kapacitord",
         &[
             "model", "tick", "template", "gossip", "dedup", "alert", "engine", "replay", "rpc",
-            "member", "connect", "client", "influx",
+            "member", "replica", "connect", "client", "influx",
         ],
     ),
     ("kapacitor-operator", &["tick", "alert", "engine", "connect", "client", "influx"]),
@@ -36,8 +37,10 @@ const TABLE: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that do no I/O.
-const LAYERS: &[&str] =
-    &["model", "tick", "template", "gossip", "alert", "dedup", "engine", "replay", "rpc", "member"];
+const LAYERS: &[&str] = &[
+    "model", "tick", "template", "gossip", "alert", "dedup", "engine", "replay", "rpc", "member",
+    "replica",
+];
 
 /// Libraries that do I/O, or read the clock or the environment.
 const IO: &[&str] = &[

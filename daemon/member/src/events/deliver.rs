@@ -1,7 +1,7 @@
 //! Connects de-duplication, which decides which member sends, with delivery, which decides when to retry.
 
 use alert::{Attempt, End, Finished, HandlerName, HandlerSpec, Position};
-use dedup::QueueId;
+use dedup::{Message, QueueId};
 use model::MemberId;
 
 use super::{Effect, Events};
@@ -15,6 +15,8 @@ impl Events {
             dedup::Output::Done(queue, position) => {
                 self.effects.push_back(Effect::Write(Record::Done(queue, position)));
             }
+            dedup::Output::Send(_, Message::Offer(offer))
+                if self.order.unconfirmed.contains(&offer.event) => {}
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
             dedup::Output::Start { queue, handler, event, since } => {
                 if self.handlers.get(&handler).is_some() {
@@ -34,8 +36,13 @@ impl Events {
 
     pub(super) fn delivery_finished(&mut self, finished: &Finished) {
         self.record_finished(finished);
-        let is_final = finished.end != End::Cancelled;
-        self.dedup.ended(self.now.elapsed, QueueId(finished.key), is_final, &self.order);
+        let Finished { event, handler, key, end, .. } = finished;
+        if *end == End::Delivered {
+            self.confirm_delivered(event);
+            self.note_if_late(event, &handler.handler);
+        }
+        self.dedup.ended(self.now.elapsed, QueueId(*key), *end != End::Cancelled, &self.order);
+        self.resend_if_overtaken(&event.topic, &event.body.id);
     }
 
     pub(super) fn attempt(&mut self, attempt: Attempt) {

@@ -8,6 +8,7 @@ use dedup::{Cluster, order};
 use model::{MemberId, Str, Time};
 use rpc::TaskProgress;
 
+use super::unconfirmed::Unconfirmed;
 use crate::input::Now;
 
 /// The members that are up and the tasks they run, as far as this member knows.
@@ -23,6 +24,7 @@ pub(crate) struct DeliveryOrder {
     /// This member sends nothing before this time.
     pub(super) not_before: Duration,
     pub(crate) silences: Silences,
+    pub(super) unconfirmed: Unconfirmed,
     pub(super) now: Now,
 }
 
@@ -42,7 +44,8 @@ impl DeliveryOrder {
     pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
         let (members, tasks, silences) =
             ([(me, true)].into(), BTreeMap::new(), Silences::default());
-        Self { me, members, tasks, deduplicate_inline, not_before: Duration::ZERO, silences, now }
+        let (not_before, unconfirmed) = Default::default();
+        Self { me, members, tasks, deduplicate_inline, not_before, silences, unconfirmed, now }
     }
 
     pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
@@ -69,7 +72,7 @@ impl DeliveryOrder {
     }
 
     /// True if the event's task is ready on another member but not here, so that the event may be false.
-    pub(super) fn is_behind(&self, event: &Event) -> bool {
+    pub(super) fn is_ready_only_elsewhere(&self, event: &Event) -> bool {
         let is_ready = |member: MemberId| {
             let task = self.task(member, &event.body.data.task)?;
             (task.version == event.version && !task.progress.is_stopped)
@@ -121,6 +124,9 @@ impl Cluster for DeliveryOrder {
     }
 
     fn not_before(&self, event: &Event) -> Duration {
+        if self.unconfirmed.holds(event) {
+            return Duration::MAX;
+        }
         let task = self.task(self.me, &event.body.data.task);
         task.map_or(Duration::ZERO, |task| task.not_before).max(self.not_before)
     }

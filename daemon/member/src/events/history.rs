@@ -39,7 +39,7 @@ impl Events {
         };
         let record = self.new_record(&finished.event, finished.handler.handler.clone(), state);
         let record = DeliveryRecord { attempts: finished.attempts, reason, ..record };
-        self.effects.push_back(update(&finished.event, false, vec![record]));
+        self.record(&finished.event, record);
     }
 
     /// Records the pending events that another member reports as done.
@@ -50,6 +50,10 @@ impl Events {
             let record = DeliveryRecord { member: by.to_string().into(), ..record };
             self.effects.push_back(update(&event, false, vec![record]));
         }
+    }
+
+    pub(super) fn record(&mut self, event: &Event, delivery: DeliveryRecord) {
+        self.effects.push_back(update(event, false, vec![delivery]));
     }
 
     pub(super) fn new_record(

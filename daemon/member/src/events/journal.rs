@@ -17,6 +17,8 @@ impl Events {
     pub(crate) fn restore(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
         let mut states: BTreeMap<RowKey, TopicState> = BTreeMap::new();
         let (mut pending, mut positions) = (Vec::new(), Vec::new());
+        // Each range applies to the pending events that came before it, which the number counts.
+        let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
         for bytes in journal {
             let mut state = None;
             match Record::decode(bytes)? {
@@ -29,7 +31,14 @@ impl Events {
                 Record::EventState(stored) => state = Some(stored),
                 Record::Done(queue, position) => positions.push((queue, position)),
                 Record::Dropped(topic) => states.retain(|_, state| state.topic != topic),
-                Record::Forget => (pending, positions) = (Vec::new(), Vec::new()),
+                Record::Forget => (pending, positions, withdrawn) = Default::default(),
+                Record::Withdrawn(topic, id, (first, last)) => {
+                    let key = row_key(&topic, &id);
+                    if states.get(&key).is_some_and(|state| state.position == last) {
+                        states.remove(&key);
+                    }
+                    withdrawn.entry(key).or_default().push((pending.len(), first..=last));
+                }
             }
             let Some(state) = state else { continue };
             let key = row_key(&state.topic, &state.id);
@@ -51,8 +60,12 @@ impl Events {
                 }
             }
         }
-        for (event, handler) in pending {
-            self.dedup.add(self.now.elapsed, &event, &handler, None, &self.order);
+        for (index, (event, handler)) in pending.into_iter().enumerate() {
+            let mut ranges =
+                withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
+            if !ranges.any(|(end, range)| index < *end && range.contains(&event.body.position)) {
+                self.dedup.add(self.now.elapsed, &event, &handler, None, &self.order);
+            }
         }
         Ok(())
     }
@@ -69,7 +82,7 @@ impl Events {
             }
             Record::EventState(state) => self.is_current(&state.topic, &state.id, state.version()),
             Record::Done(queue, position) => self.dedup.done(queue) == position,
-            Record::Dropped(_) | Record::Forget => false,
+            Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) => false,
         };
         is_needed.then(|| bytes.to_vec())
     }

@@ -16,7 +16,7 @@ use crate::persist::Record;
 impl Events {
     /// Raises an event of a local task.
     pub(crate) fn raise(&mut self, event: Event) {
-        if self.order.is_behind(&event) {
+        if self.order.is_ready_only_elsewhere(&event) {
             self.counters.warming_up += 1;
         } else {
             self.accept(event);
@@ -30,6 +30,7 @@ impl Events {
         if self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
             self.move_to_end(&mut event);
         }
+        self.note_if_unconfirmed(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);

@@ -147,7 +147,7 @@ impl States {
 }
 
 impl Events {
-    /// Returns a state with its texts. Those of an OK state are empty if they are no longer known.
+    /// Returns the last confirmed state with its texts. Those of an OK state are empty if they are no longer known.
     pub(crate) fn state_row(&self, key: RowKey) -> Option<TopicState> {
         let Slot { topic, id, version, .. } = self.states.slots.get(&(key as u64))?;
         let (position, level) = *version;
@@ -157,7 +157,7 @@ impl Events {
             let state = EventState { time, level, message, details, duration, origin };
             (level == Level::Ok).then_some(state)
         })?;
-        Some(TopicState::new(topic, id, position, state))
+        self.order.unconfirmed.confirmed(key, TopicState::new(topic, id, position, state))
     }
 
     /// Merges a peer's state, if it is newer or supplies missing texts.
@@ -176,6 +176,7 @@ impl Events {
             self.hide_unless_running(topic);
         }
         self.states.put(topic, id, version);
+        self.resend_if_overtaken(topic, id);
         // If only the texts were missing, the journal already has this state.
         if self.persist_topics && own != Some((version, false)) {
             self.effects.push_back(Effect::Write(Record::EventState(theirs)));
@@ -193,6 +194,14 @@ impl Events {
         if self.persist_topics {
             let state = TopicState::new(topic, id, position, state);
             self.effects.push_back(Effect::Write(Record::EventState(state)));
+        }
+    }
+
+    pub(super) fn remove_state(&mut self, topic: &str, id: &str) {
+        self.topics.remove(topic, id);
+        let key = row_key(topic, id) as u64;
+        if let Some(slot) = self.states.slots.remove(&key) {
+            self.states.account(key, &slot, -1);
         }
     }
 

@@ -13,7 +13,8 @@ impl Member {
             Request::Frame(frame) => !frame.is_handover,
             // A slow disk must not delay the next push. A sync restores states and tasks after a crash.
             Request::Push(rows) => rows.specs.is_empty(),
-            request => matches!(request, Request::Write(_) | Request::Ask(_) | Request::State(_)),
+            Request::Write(_) | Request::Ask(_) | Request::State(_) | Request::Compare(_) => true,
+            _ => false,
         };
         let answer = match self.authorize(header, &request) {
             Ok(()) => self.serve(id, header, request),
@@ -81,9 +82,11 @@ impl Member {
                 Ok(Reply::Ok)
             }
             // The daemon serves these once the caller is authorized.
-            Request::AddMe(_) | Request::Write(_) | Request::Ask(_) | Request::State(_) => {
-                Ok(Reply::Ok)
-            }
+            Request::AddMe(_)
+            | Request::Write(_)
+            | Request::Ask(_)
+            | Request::State(_)
+            | Request::Compare(_) => Ok(Reply::Ok),
         })
     }
 

@@ -13,7 +13,7 @@ use dedup::order;
 use model::{MemberId, Str};
 
 use super::Member;
-use crate::view::Callee;
+use crate::view::{Callee, NextSource};
 
 /// A member that is down keeps its tasks for this long, so that an upgrade moves nothing.
 const GRACE: Duration = Duration::from_mins(5);
@@ -111,6 +111,17 @@ impl Member {
             (rank, self.gossip.boot_of(&other.member))
         });
         others
+    }
+
+    /// The member to ask for the state of a task, after those that were `asked`.
+    pub fn next_source(&self, task: &str, asked: &[MemberId]) -> NextSource {
+        if !self.knows_tasks_of_others() {
+            return NextSource::Unknown;
+        }
+        let is_new = |other: &Callee| other.is_up && !asked.contains(&other.member);
+        let running = self.others_running(task).into_iter().find(is_new).map(NextSource::Running);
+        let possible = || self.others().into_iter().find(is_new).map(NextSource::Possible);
+        running.or_else(possible).unwrap_or(NextSource::Nobody)
     }
 
     /// False shortly after a start or a join, while [`Member::others_running`] may be incomplete.

@@ -1,9 +1,10 @@
 //! Starts and stops of local tasks, which also affect shared handlers and topics.
 
+use model::Str;
 use rpc::SpecKey;
 
 use super::Member;
-use crate::input::TaskStarted;
+use crate::input::{Confirmation, TaskStarted};
 
 impl Member {
     pub(super) fn task_started(&mut self, task: TaskStarted) {
@@ -20,7 +21,18 @@ impl Member {
         self.events.drop_retired();
     }
 
+    pub(super) fn task_confirmed(&mut self, id: Str, confirmation: Confirmation) {
+        match confirmation {
+            Confirmation::Pending => self.events.begin_unconfirmed(id),
+            Confirmation::Confirmed => self.events.confirm(&id),
+            // The other members have the states that the withdrawn events had overridden.
+            Confirmation::Replaced if self.events.withdraw(&id) => self.sync_with_all(),
+            Confirmation::Replaced => {}
+        }
+    }
+
     fn retire_task(&mut self, id: &str) {
+        self.events.confirm(id);
         for topic in self.events.stop_task(id) {
             // Users may have added topic handlers to the anonymous topic. Those stay active.
             for key in self.specs.handlers_of(&topic) {

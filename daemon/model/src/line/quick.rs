@@ -130,7 +130,7 @@ fn end_of_line<'a>(
 ) -> Option<(Time, &'a [u8])> {
     let (time, rest) = match text {
         [b' ', count @ ..] => timestamp(count, context.precision, recent)?,
-        _ => (context.default_time, text),
+        _ => (context.default_time(), text),
     };
     match rest {
         [] | [b'\r'] => Some((time, &[])),

@@ -43,6 +43,8 @@ pub struct Selection {
     pub points: Vec<Arc<Point>>,
     /// All measurements; one may be listed more than once.
     pub measurements: Vec<Measurement>,
+    /// True if a line has no timestamp.
+    pub uses_default_time: bool,
     /// Indexes into `measurements`, by the address of the name.
     indexes: HashMap<usize, usize, FxBuildHasher>,
     /// The index of the previous line's measurement.

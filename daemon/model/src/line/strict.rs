@@ -207,7 +207,7 @@ fn time(text: &str, at: usize, context: &Context<'_>) -> Result<crate::Time, Str
     let rest = &text[at.min(text.len())..];
     let (count, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
     if count.is_empty() {
-        return Ok(context.default_time);
+        return Ok(context.default_time());
     }
     let digits = count.strip_prefix('-').unwrap_or(count);
     if !digits.bytes().all(|c| c.is_ascii_digit()) {

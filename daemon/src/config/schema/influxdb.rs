@@ -55,7 +55,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Interval between checks for new databases to subscribe to, 100ms to 24h; 0s means 1m.
         /// Shorter finds them sooner and costs queries.
         "subscriptions-sync-interval" = Duration("1m0s"), ZeroOrWithin("100ms", "24h");
-        /// Path prefix before /write in the subscription URL, for use behind a proxy.
+        /// Path prefix before /subscription/write in the subscription URL, for use behind a proxy.
         "subscription-path" = Text("");
         /// Compression of writes: gzip or none.
         "compression" = Text("gzip");

@@ -125,6 +125,16 @@ impl History {
         self.level == Level::Ok && is_published && self.ring.is_empty()
     }
 
+    /// The level that its topics have.
+    pub(super) fn published(&self) -> Level {
+        self.published
+    }
+
+    /// Records that topics and receivers got this level from somewhere else.
+    pub(super) fn set_published(&mut self, level: Level) {
+        self.published = level;
+    }
+
     /// Records that the topics have the current level and, if `sent`, that the receivers do too.
     pub(super) fn mark_published(&mut self, sent: bool) {
         self.published = self.level;

@@ -14,7 +14,7 @@ use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
 use super::levels::{ConditionState, Conditions};
 use super::outage::OutageWatch;
-use super::states::{AlertState, StateSlot, States};
+use super::states::{AlertState, Check, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
 use crate::effect::Effect;
@@ -120,7 +120,10 @@ impl RunningNode for AlertNode {
         self.outage.iter_mut().for_each(|outage| outage.alert.resume(resumption));
         for tracked in self.states.iter_mut() {
             // The topics are newer than a snapshot on disk, but may lag behind another member's task.
-            tracked.is_current &= resumption.origin == SnapshotOrigin::Peer;
+            tracked.unchecked = match resumption.origin {
+                SnapshotOrigin::Peer => tracked.unchecked.or(Some(Check::Sent)),
+                _ => Some(Check::Level),
+            };
             if let Some(state) = &mut tracked.slot {
                 let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
                 self.evaluator.inhibit(state, is_on);
@@ -250,6 +253,29 @@ impl Evaluator {
             // It inhibits at once: its next event may be a long time away.
             self.inhibit(state, active.is_some());
         }
+    }
+
+    /// Looks for an event in the topics that the copied state does not know. If its level is wrong, the next data sends
+    /// the right one. Returns the check that remains if the data is not yet past that event, and may still raise it.
+    pub(super) fn read_sent(
+        &self,
+        slot: &mut StateSlot,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<Check> {
+        let topic = self.anonymous.as_ref().or(self.named.as_ref())?;
+        let id = self.id(point);
+        let sent = out.topic_state(topic, &id).filter(|it| it.origin.source == self.source)?;
+        let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
+        if sent.level == published || self.positions.last(&id).is_some_and(|it| sent.time < it.time)
+        {
+            return None;
+        }
+        if point.time <= sent.time {
+            return Some(Check::Sent);
+        }
+        slot.get_or_insert_with(|| self.new_state(point)).history.set_published(sent.level);
+        None
     }
 
     fn new_state(&self, point: PointView<'_>) -> Box<AlertState> {

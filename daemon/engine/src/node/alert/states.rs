@@ -2,6 +2,7 @@
 
 use model::{Group, Str};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
 use super::history::History;
 use super::inhibition::Inhibition;
@@ -12,7 +13,7 @@ use super::text::GroupTexts;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::PointView;
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{codec, plain_codec};
 
 /// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
 const MAX_IDS: usize = 100_000;
@@ -33,14 +34,30 @@ codec!(AlertState { conditions, history, texts, inhibition, values });
 /// `None` while the alert is OK and its conditions have no state, which saves memory.
 pub(super) type StateSlot = Option<Box<AlertState>>;
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Tracked {
     pub(super) slot: StateSlot,
-    /// False until the state has been compared with the topics.
-    pub(super) is_current: bool,
+    pub(super) unchecked: Option<Check>,
 }
 
-codec!(Tracked { slot, is_current });
+codec!(Tracked { slot, unchecked });
+
+impl Default for Tracked {
+    fn default() -> Self {
+        Self { slot: None, unchecked: Some(Check::Level) }
+    }
+}
+
+/// The comparison with the topics that a state still needs.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) enum Check {
+    /// The state is new or comes from the disk, so the topics have its level.
+    Level,
+    /// The state is a copy. Its level is right, but this member may have sent another one before it took the copy.
+    Sent,
+}
+
+plain_codec!(Check);
 
 #[derive(Clone, Default)]
 pub(super) struct States {
@@ -71,9 +88,10 @@ impl States {
             }
             ids.entry(id).or_default()
         };
-        if !tracked.is_current {
-            tracked.is_current = true;
-            node.read_topics(&mut tracked.slot, point, out);
+        match tracked.unchecked.take() {
+            None => {}
+            Some(Check::Level) => node.read_topics(&mut tracked.slot, point, out),
+            Some(Check::Sent) => tracked.unchecked = node.read_sent(&mut tracked.slot, point, out),
         }
         &mut tracked.slot
     }

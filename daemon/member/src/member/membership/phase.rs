@@ -88,13 +88,24 @@ impl Member {
     pub(in crate::member) fn detect_pause(&mut self, last_input: Duration) {
         if self.now.elapsed >= last_input + PAUSE && !self.peer_ids().is_empty() {
             self.log(Warn, "this member was paused", &[]);
-            self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
-            self.peers.values_mut().for_each(|peer| peer.positions_synced = false);
-            // Responses from before the pause are outdated.
-            self.calls.cancel(|_, purpose| purpose == Purpose::Sync);
-            self.syncs = Syncs::default();
-            self.sync_with_all();
+            self.sync_after_absence();
         }
+    }
+
+    /// The same holds when this member is no longer cut off.
+    pub(in crate::member) fn set_cut_off(&mut self, is_cut_off: bool) {
+        if self.events.set_cut_off(is_cut_off) && !is_cut_off && self.membership.is_ready() {
+            self.sync_after_absence();
+        }
+    }
+
+    fn sync_after_absence(&mut self) {
+        self.events.send_not_before(self.now.elapsed + POSITIONS_WAIT);
+        self.peers.values_mut().for_each(|peer| peer.positions_synced = false);
+        // Responses from before the absence are outdated.
+        self.calls.cancel(|_, purpose| purpose == Purpose::Sync);
+        self.syncs = Syncs::default();
+        self.sync_with_all();
     }
 
     pub(in crate::member) fn committed(&mut self, number: WriteNumber) {

@@ -1,0 +1,83 @@
+//! Sends the newest event of an id again if this member may have delivered an older one after it.
+//!
+//! That happens when a request that was stuck in the network goes through after all.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Body, Data, Details, Event, EventState, Series};
+use dedup::QueueId;
+use model::{Fields, Str, Time};
+use rpc::RowKey;
+
+use super::Events;
+use super::states::row_key;
+
+/// Maximum number of deliveries that are remembered.
+const MAX_DELIVERIES: usize = 10_000;
+/// After a member has returned, it has the states of the others within this time.
+const SYNC_TIME: Duration = Duration::from_mins(1);
+
+/// The last deliveries that this member made without knowing what the others had sent.
+#[derive(Debug, Default)]
+pub(super) struct LateDeliveries {
+    /// Each event and the time of its delivery, by its id in a topic, and handler.
+    events: BTreeMap<(RowKey, Str), (Arc<Event>, Time)>,
+    /// Deliveries are remembered until then, and while the member is cut off.
+    until: Duration,
+}
+
+impl LateDeliveries {
+    pub(super) fn forget_at(&mut self, now: Duration) {
+        self.until = now + SYNC_TIME;
+    }
+}
+
+impl Events {
+    /// Call this before de-duplication learns of the delivery.
+    pub(super) fn note_if_late(&mut self, event: &Arc<Event>, handler: &Str) {
+        let is_overtaken = self.dedup.done(QueueId::of(event, handler)) > event.body.position;
+        if is_overtaken {
+            self.late.forget_at(self.now.elapsed);
+        } else if !self.order.unconfirmed.is_cut_off() && self.late.until <= self.now.elapsed {
+            return self.late.events.clear();
+        }
+        if self.late.events.len() >= MAX_DELIVERIES {
+            self.late.events.pop_first();
+        }
+        let key = row_key(&event.topic, &event.body.id);
+        self.late.events.insert((key, handler.clone()), (Arc::clone(event), self.now.wall));
+    }
+
+    /// Call this when a delivery has ended, or another member's state has been merged.
+    pub(super) fn resend_if_overtaken(&mut self, topic: &str, id: &str) {
+        if self.late.events.is_empty() {
+            return;
+        }
+        let (key, newest) = (row_key(topic, id), self.states.position(topic, id));
+        let range = (key, Str::default())..(key + 1, Str::default());
+        let overtaken =
+            self.late.events.extract_if(range, |_, (old, _)| old.body.position < newest);
+        for ((_, handler), (old, delivered)) in overtaken.collect::<Vec<_>>() {
+            let done = self.dedup.done(QueueId::of(&old, &handler));
+            let Some(state) = self.topics.stored(topic, id) else { continue };
+            if done >= newest && state.time <= delivered && state.level != old.body.level {
+                let body = Body { position: done.next(done.time), ..repeat(&old.body, state) };
+                let (previous, body) = (old.body.level, Arc::new(body));
+                self.enqueue(
+                    &Arc::new(Event { previous, body, ..Event::clone(&old) }),
+                    vec![handler],
+                    None,
+                );
+            }
+        }
+    }
+}
+
+/// Builds the event that a state came from. A state has no fields, and those of the old event would mislead.
+fn repeat(old: &Body, state: EventState) -> Body {
+    let EventState { time, level, message, details, duration, .. } = state;
+    let data = Data { fields: Fields::default(), series: Series::Point, ..old.data.clone() };
+    Body { message, details: Details::of_text(details), time, duration, level, data, ..old.clone() }
+}

@@ -1,0 +1,167 @@
+//! When this member last compared writes with others, and so up to which time its tasks may go on.
+//!
+//! A member that has no network gets neither points nor word that others got some. So its tasks only go on while some
+//! other member answers, or after it has become clear that none does. Then the member is *cut off*.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::MemberId;
+use rpc::{CompareRequest, LogPosition};
+
+/// Call [`crate::WriteLog::tick`] at this interval.
+pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
+/// A comparison is good for this long. A longer gap between two ticks is a stall.
+const VALID: Duration = Duration::from_secs(1);
+/// A member is cut off after its comparisons have failed for this long, or at once if all others are down.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
+/// After being cut off for this long, a member cannot tell from the writes alone what its tasks have missed.
+const LONG_ABSENCE: Duration = Duration::from_secs(5);
+/// A member goes on comparing for this long after its last write, because the next one may be the one it misses.
+const AFTER_WRITE: Duration = Duration::from_mins(1);
+/// It compares for this long after it was asked to.
+const ON_REQUEST: Duration = Duration::from_secs(2);
+
+/// Another member of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Peer {
+    pub id: MemberId,
+    pub is_up: bool,
+}
+
+#[derive(Debug, Default)]
+struct PeerContact {
+    is_up: bool,
+    /// How far this member has read the peer's log.
+    read: Option<LogPosition>,
+    /// The start of the comparison that is in progress.
+    open: Option<Duration>,
+    /// The start of the last comparison, if it failed.
+    failed: Option<Duration>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Contact {
+    peers: BTreeMap<MemberId, PeerContact>,
+    ticked: Duration,
+    /// Until then, this member asks the others to compare, too.
+    writing_until: Duration,
+    requested_until: Duration,
+    /// The start of the latest comparison that succeeded. While there is nothing to compare, the last tick.
+    compared: Duration,
+    cut_off_since: Option<Duration>,
+    /// The end of the last stall.
+    pub(crate) stalled: Option<Duration>,
+    /// The end of the last long absence.
+    pub(crate) returned: Option<Duration>,
+}
+
+impl Contact {
+    pub(crate) fn set_peers(&mut self, now: Duration, peers: &[Peer]) {
+        if self.peers.is_empty() {
+            (self.ticked, self.compared) = (now, now);
+        }
+        self.peers.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
+        for peer in peers {
+            self.peers.entry(peer.id).or_default().is_up = peer.is_up;
+        }
+        if self.peers.is_empty() {
+            self.cut_off_since = None;
+        }
+    }
+
+    pub(crate) fn has_peers(&self) -> bool {
+        !self.peers.is_empty()
+    }
+
+    pub(crate) fn note_write(&mut self, now: Duration) {
+        self.writing_until = now + AFTER_WRITE;
+    }
+
+    pub(crate) fn request(&mut self, now: Duration) {
+        self.requested_until = now + ON_REQUEST;
+    }
+
+    pub(crate) fn tick(&mut self, now: Duration) -> Vec<(MemberId, CompareRequest)> {
+        if now > std::mem::replace(&mut self.ticked, now) + VALID && self.has_peers() {
+            self.stalled = Some(now);
+            self.peers.values_mut().for_each(|peer| peer.failed = None);
+        }
+        let is_writing = now < self.writing_until;
+        let is_wanted = is_writing || now < self.requested_until;
+        if !is_wanted && self.is_any_up() && self.is_in_contact() {
+            self.compared = now;
+            return Vec::new();
+        }
+        let idle = self.peers.iter_mut().filter(|(_, peer)| peer.open.is_none());
+        let begin = |(id, peer): (&MemberId, &mut PeerContact)| {
+            peer.open = Some(now);
+            (*id, CompareRequest { after: peer.read, is_writing })
+        };
+        idle.map(begin).collect()
+    }
+
+    fn is_any_up(&self) -> bool {
+        self.peers.values().any(|peer| peer.is_up)
+    }
+
+    fn is_in_contact(&self) -> bool {
+        self.peers.values().any(|peer| peer.failed.is_none())
+    }
+
+    /// Ends the comparison with a peer. Returns its start, unless a stall of this member has spoilt it.
+    pub(crate) fn end_comparison(&mut self, now: Duration, id: MemberId) -> Option<Duration> {
+        let began = self.peers.get_mut(&id)?.open.take()?;
+        (now <= self.ticked + VALID && self.stalled <= Some(began)).then_some(began)
+    }
+
+    pub(crate) fn succeeded(&mut self, now: Duration, id: MemberId, began: Duration, log: u64) {
+        let Some(peer) = self.peers.get_mut(&id) else { return };
+        peer.failed = None;
+        self.compared = self.compared.max(began);
+        // A peer that has restarted was the one that was away.
+        let is_same_process = peer.read.is_some_and(|read| read.log == log);
+        if self.cut_off_since.take().is_some_and(|at| is_same_process && at + LONG_ABSENCE <= now) {
+            self.returned = Some(now);
+        }
+    }
+
+    pub(crate) fn failed(&mut self, now: Duration, id: MemberId, began: Duration) {
+        if let Some(peer) = self.peers.get_mut(&id) {
+            peer.failed = Some(began);
+        }
+        let tried_since = self.compared.max(self.stalled.unwrap_or_default());
+        if !self.is_in_contact() && (!self.is_any_up() || tried_since + CUT_OFF_AFTER <= now) {
+            self.cut_off_since.get_or_insert(now);
+        }
+    }
+
+    /// How far this member has read a peer's log.
+    pub(crate) fn read(&self, id: MemberId) -> Option<LogPosition> {
+        self.peers.get(&id)?.read
+    }
+
+    pub(crate) fn set_read(&mut self, id: MemberId, read: LogPosition) {
+        if let Some(peer) = self.peers.get_mut(&id) {
+            peer.read = Some(read);
+        }
+    }
+
+    pub(crate) fn is_silent(&self, id: MemberId) -> bool {
+        self.peers.get(&id).is_some_and(|peer| peer.failed.is_some())
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.cut_off_since.is_some()
+    }
+
+    /// Tasks may handle the points and timeouts from before this time.
+    pub(crate) fn cleared_until(&self) -> Duration {
+        if !self.has_peers() {
+            return Duration::MAX;
+        }
+        // The network may return at any moment, so only what came before the last failed comparisons is clear.
+        let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
+        (self.compared + VALID).max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
+    }
+}

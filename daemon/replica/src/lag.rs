@@ -1,0 +1,106 @@
+//! How often a task has been behind, and why.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::time::Duration;
+
+use model::Str;
+
+/// A task that falls behind again within this time has never really caught up.
+const SAME_EPISODE: Duration = Duration::from_mins(1);
+/// This many episodes within [`REMEMBERED`] are a problem.
+const TOO_OFTEN: usize = 3;
+const REMEMBERED: Duration = Duration::from_hours(1);
+/// The pause between two copies of an episode doubles from the first value to the second.
+const COPY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
+
+/// The reason why a task is behind.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    /// Another member got a write to this database, and this one got it late or not at all.
+    MissedWrite(Str),
+    /// The process did not run for a second or more.
+    Stall,
+    /// No other member answered for a while.
+    CutOff,
+    /// The queue of the task was full.
+    DroppedPoints,
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MissedWrite(database) => {
+                write!(
+                    f,
+                    "writes to database {database:?} reached other members, but came late or never here"
+                )
+            }
+            Self::Stall => f.write_str("this member stalled for a second or more"),
+            Self::CutOff => f.write_str("this member was cut off from the others"),
+            Self::DroppedPoints => f.write_str("this member dropped points from a full queue"),
+        }
+    }
+}
+
+/// The recent times at which a task fell behind.
+#[derive(Clone, Debug, Default)]
+pub struct Lag {
+    /// The beginnings of the latest episodes, oldest first.
+    episodes: VecDeque<Duration>,
+    last: Option<(Duration, Cause)>,
+    copy_pause: Duration,
+    /// The next copy starts no earlier than this.
+    pub(crate) copy_after: Duration,
+}
+
+impl Lag {
+    pub(crate) fn fell_behind(&mut self, now: Duration, cause: Cause) {
+        if self.last.replace((now, cause)).is_none_or(|(at, _)| at + SAME_EPISODE < now) {
+            self.copy_pause = Duration::ZERO;
+            if self.episodes.len() == TOO_OFTEN {
+                self.episodes.pop_front();
+            }
+            self.episodes.push_back(now);
+        }
+    }
+
+    pub(crate) fn copied(&mut self, now: Duration) {
+        self.copy_pause = (2 * self.copy_pause).clamp(COPY_PAUSES.0, COPY_PAUSES.1);
+        self.copy_after = now + self.copy_pause;
+    }
+
+    /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
+    pub fn lasting_cause(&self, now: Duration) -> Option<&Cause> {
+        let ((last, cause), began) = (self.last.as_ref()?, *self.episodes.back()?);
+        let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
+        let is_frequent = self.episodes.len() == TOO_OFTEN && now < self.episodes[0] + REMEMBERED;
+        (is_long || is_frequent).then_some(cause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn being_behind_is_a_problem_if_it_lasts_or_repeats() {
+        let cases: [(&[u64], u64, bool); 7] = [
+            (&[], 0, false),
+            (&[0, 30, 59], 70, false),
+            (&[0, 30, 61], 70, true),
+            (&[0, 30, 61], 125, false),
+            (&[0, 600], 700, false),
+            (&[0, 600, 1200], 3500, true),
+            (&[0, 600, 1200], 3700, false),
+        ];
+        for (falls, now, is_problem) in cases {
+            let mut lag = Lag::default();
+            for at in falls {
+                lag.fell_behind(Duration::from_secs(*at), Cause::Stall);
+            }
+            let found = lag.lasting_cause(Duration::from_secs(now));
+            assert_eq!(found.is_some(), is_problem, "{falls:?} at {now}");
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! A task on one member, from its start to its stop. `REPLICA.md` explains the rules.
+//!
+//! Layer 6. It uses no sockets, files, clocks or threads, so the daemon and the simulator run the same code.
+//!
+//! Invariant: a task that may have missed points computes nothing until it has copied the state of a member that has
+//! not, or has found that there is none.
+//!
+//! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+mod contact;
+mod lag;
+mod replica;
+mod search;
+mod state;
+mod write_log;
+
+#[cfg(test)]
+mod tests;
+
+pub use contact::{COMPARE_INTERVAL, Peer};
+pub use lag::{Cause, Lag};
+pub use replica::{Output, Points, Replica, StateOffer, Stop};
+pub use search::{Ask, Response};
+pub use state::{State, StoredSnapshot, TaskSpec};
+pub use write_log::{Dbrp, Logged, WriteLog, fingerprint};

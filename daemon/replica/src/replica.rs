@@ -1,0 +1,491 @@
+//! The life of a task on one member.
+//!
+//! ```text
+//! Starting ──copy──────────────▶ Running ◀──copy, or no member is better── Behind
+//!    └─no copy─▶ Loading ─disk─▶    └───────may have missed points─────────▶
+//! any phase ─▶ Stopping
+//! ```
+
+mod serve;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::{Answer, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
+use member::{Confirmation, Input, Now};
+use model::{Point, Str, Time};
+use rpc::{Standing, StateRequest, TaskProgress};
+
+pub use self::serve::StateOffer;
+use crate::lag::{Cause, Lag};
+use crate::search::{Ask, Response, Search};
+use crate::state::{State, TaskSpec};
+use crate::write_log::{Dbrp, GRACE, Logged, WriteLog};
+
+/// After a stall or an absence, the writes that were held up arrive within this time. A copy waits for them.
+const BACKLOG_TIME: Duration = Duration::from_millis(500);
+
+/// The part of a write that a task reads.
+#[derive(Clone, Debug)]
+pub struct Points {
+    pub write: Logged,
+    pub points: Arc<[Arc<Point>]>,
+    /// Their size, which [`Replica::take_freed`] reports when they are done.
+    pub bytes: usize,
+}
+
+/// How a task stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// It handles its queued points, and its nodes emit their buffered data.
+    Remove,
+    /// It handles its queued points, and its nodes keep their buffered data. For a move, or a restart of the member.
+    Suspend,
+    /// Its nodes emit their buffered data, and its queued points are left for the next start.
+    Restart,
+}
+
+/// An effect for the driver to carry out, in order.
+#[derive(Debug)]
+pub enum Output {
+    Effect(Effect),
+    /// Pass this to the member.
+    Tell(Input),
+    Ask(Ask),
+    /// Build the state from the disk, if there is one, for [`Replica::handle_loaded`].
+    Load,
+    FellBehind(Cause),
+    /// The task has another state now. Ignore the responses to its earlier requests.
+    Copied,
+}
+
+#[derive(Debug)]
+enum Phase {
+    /// It has no state, and looks for a member that has one.
+    Starting(Search),
+    /// No member has one, so it waits for its state from the disk.
+    Loading,
+    Running,
+    /// Its state may be wrong, and it looks for a member that has a better one.
+    Behind(Search),
+    /// `has_state` is false if it was starting.
+    Stopping {
+        how: Stop,
+        has_state: bool,
+    },
+}
+
+/// A task on one member, as a state machine without I/O.
+///
+/// After any input, and at [`Replica::poll_timeout`]: call [`Replica::check`], then [`Replica::step`] until it returns
+/// false, and carry out all of [`Replica::poll_output`] after each. Also do so whenever [`WriteLog::is_in_doubt`], and
+/// once after that. Unless the task is running, its points, timeouts and responses wait.
+pub struct Replica {
+    spec: Arc<TaskSpec>,
+    state: State,
+    phase: Phase,
+    inbox: VecDeque<Points>,
+    /// The number of points of the first write that are done.
+    done: usize,
+    answers: VecDeque<(Duration, Token, Answer)>,
+    /// The number of the last write that came here.
+    last_write: u64,
+    /// Whatever went wrong until this time no longer matters, or cannot be repaired.
+    settled: Duration,
+    /// The same for missed writes.
+    writes_settled: Duration,
+    /// Only points, timeouts and responses from before this time may be handled.
+    cleared_until: Duration,
+    /// When its queue last overflowed.
+    dropped: Option<Duration>,
+    /// It has run while its member was cut off, and has not compared its writes since.
+    is_unconfirmed: bool,
+    reported: TaskProgress,
+    lag: Lag,
+    freed: usize,
+    outputs: VecDeque<Output>,
+}
+
+impl Replica {
+    /// Starts a task that goes on at once, because no other member can have a better state than the `stored` one.
+    pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
+        let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
+        Self::new(spec, state, Phase::Running, now)
+    }
+
+    /// Starts a task that first looks for its state. It must get all writes after those in `log`.
+    pub fn starting(spec: Arc<TaskSpec>, task: Task, now: Now, log: &WriteLog) -> Self {
+        let search = Search::new(now.elapsed, log.last_shared(&spec.settings.dbrps));
+        Self::new(spec, State::empty(task, now.wall), Phase::Starting(search), now)
+    }
+
+    fn new(spec: Arc<TaskSpec>, state: State, phase: Phase, now: Now) -> Self {
+        let mut replica = Self {
+            spec,
+            state,
+            phase,
+            inbox: VecDeque::new(),
+            done: 0,
+            answers: VecDeque::new(),
+            last_write: 0,
+            settled: now.elapsed,
+            writes_settled: now.elapsed,
+            cleared_until: Duration::ZERO,
+            dropped: None,
+            is_unconfirmed: false,
+            reported: TaskProgress::READY,
+            lag: Lag::default(),
+            freed: 0,
+            outputs: VecDeque::new(),
+        };
+        replica.reported = replica.progress();
+        replica
+    }
+
+    pub fn spec(&self) -> &Arc<TaskSpec> {
+        &self.spec
+    }
+
+    pub fn task(&self) -> &Task {
+        &self.state.task
+    }
+
+    pub fn lag(&self) -> &Lag {
+        &self.lag
+    }
+
+    pub fn has_state(&self) -> bool {
+        !matches!(
+            self.phase,
+            Phase::Starting(_) | Phase::Loading | Phase::Stopping { has_state: false, .. }
+        )
+    }
+
+    pub fn is_behind(&self) -> bool {
+        matches!(self.phase, Phase::Behind(_))
+    }
+
+    /// True while the task computes nothing, because it is starting or behind.
+    pub fn is_quiet(&self) -> bool {
+        !self.has_state() || self.is_behind()
+    }
+
+    /// True if its points have to wait for something other than the task itself.
+    pub fn is_held(&self, now: Duration) -> bool {
+        self.cleared_until <= now
+    }
+
+    /// True if [`Replica::step`] has work to do, now or when the task is no longer held.
+    pub fn has_input(&self) -> bool {
+        !self.inbox.is_empty() || !self.answers.is_empty()
+    }
+
+    /// True if it has stopped, and can be dropped.
+    pub fn is_finished(&self) -> bool {
+        match self.phase {
+            Phase::Stopping { has_state, .. } => !has_state || self.state.task.is_finished(),
+            _ => false,
+        }
+    }
+
+    pub fn progress(&self) -> TaskProgress {
+        let is_warm = self.has_state() && !self.state.task.is_warming_up();
+        TaskProgress { is_warm, is_taking_over: self.is_quiet(), ..TaskProgress::READY }
+    }
+
+    /// Returns `None` while it has no state.
+    pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
+        let times = SnapshotTimes { gap: self.state.gap, taken: now };
+        self.has_state().then(|| self.state.task.snapshot(times))
+    }
+
+    /// Queues points. Writes must come in the order of the log.
+    pub fn handle_points(&mut self, points: Points) {
+        self.last_write = points.write.number;
+        self.inbox.push_back(points);
+    }
+
+    /// Notes that points for this task were dropped.
+    pub fn handle_dropped(&mut self, now: Duration) {
+        self.dropped = Some(now);
+    }
+
+    /// Queues the result of a request of a node.
+    pub fn handle_answer(&mut self, now: Duration, token: Token, answer: Answer) {
+        self.answers.push_back((now, token, answer));
+    }
+
+    /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].
+    pub fn handle_agent(&mut self, now: Time, node: &str, said: Vec<FromAgent>, world: &dyn World) {
+        self.state.task.handle_agent(now, node, said, world);
+        self.report_warm();
+    }
+
+    /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
+    pub fn handle_response(&mut self, now: Duration, response: Response, log: &WriteLog) {
+        let own = self.standing(now, log);
+        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
+        if search.goes_on(now, &response, own, (self.spec.patience, self.lag.copy_after)) {
+            return;
+        }
+        let copied_at = search.asked_at;
+        match response {
+            Response::Copied(state) => self.adopt(now, *state, copied_at),
+            _ if self.is_behind() => self.run_from(now),
+            _ => {
+                self.phase = Phase::Loading;
+                self.outputs.push_back(Output::Load);
+            }
+        }
+    }
+
+    fn adopt(&mut self, now: Duration, state: State, copied_at: Duration) {
+        if self.is_behind() {
+            self.lag.copied(now);
+        }
+        (self.state, self.done) = (state, 0);
+        self.answers.clear();
+        self.outputs.push_back(Output::Copied);
+        self.confirm(Confirmation::Replaced);
+        self.run_from(copied_at);
+        // A write that was under way then may have reached neither this member nor the copy.
+        self.writes_settled = copied_at.saturating_sub(GRACE);
+    }
+
+    /// Handles the outcome of an [`Output::Load`].
+    pub fn handle_loaded(&mut self, now: Duration, stored: Option<State>) {
+        if matches!(self.phase, Phase::Loading) {
+            if let Some(state) = stored {
+                self.state = state;
+            }
+            self.run_from(now);
+        }
+    }
+
+    fn run_from(&mut self, settled: Duration) {
+        (self.phase, self.settled, self.writes_settled) = (Phase::Running, settled, settled);
+        self.report_progress();
+    }
+
+    /// Begins to stop. Go on until [`Replica::is_finished`].
+    pub fn stop(&mut self, how: Stop) {
+        if self.is_quiet() && how != Stop::Restart {
+            // The points would meet a state that is wrong or missing.
+            self.done = 0;
+            self.freed += self.inbox.drain(..).map(|points| points.bytes).sum::<usize>();
+        }
+        self.phase = Phase::Stopping { how, has_state: self.has_state() };
+    }
+
+    /// Returns the points that a task has left when it stopped.
+    pub fn into_points(mut self) -> VecDeque<Points> {
+        if let Some(first) = self.inbox.front_mut() {
+            first.points = first.points[self.done..].into();
+        }
+        self.inbox
+    }
+
+    /// Decides what the task may do next, by what its member knows about writes.
+    pub fn check(&mut self, now: Duration, log: &WriteLog) {
+        self.cleared_until = Duration::MAX;
+        if matches!(self.phase, Phase::Running) && self.is_compared(log) {
+            match self.cause(now, log) {
+                Some(cause) => self.fall_behind(now, cause, log),
+                None => self.wait_for_comparison(log),
+            }
+        }
+        if self.is_quiet() {
+            self.cleared_until = Duration::ZERO;
+            return self.ask(now);
+        }
+        if self.is_unconfirmed && !log.is_cut_off() {
+            self.confirm(Confirmation::Confirmed);
+        }
+        while let Some(next) = self.inbox.front().filter(|_| self.done == 0)
+            && log.is_before(next.write.fingerprint, &self.state.includes)
+        {
+            self.pop_points();
+        }
+    }
+
+    fn dbrps(&self) -> &[Dbrp] {
+        &self.spec.settings.dbrps
+    }
+
+    /// False if no other member is known to have the same input.
+    fn is_compared(&self, log: &WriteLog) -> bool {
+        let is_batch = self.spec.plan.task_type() == tick::TaskType::Batch;
+        log.contact.has_peers() && (is_batch || log.is_shared(self.dbrps()))
+    }
+
+    /// The writes that other members got, and that this task lacks, with the time since when.
+    fn lacking<'a>(
+        &'a self,
+        log: &'a WriteLog,
+    ) -> impl Iterator<Item = (&'a Str, impl Iterator<Item = (Duration, u64)>)> {
+        let lacks =
+            move |(_, write): &(Duration, u64)| !log.is_before(*write, &self.state.includes);
+        let overdue = log.overdue(self.dbrps(), self.writes_settled);
+        overdue.map(move |((database, _), writes)| (database, writes.filter(lacks)))
+    }
+
+    fn cause(&self, now: Duration, log: &WriteLog) -> Option<Cause> {
+        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
+        let missed = || {
+            let mut oldest =
+                self.lacking(log).filter_map(|(db, mut all)| Some((db, all.next()?.0)));
+            oldest
+                .find(|(_, since)| *since + GRACE < now)
+                .map(|(db, _)| Cause::MissedWrite(db.clone()))
+        };
+        (is_recent(log.contact.stalled).then_some(Cause::Stall))
+            .or_else(|| is_recent(log.contact.returned).then_some(Cause::CutOff))
+            .or_else(|| is_recent(self.dropped).then_some(Cause::DroppedPoints))
+            .or_else(missed)
+    }
+
+    fn fall_behind(&mut self, now: Duration, cause: Cause, log: &WriteLog) {
+        let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
+        let begin = if has_backlog { now + BACKLOG_TIME } else { now };
+        self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())));
+        self.lag.fell_behind(now, cause.clone());
+        self.outputs.push_back(Output::FellBehind(cause));
+        self.report_progress();
+    }
+
+    /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
+    fn wait_for_comparison(&mut self, log: &WriteLog) {
+        let overdue = self.lacking(log).filter_map(|(_, mut all)| Some(all.next()?.0));
+        self.cleared_until = overdue.fold(log.contact.cleared_until(), Duration::min);
+        if log.is_cut_off() && !self.is_unconfirmed {
+            self.is_unconfirmed = true;
+            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
+        }
+    }
+
+    fn confirm(&mut self, confirmation: Confirmation) {
+        if std::mem::take(&mut self.is_unconfirmed) {
+            self.tell(|id| Input::TaskConfirmed(id, confirmation));
+        }
+    }
+
+    fn ask(&mut self, now: Duration) {
+        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
+        let Some(asked) = search.ask(now) else { return };
+        let request = StateRequest {
+            task: self.spec.settings.task_id.clone(),
+            key: self.spec.key,
+            needs: (self.lag.copy_after <= now).then_some(search.needs),
+            read: None,
+        };
+        self.outputs.push_back(Output::Ask(Ask { request, asked }));
+    }
+
+    fn standing(&self, now: Duration, log: &WriteLog) -> Standing {
+        let lacking = self.lacking(log).flat_map(|(_, all)| all);
+        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
+        let is_starting = matches!(self.phase, Phase::Starting(_));
+        let missed = lacking.filter(|(since, _)| self.is_behind() && *since + GRACE < now).count();
+        Standing {
+            is_starting,
+            missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
+            has_stalled: self.is_behind() && is_recent(log.contact.stalled),
+            member: self.spec.member,
+        }
+    }
+
+    /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
+    pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        let has_stepped = self.answer(now, world)
+            || self.time_out(now, world)
+            || (self.state.task.wants_points() && self.take_points(now, limit, world));
+        match self.phase {
+            Phase::Stopping { has_state: false, .. } => {}
+            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.stop(now.wall, world),
+            _ if !self.inbox.is_empty() => {}
+            Phase::Stopping { how: Stop::Remove, .. } => self.state.task.stop(now.wall, world),
+            Phase::Stopping { how: Stop::Suspend, .. } => self.state.task.suspend(now.wall, world),
+            _ => {}
+        }
+        self.report_warm();
+        has_stepped
+    }
+
+    fn answer(&mut self, now: Now, world: &dyn World) -> bool {
+        let next = self.answers.pop_front_if(|(at, ..)| *at < self.cleared_until);
+        let Some((_, token, answer)) = next else { return false };
+        self.state.task.handle_answer(now.wall, token, answer, world);
+        true
+    }
+
+    /// A timeout waits for the points that arrived before it. Otherwise a `deadman` would not count them.
+    fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
+        let is_due = self.next_timeout(now).is_some_and(|at| at <= now.elapsed);
+        if is_due {
+            self.state.task.handle_timeout(now.wall, world);
+        }
+        is_due
+    }
+
+    fn next_timeout(&self, now: Now) -> Option<Duration> {
+        let at = now.at(self.state.task.poll_timeout()?);
+        let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
+        (is_first && at.min(now.elapsed) < self.cleared_until).then_some(at)
+    }
+
+    fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        let is_restarting = matches!(self.phase, Phase::Stopping { how: Stop::Restart, .. });
+        let is_clear = |next: &&Points| next.write.arrived < self.cleared_until;
+        let Some(next) = self.inbox.front().filter(is_clear) else { return false };
+        if limit == 0 || is_restarting {
+            return false;
+        }
+        let rest = &next.points[self.done..];
+        self.done += self.state.task.handle_points(now.wall, &rest[..rest.len().min(limit)], world);
+        if self.done == next.points.len() {
+            self.pop_points();
+        }
+        true
+    }
+
+    fn pop_points(&mut self) {
+        self.freed += self.inbox.pop_front().map_or(0, |points| points.bytes);
+        self.done = 0;
+    }
+
+    /// The size of the points that were handled or dropped since the last call.
+    pub fn take_freed(&mut self) -> usize {
+        std::mem::take(&mut self.freed)
+    }
+
+    /// The monotonic time at which to check and step again.
+    pub fn poll_timeout(&self, now: Now) -> Option<Duration> {
+        match &self.phase {
+            Phase::Starting(search) | Phase::Behind(search) => search.next,
+            _ => self.next_timeout(now),
+        }
+    }
+
+    /// The member learns of a change of progress before it gets the events that follow it.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front().or_else(|| self.state.task.poll_effect().map(Output::Effect))
+    }
+
+    fn report_warm(&mut self) {
+        if !self.reported.is_warm && matches!(self.phase, Phase::Running) {
+            self.report_progress();
+        }
+    }
+
+    fn report_progress(&mut self) {
+        let progress = self.progress();
+        if std::mem::replace(&mut self.reported, progress) != progress {
+            self.tell(|id| Input::TaskProgressed(id, progress));
+        }
+    }
+
+    fn tell(&mut self, input: impl FnOnce(Str) -> Input) {
+        self.outputs.push_back(Output::Tell(input(self.spec.settings.task_id.clone())));
+    }
+}

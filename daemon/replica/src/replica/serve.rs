@@ -1,0 +1,81 @@
+//! Answers another member that looks for the state of the task.
+
+use engine::{Snapshot, World};
+use member::Now;
+use model::{MemberId, Str};
+use rpc::{LogPage, LogPosition, StateReply, StateRequest, TaskState};
+
+use super::{Phase, Replica};
+use crate::write_log::WriteLog;
+
+/// Maximum number of logs that a state names besides that of its own member. Only those of the last minute matter.
+const MAX_INHERITED: usize = 8;
+
+/// A state for another member. Any thread can encode it.
+pub struct StateOffer {
+    snapshot: Snapshot,
+    includes: Vec<LogPosition>,
+    page: LogPage,
+}
+
+impl StateOffer {
+    /// `agents` are the snapshots of the task's user-defined functions.
+    pub fn encode(self, agents: Vec<(Str, bytes::Bytes)>) -> StateReply {
+        let Self { snapshot, includes, page } = self;
+        let snapshot = snapshot.encode().into();
+        StateReply::State(Box::new(TaskState { snapshot, agents, includes, page }))
+    }
+}
+
+impl Replica {
+    /// Handles the rest of a write that the task has begun, because a copy includes only whole writes.
+    pub fn finish_write(&mut self, now: Now, world: &dyn World) {
+        while self.done > 0 && self.take_points(now, usize::MAX, world) {}
+    }
+
+    /// Returns the state for member `from`, or else the reply. Check and step first, then call
+    /// [`Replica::finish_write`]. The task must have been given all writes up to `last`.
+    pub fn serve(
+        &self,
+        now: Now,
+        (from, request): (MemberId, &StateRequest),
+        last: LogPosition,
+        log: &WriteLog,
+    ) -> Result<StateOffer, StateReply> {
+        match self.phase {
+            _ if request.key != self.spec.key => return Err(StateReply::Absent),
+            Phase::Stopping { .. } => return Err(StateReply::Absent),
+            Phase::Running => {}
+            _ => return Err(StateReply::Quiet(self.standing(now.elapsed, log))),
+        }
+        let is_ready = self.done == 0 && !self.is_unconfirmed;
+        let is_served =
+            request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, log));
+        let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
+        Ok(StateOffer {
+            snapshot: snapshot.ok_or(StateReply::Running)?,
+            includes: self.includes(last),
+            page: log.page(now.elapsed, request.read, usize::MAX),
+        })
+    }
+
+    /// True if the state includes all writes that another member had logged by `needs`.
+    fn has_all(&self, member: MemberId, needs: LogPosition, log: &WriteLog) -> bool {
+        let is_read = |read: LogPosition| read.log == needs.log && read.number >= needs.number;
+        let overdue = self.lacking(log).flat_map(|(_, all)| all).map(|(_, write)| write);
+        let mut lacking = overdue.chain(self.inbox.iter().map(|points| points.write.fingerprint));
+        needs.number == 0
+            || (log.read(member).is_some_and(is_read)
+                && !lacking.any(|write| log.is_before(write, &[needs])))
+    }
+
+    fn includes(&self, last: LogPosition) -> Vec<LogPosition> {
+        let number = match self.inbox.front() {
+            Some(next) => next.write.number.saturating_sub(1),
+            None => last.number.max(self.last_write),
+        };
+        let inherited = self.state.includes.iter().filter(|it| it.log != last.log);
+        let inherited = inherited.take(MAX_INHERITED).copied();
+        std::iter::once(LogPosition { number, ..last }).chain(inherited).collect()
+    }
+}

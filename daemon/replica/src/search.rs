@@ -1,0 +1,122 @@
+//! The search for a better state: asks the other members one after the other, in rounds.
+//!
+//! It ends with a copy from a member whose task is running, or when no member has a better state than this one.
+
+use std::time::Duration;
+
+use model::MemberId;
+use rpc::{LogPosition, Standing, StateRequest};
+
+use crate::state::State;
+
+/// The pause between two rounds doubles from the first value to the second.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(250));
+/// A task that may not copy again yet checks at this interval that there still is a member to copy from.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A search ends after this time if members answer, but none of them sends its state.
+const MAX_WAIT: Duration = Duration::from_secs(30);
+
+/// Send `request` to the member that [`member::Member::next_source`] names, and pass the outcome to
+/// [`crate::Replica::handle_response`].
+#[derive(Clone, Debug)]
+pub struct Ask {
+    pub request: StateRequest,
+    /// The members that were already asked in this round.
+    pub asked: Vec<MemberId>,
+}
+
+/// The outcome of an [`Ask`].
+pub enum Response {
+    /// This member does not know yet which others are up.
+    Unknown,
+    /// All members that are up have been asked.
+    Nobody,
+    /// The member has no state that this one can use.
+    Absent(MemberId),
+    /// The member runs the task, but did not answer.
+    Failed(MemberId),
+    /// The task is starting or behind there, too.
+    Quiet(Standing),
+    /// The task is running there, but its state was not wanted, or lacks writes that are still under way.
+    Running,
+    /// The state of a member whose task is running.
+    Copied(Box<State>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Search {
+    /// The last write that this task has handled, or that came before its start. A copy must include it.
+    pub(crate) needs: LogPosition,
+    /// The time of the next ask; `None` while one is open.
+    pub(crate) next: Option<Duration>,
+    pub(crate) asked_at: Duration,
+    asked: Vec<MemberId>,
+    /// In this round, a member may have a better state.
+    has_hope: bool,
+    pause: Duration,
+    /// Since then, members have kept this one waiting for their state.
+    waiting_since: Option<Duration>,
+    /// Since then, none of them has answered.
+    failing_since: Option<Duration>,
+}
+
+impl Search {
+    pub(crate) fn new(begin: Duration, needs: LogPosition) -> Self {
+        let (asked, has_hope, pause, waiting_since, failing_since) = Default::default();
+        let (next, asked_at) = (Some(begin), begin);
+        Self { needs, next, asked_at, asked, has_hope, pause, waiting_since, failing_since }
+    }
+
+    /// Opens an ask if one is due. Returns the members to skip.
+    pub(crate) fn ask(&mut self, now: Duration) -> Option<Vec<MemberId>> {
+        self.next.take_if(|at| *at <= now)?;
+        self.asked_at = now;
+        Some(self.asked.clone())
+    }
+
+    /// Returns false if the search is over, and the task should go on with what it has. It waits for members that do
+    /// not answer for `patience`, and takes no copy before `copy_after`.
+    pub(crate) fn goes_on(
+        &mut self,
+        now: Duration,
+        response: &Response,
+        own: Standing,
+        (patience, copy_after): (Duration, Duration),
+    ) -> bool {
+        let member = match *response {
+            Response::Absent(member) => member,
+            Response::Quiet(theirs) if own < theirs => theirs.member,
+            Response::Quiet(theirs) => {
+                (self.has_hope, self.failing_since) = (true, None);
+                theirs.member
+            }
+            Response::Failed(member) => {
+                self.has_hope = true;
+                self.failing_since.get_or_insert(self.asked_at);
+                member
+            }
+            Response::Running if self.asked_at < copy_after => {
+                *self = Self::new(copy_after.min(now + CHECK_INTERVAL), self.needs);
+                return true;
+            }
+            Response::Running => {
+                self.failing_since = None;
+                return self.next_round(now, patience);
+            }
+            Response::Unknown => return self.next_round(now, patience),
+            Response::Nobody => return self.has_hope && self.next_round(now, patience),
+            Response::Copied(_) => return false,
+        };
+        self.asked.push(member);
+        self.next = Some(now);
+        true
+    }
+
+    fn next_round(&mut self, now: Duration, patience: Duration) -> bool {
+        self.pause = (2 * self.pause).clamp(PAUSES.0, PAUSES.1);
+        (self.next, self.has_hope) = (Some(now + self.pause), false);
+        self.asked.clear();
+        now < *self.waiting_since.get_or_insert(now) + MAX_WAIT
+            && self.failing_since.is_none_or(|since| now < since + patience)
+    }
+}

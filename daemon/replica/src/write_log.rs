@@ -1,0 +1,350 @@
+//! The writes of the last minute, as this member and the others got them.
+//!
+//! Each member numbers its writes, and reads the logs of the others four times a second. A write that another member
+//! got first is *overdue* until it arrives here. If that takes longer than [`GRACE`], it is *missed*.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use model::{MemberId, Str};
+use rpc::{CompareRequest, LogPage, LogPosition, LoggedWrite, WriteKind};
+use rustc_hash::FxHashMap;
+use smallvec::SmallVec;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use crate::contact::{Contact, Peer};
+
+/// A write reaches all healthy members within this time.
+pub(crate) const GRACE: Duration = Duration::from_secs(1);
+/// Writes are remembered for this long, which is twice as long as InfluxDB tries to send one.
+const RETENTION: Duration = Duration::from_mins(1);
+/// Maximum number of writes that are remembered, at about 200 bytes each. More shorten the retention.
+const MAX_WRITES: usize = 200_000;
+/// Maximum number of writes in the response to a comparison.
+const PAGE_WRITES: usize = 16_384;
+
+/// A database and one of its retention policies.
+pub type Dbrp = (Str, Str);
+
+/// Identifies a write on all members. `seed` stands for everything else that its points depend on.
+pub fn fingerprint((database, policy): &Dbrp, seed: u64, body: &[u8]) -> u64 {
+    let target = xxh3_64_with_seed(policy.as_bytes(), xxh3_64(database.as_bytes()));
+    xxh3_64_with_seed(body, target ^ seed)
+}
+
+/// A write in the log of this member.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Logged {
+    pub(crate) number: u64,
+    pub(crate) fingerprint: u64,
+    pub(crate) arrived: Duration,
+}
+
+/// A write that this member or another one has logged.
+#[derive(Debug)]
+struct Known {
+    dbrp: usize,
+    /// When it arrived here, if it has.
+    arrived: Option<Duration>,
+    /// When it arrived at the first other member, if it is overdue or missed here.
+    overdue_since: Option<Duration>,
+    /// Its places in the logs of other members.
+    places: SmallVec<[LogPosition; 2]>,
+}
+
+/// The writes to one database and retention policy.
+#[derive(Debug)]
+struct Writes {
+    dbrp: Dbrp,
+    /// Some of them were meant for all members.
+    is_shared: bool,
+    /// Some of them came here by a subscription.
+    is_subscribed: bool,
+    /// The number of the last one here that was meant for all members.
+    last_shared: u64,
+    /// Those that are overdue or missed, by [`Known::overdue_since`] and fingerprint.
+    overdue: BTreeSet<(Duration, u64)>,
+}
+
+/// A state machine without I/O, shared by all tasks of a member.
+///
+/// Call [`WriteLog::add`] for each write, and pass writes to tasks in that order. Call [`WriteLog::tick`] at every
+/// [`crate::COMPARE_INTERVAL`], make the calls that it returns, and report each with [`WriteLog::handle_page`]. Times
+/// are monotonic.
+#[derive(Debug)]
+pub struct WriteLog {
+    /// The end of this member's log.
+    last: LogPosition,
+    own: VecDeque<(Logged, usize, WriteKind)>,
+    known: FxHashMap<u64, Known>,
+    /// The keys of `known`, each with the time at which it was added.
+    expiry: VecDeque<(Duration, u64)>,
+    writes: Vec<Writes>,
+    /// Indexes into `writes`.
+    indexes: BTreeMap<Dbrp, usize>,
+    /// The last time at which a write was overdue.
+    last_overdue: Option<Duration>,
+    pub(crate) contact: Contact,
+}
+
+impl WriteLog {
+    /// `id` must differ between members, and between the starts of a member.
+    pub fn new(id: u64) -> Self {
+        let (own, known, expiry, writes, indexes, last_overdue, contact) = Default::default();
+        let last = LogPosition { log: id, number: 0 };
+        Self { last, own, known, expiry, writes, indexes, last_overdue, contact }
+    }
+
+    /// Sets the other members of the cluster.
+    pub fn set_peers(&mut self, now: Duration, peers: &[Peer]) {
+        self.contact.set_peers(now, peers);
+    }
+
+    /// Logs a write that some task reads. Returns `None` if it is meant for all members and has arrived before.
+    pub fn add(
+        &mut self,
+        now: Duration,
+        dbrp: &Dbrp,
+        kind: WriteKind,
+        fingerprint: u64,
+    ) -> Option<Logged> {
+        let is_shared = kind != WriteKind::Local;
+        if !is_shared && !self.contact.has_peers() {
+            return Some(Logged { number: self.last.number, fingerprint, arrived: now });
+        }
+        self.expire(now);
+        let index = self.index_of(dbrp);
+        let known = self.remember(now, index, fingerprint);
+        if known.arrived.replace(now).is_some() && is_shared {
+            return None;
+        }
+        let in_time = known.overdue_since.take_if(|since| now <= *since + GRACE);
+        self.last.number += 1;
+        let writes = &mut self.writes[index];
+        if let Some(since) = in_time {
+            writes.overdue.remove(&(since, fingerprint));
+        }
+        if is_shared {
+            (writes.is_shared, writes.last_shared) = (true, self.last.number);
+            writes.is_subscribed |= kind == WriteKind::Subscription;
+            self.contact.note_write(now);
+        }
+        let logged = Logged { number: self.last.number, fingerprint, arrived: now };
+        self.own.push_back((logged, index, kind));
+        Some(logged)
+    }
+
+    /// Notes that this member lacks points that other members have produced for themselves.
+    pub fn add_missed(&mut self, now: Duration, dbrp: &Dbrp) {
+        let (index, fingerprint) =
+            (self.index_of(dbrp), fingerprint(dbrp, now.as_nanos() as u64, &[]));
+        self.writes[index].is_shared = true;
+        self.remember(now, index, fingerprint);
+        self.set_overdue(now, fingerprint, now);
+    }
+
+    fn index_of(&mut self, dbrp: &Dbrp) -> usize {
+        if let Some(index) = self.indexes.get(dbrp) {
+            return *index;
+        }
+        let (is_shared, is_subscribed, last_shared, overdue) = Default::default();
+        self.indexes.insert(dbrp.clone(), self.writes.len());
+        self.writes.push(Writes {
+            dbrp: dbrp.clone(),
+            is_shared,
+            is_subscribed,
+            last_shared,
+            overdue,
+        });
+        self.writes.len() - 1
+    }
+
+    fn remember(&mut self, now: Duration, dbrp: usize, fingerprint: u64) -> &mut Known {
+        self.known.entry(fingerprint).or_insert_with(|| {
+            self.expiry.push_back((now, fingerprint));
+            Known { dbrp, arrived: None, overdue_since: None, places: SmallVec::new() }
+        })
+    }
+
+    /// Notes that another member got a write at `since`, unless it was here soon enough after that.
+    fn set_overdue(&mut self, now: Duration, fingerprint: u64, since: Duration) {
+        let Some(known) = self.known.get_mut(&fingerprint) else { return };
+        if known.overdue_since.is_none() && known.arrived.is_none_or(|at| at > since + GRACE) {
+            known.overdue_since = Some(since);
+            self.writes[known.dbrp].overdue.insert((since, fingerprint));
+            self.last_overdue = Some(now);
+        }
+    }
+
+    fn expire(&mut self, now: Duration) {
+        let is_old = |at: Duration, count: usize| count > MAX_WRITES || at + RETENTION < now;
+        while self.own.front().is_some_and(|(write, ..)| is_old(write.arrived, self.own.len())) {
+            self.own.pop_front();
+        }
+        while let Some(&(at, fingerprint)) = self.expiry.front()
+            && is_old(at, self.expiry.len())
+        {
+            self.expiry.pop_front();
+            if let Some(Known { dbrp, overdue_since: Some(since), .. }) =
+                self.known.remove(&fingerprint)
+            {
+                self.writes[dbrp].overdue.remove(&(since, fingerprint));
+            }
+        }
+    }
+
+    /// Returns the comparisons to start. An idle member starts none.
+    pub fn tick(&mut self, now: Duration) -> Vec<(MemberId, CompareRequest)> {
+        self.expire(now);
+        self.contact.tick(now)
+    }
+
+    /// Makes even an idle member compare for a while, to find out which members answer.
+    pub fn compare_soon(&mut self, now: Duration) {
+        self.contact.request(now);
+    }
+
+    /// Serves the comparison of another member.
+    pub fn serve(&mut self, now: Duration, request: CompareRequest) -> LogPage {
+        if request.is_writing {
+            self.contact.request(now);
+        }
+        self.page(now, request.after, PAGE_WRITES)
+    }
+
+    /// The writes after a position, or all if that is in another log.
+    pub(crate) fn page(&self, now: Duration, after: Option<LogPosition>, limit: usize) -> LogPage {
+        let after = after.filter(|after| after.log == self.last.log).map_or(0, |it| it.number);
+        let first = self.own.partition_point(|(write, ..)| write.number <= after);
+        let mut page = LogPage { last: self.last, ..LogPage::default() };
+        let mut listed = FxHashMap::default();
+        for (write, index, kind) in self.own.range(first..).take(limit) {
+            let dbrp = *listed.entry(*index).or_insert_with(|| {
+                page.dbrps.push(self.writes[*index].dbrp.clone());
+                page.dbrps.len() as u32 - 1
+            });
+            let age_ms = now.saturating_sub(write.arrived).as_millis() as u32;
+            page.writes.push(LoggedWrite {
+                fingerprint: write.fingerprint,
+                dbrp,
+                kind: *kind,
+                age_ms,
+            });
+            page.last.number = write.number;
+        }
+        page
+    }
+
+    /// Ends a comparison; `page` is `None` if it failed. `subscribes` is true for the databases that this member is
+    /// configured to get from InfluxDB.
+    pub fn handle_page(
+        &mut self,
+        now: Duration,
+        from: MemberId,
+        page: Option<LogPage>,
+        subscribes: impl Fn(&Dbrp) -> bool,
+    ) {
+        let Some(began) = self.contact.end_comparison(now, from) else { return };
+        let Some(page) = page else { return self.contact.failed(now, from, began) };
+        self.contact.succeeded(now, from, began, page.last.log);
+        self.merge(now, from, &page, subscribes);
+    }
+
+    /// Adds a page of another member's log. Pages may overlap.
+    pub fn merge(
+        &mut self,
+        now: Duration,
+        from: MemberId,
+        page: &LogPage,
+        subscribes: impl Fn(&Dbrp) -> bool,
+    ) {
+        let log = page.last.log;
+        let read = self.contact.read(from).filter(|read| read.log == log).map_or(0, |it| it.number);
+        let dbrps: Vec<_> =
+            page.dbrps.iter().map(|it| (self.index_of(it), subscribes(it))).collect();
+        for (write, number) in page.writes.iter().rev().zip((read + 1..=page.last.number).rev()) {
+            let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
+            self.remember(now, index, write.fingerprint).places.push(LogPosition { log, number });
+            let writes = &mut self.writes[index];
+            let is_expected = match write.kind {
+                WriteKind::Local => false,
+                WriteKind::Cluster => true,
+                WriteKind::Subscription => subscribes || writes.is_subscribed,
+            };
+            if is_expected {
+                writes.is_shared = true;
+                let since = now.saturating_sub(Duration::from_millis(write.age_ms.into()));
+                self.set_overdue(now, write.fingerprint, since);
+            }
+        }
+        self.contact.set_read(from, LogPosition { log, number: read.max(page.last.number) });
+    }
+
+    /// The end of this member's log.
+    pub fn last(&self) -> LogPosition {
+        self.last
+    }
+
+    /// How far this member has read the log of another one.
+    pub fn read(&self, member: MemberId) -> Option<LogPosition> {
+        self.contact.read(member)
+    }
+
+    /// True if the last comparison with that member failed.
+    pub fn is_silent(&self, member: MemberId) -> bool {
+        self.contact.is_silent(member)
+    }
+
+    /// True while no other member answers.
+    pub fn is_cut_off(&self) -> bool {
+        self.contact.is_cut_off()
+    }
+
+    /// True if this member is cut off, and was still so after this time.
+    pub fn was_cut_off_after(&self, time: Duration) -> bool {
+        self.is_cut_off() && time < self.contact.cleared_until()
+    }
+
+    /// True if tasks may have to wait or may be behind, so that each needs a [`crate::Replica::check`].
+    pub fn is_in_doubt(&self, now: Duration) -> bool {
+        let Contact { stalled, returned, .. } = self.contact;
+        let latest = self.last_overdue.max(stalled).max(returned);
+        self.is_cut_off()
+            || self.contact.cleared_until() <= now
+            || latest.is_some_and(|at| now <= at + 2 * GRACE)
+    }
+
+    fn writes_to<'a>(&'a self, dbrps: &'a [Dbrp]) -> impl Iterator<Item = &'a Writes> {
+        dbrps.iter().filter_map(|dbrp| Some(&self.writes[*self.indexes.get(dbrp)?]))
+    }
+
+    /// True if members compare the writes to any of these databases.
+    pub(crate) fn is_shared(&self, dbrps: &[Dbrp]) -> bool {
+        self.writes_to(dbrps).any(|writes| writes.is_shared)
+    }
+
+    /// The last write to these databases that was meant for all members.
+    pub(crate) fn last_shared(&self, dbrps: &[Dbrp]) -> LogPosition {
+        let number = self.writes_to(dbrps).map(|writes| writes.last_shared).max().unwrap_or(0);
+        LogPosition { number, ..self.last }
+    }
+
+    /// For each database, the writes that have become overdue after `settled`, oldest first.
+    pub(crate) fn overdue<'a>(
+        &'a self,
+        dbrps: &'a [Dbrp],
+        settled: Duration,
+    ) -> impl Iterator<Item = (&'a Dbrp, impl Iterator<Item = (Duration, u64)>)> {
+        let all = self.writes_to(dbrps).filter(|writes| !writes.overdue.is_empty());
+        all.map(move |it| (&it.dbrp, it.overdue.range((settled, u64::MAX)..).copied()))
+    }
+
+    /// True if another member had logged the write by one of these positions.
+    pub(crate) fn is_before(&self, fingerprint: u64, positions: &[LogPosition]) -> bool {
+        let is_before = |place: &LogPosition| {
+            positions.iter().any(|end| end.log == place.log && place.number <= end.number)
+        };
+        !positions.is_empty()
+            && self.known.get(&fingerprint).is_some_and(|known| known.places.iter().any(is_before))
+    }
+}

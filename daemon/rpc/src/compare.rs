@@ -1,0 +1,54 @@
+//! The comparison of writes: each member reads which writes the others have received.
+
+use model::Str;
+use serde::{Deserialize, Serialize};
+
+/// The way by which a write came, which tells who else should get it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WriteKind {
+    /// It is meant for one member.
+    Local,
+    /// It was written to `/cluster`, and is meant for all members.
+    Cluster,
+    /// InfluxDB sends it to all members that subscribe to its database.
+    Subscription,
+}
+
+/// A place in the log of the writes that one process has received.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogPosition {
+    /// Identifies the process.
+    pub log: u64,
+    /// Writes are numbered from 1.
+    pub number: u64,
+}
+
+/// Asks for the next page of the callee's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CompareRequest {
+    /// How far the caller has read the log.
+    pub after: Option<LogPosition>,
+    /// The caller gets writes that are meant for all, so the callee should compare, too.
+    pub is_writing: bool,
+}
+
+/// Consecutive writes of a log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogPage {
+    /// The position of the last write.
+    pub last: LogPosition,
+    /// The databases and retention policies of the writes.
+    pub dbrps: Vec<(Str, Str)>,
+    pub writes: Vec<LoggedWrite>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoggedWrite {
+    /// A hash of its points.
+    pub fingerprint: u64,
+    /// An index into [`LogPage::dbrps`].
+    pub dbrp: u32,
+    pub kind: WriteKind,
+    /// The time since it arrived. Members compare ages, so their clocks need not agree.
+    pub age_ms: u32,
+}

@@ -1,0 +1,64 @@
+//! Waits until a task that was just enabled is ready for points.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use member::{Callee, Member};
+use rpc::{SpecKey, StateReply, StateRequest};
+use tokio::time::{sleep, timeout};
+
+use super::Tasks;
+use super::definition::{TaskDefinition, TaskStatus};
+use crate::workers::RunningTask;
+
+/// A member that hangs, or on which the task cannot start, is not waited for any longer.
+const MAX_WAIT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+impl Tasks {
+    /// Returns once the task has its state here and, if it is shared, on the other members that should run it.
+    pub(crate) async fn wait_until_ready(&self, id: &str) {
+        let task = self
+            .task(id)
+            .filter(|(it, state)| it.status == TaskStatus::Enabled && state.is_started());
+        let Some((task, _)) = task else { return };
+        let wait = async {
+            let has_state = |running: &RunningTask| running.replica.has_state();
+            while self.runner.look_at(&[id], has_state).await.get(id) == Some(&false) {
+                sleep(POLL_INTERVAL).await;
+            }
+            let others = self.others_to_run(id).await;
+            join_all(others.iter().map(|other| self.wait_for_member(&task, other))).await;
+        };
+        let _ = timeout(MAX_WAIT, wait).await;
+    }
+
+    async fn others_to_run(&self, id: &str) -> Vec<Callee> {
+        let id = id.to_owned();
+        let look = move |member: &Member| {
+            let (placement, mut others) = (member.placement(), member.others());
+            let is_shared = member.specs().value(&SpecKey::task(&id)).is_some();
+            others.retain(|it| is_shared && it.is_up && placement.is_assigned(&id, it.member));
+            others
+        };
+        self.runner.member.look(look).await.unwrap_or_default()
+    }
+
+    async fn wait_for_member(&self, task: &TaskDefinition, other: &Callee) {
+        let key = self.runner.shared_state_key(task);
+        let request = StateRequest { task: task.id.as_str().into(), key, needs: None, read: None };
+        let is_starting = |reply| match reply {
+            StateReply::Absent => true,
+            StateReply::Quiet(standing) => standing.is_starting,
+            StateReply::Running | StateReply::State(_) => false,
+        };
+        while self
+            .runner
+            .call_for_state(other, request.clone(), MAX_WAIT)
+            .await
+            .is_some_and(is_starting)
+        {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
