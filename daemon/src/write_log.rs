@@ -1,9 +1,11 @@
 //! The member's [`WriteLog`], which writers, workers, deliveries and the comparison with other members share.
 
+use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use replica::WriteLog;
+use replica::{COMPARE_INTERVAL, WriteLog};
 use tokio::sync::watch;
 
 use crate::clock;
@@ -23,6 +25,22 @@ impl Default for SharedLog {
 }
 
 impl SharedLog {
+    /// Creates a log, with a thread that tells a stall of the process from a busy async runtime.
+    pub(crate) fn start() -> Arc<Self> {
+        let log = Arc::<Self>::default();
+        let weak = Arc::downgrade(&log);
+        let watch = move || {
+            while weak.upgrade().map(|log| log.write().note_running(clock::elapsed())).is_some() {
+                thread::sleep(COMPARE_INTERVAL);
+            }
+        };
+        thread::Builder::new()
+            .name("stalls".to_owned())
+            .spawn(watch)
+            .expect("a thread can be started at start-up");
+        log
+    }
+
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, WriteLog> {
         self.log.read()
     }

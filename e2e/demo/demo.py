@@ -77,9 +77,6 @@ def define(world, receiver):
         until('member %s has the handler' % name, has, 1.0)
         runs = lambda: json.loads(world.api(name, '/tasks/cpu'))['executing']
         until('member %s runs the task' % name, runs, 1.0)
-    for name in NAMES:
-        warm = lambda: [run['warm'] for task in world.cluster(name)['tasks'] for run in task['runs']]
-        until('member %s knows that the task is warm on all' % name, lambda: warm() == [True] * len(NAMES))
     if world.influx:
         say('InfluxDB sends every point to each member, because each has created its own subscription.')
         answer = until('three subscriptions', lambda: subscriptions(world))

@@ -129,7 +129,7 @@ def subscriptions():
 
 
 def subscribed(n):
-    expected = ['http://%s:9092' % host(o) for o in range(n)]
+    expected = ['http://%s:9092/subscription' % host(o) for o in range(n)]
     until('subscriptions of %d members' % n, lambda: (subscriptions() == expected, subscriptions()), 120)
 
 
@@ -245,7 +245,7 @@ def shrink():
         return (n, left, condition(it, 'Ready')) == (2, 2, ('True', 'InSync')), (n, left, condition(it, 'Ready'))
     _, took = until('three have left', have_left, 240)
     in_sync(2)
-    check('no subscription is left behind', subscriptions() == ['http://%s:9092' % host(o) for o in range(2)], subscriptions())
+    check('no subscription is left behind', subscriptions() == ['http://%s:9092/subscription' % host(o) for o in range(2)], subscriptions())
     removed = [note for _, reason, note in events() if reason == 'MemberRemoved']
     check('the highest goes first', removed == ['member %s in pod demo-%d' % (ids[o], o) for o in [4, 3, 2]], removed)
     claims = lambda: sorted(c['metadata']['name'] for c in items('pvc'))

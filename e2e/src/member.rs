@@ -345,6 +345,12 @@ impl Member {
         self.ask("POST", path, lines.as_bytes()).map_err(|e| e.to_string())?.success()
     }
 
+    /// Writes points as a subscription of InfluxDB does, so that members compare them.
+    pub fn write_as_subscription(&self, lines: &str) -> Result<Answer, String> {
+        let path = "/subscription/write?db=telegraf&rp=autogen";
+        self.ask("POST", path, lines.as_bytes()).map_err(|e| e.to_string())?.success()
+    }
+
     /// Its Member ID.
     pub fn id(&self) -> String {
         std::fs::read_to_string(self.data_dir().join("server.id")).expect("server.id is written")

@@ -11,7 +11,7 @@ use rpc::{CompareRequest, LogPosition};
 
 /// Call [`crate::WriteLog::tick`] at this interval.
 pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
-/// A comparison is good for this long. A longer gap between two ticks is a stall.
+/// A comparison is good for this long. A process that does not run for longer has stalled.
 const VALID: Duration = Duration::from_secs(1);
 /// A member is cut off after its comparisons have failed for this long, or at once if all others are down.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
@@ -43,7 +43,8 @@ struct PeerContact {
 #[derive(Debug, Default)]
 pub(crate) struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
-    ticked: Duration,
+    /// The last time at which the process was known to run.
+    running: Duration,
     /// Until then, this member asks the others to compare, too.
     writing_until: Duration,
     requested_until: Duration,
@@ -59,7 +60,7 @@ pub(crate) struct Contact {
 impl Contact {
     pub(crate) fn set_peers(&mut self, now: Duration, peers: &[Peer]) {
         if self.peers.is_empty() {
-            (self.ticked, self.compared) = (now, now);
+            (self.running, self.compared) = (now, now);
         }
         self.peers.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
         for peer in peers {
@@ -82,11 +83,16 @@ impl Contact {
         self.requested_until = now + ON_REQUEST;
     }
 
-    pub(crate) fn tick(&mut self, now: Duration) -> Vec<(MemberId, CompareRequest)> {
-        if now > std::mem::replace(&mut self.ticked, now) + VALID && self.has_peers() {
+    pub(crate) fn note_running(&mut self, now: Duration) {
+        if now > self.running + VALID && self.has_peers() {
             self.stalled = Some(now);
             self.peers.values_mut().for_each(|peer| peer.failed = None);
         }
+        self.running = self.running.max(now);
+    }
+
+    pub(crate) fn tick(&mut self, now: Duration) -> Vec<(MemberId, CompareRequest)> {
+        self.note_running(now);
         let is_writing = now < self.writing_until;
         let is_wanted = is_writing || now < self.requested_until;
         if !is_wanted && self.is_any_up() && self.is_in_contact() {
@@ -112,7 +118,7 @@ impl Contact {
     /// Ends the comparison with a peer. Returns its start, unless a stall of this member has spoilt it.
     pub(crate) fn end_comparison(&mut self, now: Duration, id: MemberId) -> Option<Duration> {
         let began = self.peers.get_mut(&id)?.open.take()?;
-        (now <= self.ticked + VALID && self.stalled <= Some(began)).then_some(began)
+        (now <= self.running + VALID && self.stalled <= Some(began)).then_some(began)
     }
 
     pub(crate) fn succeeded(&mut self, now: Duration, id: MemberId, began: Duration, log: u64) {

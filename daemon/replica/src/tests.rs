@@ -1,1 +1,311 @@
-//! Tests
+//! A few replicas of one task, with calls that take no time. The simulator has the network, and the other faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::{DeadmanTexts, Definition, Effect, Functions, NoSideloads, Plan, Settings};
+use member::Now;
+use model::line::{self, Interner, Precision};
+use model::{MemberId, Time};
+use rpc::{StateReply, WriteKind};
+
+use crate::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+const STEP: Duration = Duration::from_millis(50);
+
+/// Alerts if a counter skips a value, or if it is silent for two seconds.
+const SCRIPT: &str = "var points = stream|from()
+    points|cumulativeSum('one').as('sum')|httpOut('sum')
+    points|difference('n').as('step')|alert().id('skip').crit(lambda: \"step\" != 1).topic('t')
+    points|deadman(0.0, 2s).id('silent').topic('t')";
+
+struct NoWorld;
+
+impl engine::World for NoWorld {}
+
+struct Host {
+    log: WriteLog,
+    replica: Replica,
+    is_paused: bool,
+    is_dead: bool,
+    copies: usize,
+}
+
+struct Cluster {
+    now: Duration,
+    hosts: Vec<Host>,
+    written: u64,
+    /// The host and the id of each event.
+    raised: Vec<(usize, String)>,
+    comparisons: usize,
+}
+
+fn id(n: usize) -> MemberId {
+    format!("00000000-0000-4000-8000-{n:012x}").parse().expect("valid")
+}
+
+fn dbrp() -> Dbrp {
+    ("d".into(), "r".into())
+}
+
+fn spec(n: usize) -> Arc<TaskSpec> {
+    let (task_type, vars, functions) =
+        (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
+    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
+    let settings = Settings {
+        task_id: "t".into(),
+        dbrps: vec![dbrp()],
+        server: Arc::default(),
+        align_windows: true,
+        sections: Arc::default(),
+        influxdbs: BTreeSet::new(),
+        deadman: DeadmanTexts { id: "".into(), message: "".into() },
+        sideloads: Arc::new(NoSideloads),
+        inhibitors: alert::Inhibitors::default(),
+        replay: None,
+        disabled_handlers: BTreeSet::new(),
+        zone: jiff::tz::TimeZone::UTC,
+        seed: 1,
+    };
+    let plan = Plan::build(SCRIPT, definition).expect("valid");
+    Arc::new(TaskSpec { plan, settings, key: 1, member: id(n), patience: 10 * SECOND })
+}
+
+fn at(elapsed: Duration) -> Now {
+    Now { elapsed, wall: Time(1_600_000_000_000_000_000 + elapsed.as_nanos() as i64) }
+}
+
+impl Cluster {
+    /// All hosts start the task together, and get three writes.
+    fn start(hosts: usize) -> Self {
+        let host = |n: usize| {
+            let (log, spec) = (WriteLog::new(n as u64), spec(n));
+            let replica =
+                Replica::starting(spec.clone(), spec.start().expect("valid"), at(SECOND), &log);
+            Host { log, replica, is_paused: false, is_dead: false, copies: 0 }
+        };
+        let hosts: Vec<Host> = (0..hosts).map(host).collect();
+        let all: Vec<usize> = (0..hosts.len()).collect();
+        let mut cluster =
+            Self { now: SECOND, hosts, written: 0, raised: Vec::new(), comparisons: 0 };
+        cluster.run(SECOND / 2);
+        cluster.hosts.iter_mut().for_each(|host| host.copies = 0);
+        cluster.write(3, &all);
+        cluster
+    }
+
+    /// Makes this many writes, one per second, that reach these hosts.
+    fn write(&mut self, count: u64, to: &[usize]) {
+        for _ in 0..count {
+            self.written += 1;
+            to.iter().for_each(|n| self.deliver(*n, self.written, WriteKind::Cluster));
+            self.run(SECOND);
+        }
+    }
+
+    fn deliver(&mut self, n: usize, number: u64, kind: WriteKind) {
+        let (body, dbrp) = (format!("m n={number},one=1 {number}"), dbrp());
+        let (precision, interner) = (Precision::Seconds, &mut Interner::new());
+        let points = line::parse(body.as_bytes(), Time(0), precision, interner, &dbrp.0, &dbrp.1);
+        let (host, points) = (&mut self.hosts[n], points.expect("valid").into());
+        if let Some(write) =
+            host.log.add(self.now, &dbrp, kind, fingerprint(&dbrp, 0, body.as_bytes()))
+        {
+            host.replica.handle_points(Points { write, points, bytes: 0 });
+        }
+    }
+
+    fn answers(&self, n: usize) -> bool {
+        !self.hosts[n].is_paused && !self.hosts[n].is_dead
+    }
+
+    fn run(&mut self, time: Duration) {
+        for _ in 0..time.as_millis() / STEP.as_millis() {
+            for n in (0..self.hosts.len()).filter(|n| self.answers(*n)).collect::<Vec<_>>() {
+                self.work(n);
+                if self.now.as_millis().is_multiple_of(COMPARE_INTERVAL.as_millis()) {
+                    self.compare(n);
+                }
+            }
+            self.now += STEP;
+        }
+    }
+
+    fn others(&self, n: usize) -> impl Iterator<Item = usize> + use<> {
+        (0..self.hosts.len()).filter(move |other| *other != n)
+    }
+
+    fn compare(&mut self, n: usize) {
+        let peer = |other: usize| Peer { id: id(other), is_up: !self.hosts[other].is_dead };
+        let (now, peers): (_, Vec<Peer>) = (self.now, self.others(n).map(peer).collect());
+        self.hosts[n].log.set_peers(now, &peers);
+        for (member, request) in self.hosts[n].log.tick(now) {
+            let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
+            let page = self.answers(other).then(|| self.hosts[other].log.serve(now, request));
+            self.hosts[n].log.handle_page(now, member, page, |_| false);
+            self.comparisons += 1;
+        }
+    }
+
+    fn work(&mut self, n: usize) {
+        let mut is_busy = true;
+        while is_busy {
+            let Host { replica, log, .. } = &mut self.hosts[n];
+            replica.check(self.now, log);
+            is_busy = replica.step(at(self.now), 100, &NoWorld);
+            while let Some(output) = self.hosts[n].replica.poll_output() {
+                is_busy = true;
+                match output {
+                    Output::Effect(Effect::Raise { body, .. }) => {
+                        self.raised.push((n, body.id.to_string()))
+                    }
+                    Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
+                    Output::Copied => self.hosts[n].copies += 1,
+                    Output::Ask(ask) => {
+                        let response = self.ask(n, &ask);
+                        let Host { replica, log, .. } = &mut self.hosts[n];
+                        replica.handle_response(self.now, response, log);
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn ask(&mut self, n: usize, Ask { request, asked }: &Ask) -> Response {
+        let is_next = |other: &usize| !self.hosts[*other].is_dead && !asked.contains(&id(*other));
+        let Some(other) = self.others(n).find(is_next) else { return Response::Nobody };
+        let (now, Host { replica, log, is_paused, .. }) = (at(self.now), &self.hosts[other]);
+        let served = replica.serve(now, (id(n), request), log.last(), log);
+        match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new())) {
+            _ if *is_paused => Response::Failed(id(other)),
+            StateReply::Absent => Response::Absent(id(other)),
+            StateReply::Quiet(standing) => Response::Quiet(standing),
+            StateReply::Running => Response::Running,
+            StateReply::State(copy) => {
+                self.hosts[n].log.merge(self.now, id(other), &copy.page, |_| false);
+                let state = State::adopt(spec(n).start().expect("valid"), &copy, None, now.wall);
+                Response::Copied(Box::new(state.expect("readable").expect("nothing is stored")))
+            }
+        }
+    }
+
+    /// The number of points in the state of each host that is alive.
+    fn sums(&self) -> Vec<u64> {
+        let sum = |host: &Host| {
+            let shown = host.replica.task().http_out("sum").expect("it has one");
+            shown.trim_end_matches([']', '}']).rsplit(',').next()?.parse().ok()
+        };
+        self.hosts.iter().filter(|host| !host.is_dead).filter_map(sum).collect()
+    }
+
+    fn copies(&self) -> Vec<usize> {
+        self.hosts.iter().map(|host| host.copies).collect()
+    }
+}
+
+#[test]
+fn a_member_that_misses_writes_raises_nothing_and_ends_with_the_state_of_the_others() {
+    for missed in [1, 3, 10, 100] {
+        let mut cluster = Cluster::start(3);
+        cluster.write(missed, &[1, 2]);
+        cluster.write(20, &[0, 1, 2]);
+        assert_eq!(
+            (cluster.sums(), &cluster.raised[..]),
+            (vec![cluster.written; 3], &[][..]),
+            "{missed}"
+        );
+        assert!(
+            (1..=5 + missed as usize / 16).contains(&cluster.copies()[0]),
+            "{:?}",
+            cluster.copies()
+        );
+        assert_eq!(cluster.copies()[1..], [0, 0]);
+        let lasts = cluster.hosts[0].replica.lag().lasting_cause(cluster.now);
+        assert_eq!(lasts, (missed > 60).then_some(&Cause::MissedWrite("d".into())));
+    }
+}
+
+#[test]
+fn a_paused_member_does_not_compute_on_its_backlog() {
+    for (hosts, seconds) in [(2, 2), (2, 20), (3, 3)] {
+        let (mut cluster, all) = (Cluster::start(hosts), Vec::from_iter(0..hosts));
+        cluster.hosts[0].is_paused = true;
+        cluster.write(seconds, &all[1..]);
+        cluster.hosts[0].is_paused = false;
+        (4..=cluster.written)
+            .rev()
+            .for_each(|number| cluster.deliver(0, number, WriteKind::Cluster));
+        cluster.write(3, &all);
+        assert_eq!((cluster.sums(), &cluster.raised[..]), (vec![cluster.written; hosts], &[][..]));
+        assert_eq!(cluster.copies()[..2], [1, 0]);
+    }
+}
+
+#[test]
+fn a_write_counts_once_however_often_and_late_it_comes() {
+    let mut cluster = Cluster::start(2);
+    cluster.deliver(0, 3, WriteKind::Cluster);
+    cluster.write(1, &[1]);
+    cluster.write(30, &[0, 1]);
+    cluster.deliver(0, 4, WriteKind::Cluster);
+    cluster.write(2, &[0, 1]);
+    assert_eq!(
+        (cluster.sums(), cluster.copies(), cluster.raised),
+        (vec![36; 2], vec![1, 0], vec![])
+    );
+}
+
+#[test]
+fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
+    let mut cluster = Cluster::start(3);
+    for (number, to) in [(4, [1, 2]), (5, [1, 2]), (6, [0, 1]), (7, [0, 2]), (8, [0, 2])] {
+        to.into_iter().for_each(|n| cluster.deliver(n, number, WriteKind::Cluster));
+    }
+    cluster.written = 8;
+    cluster.write(5, &[0, 1, 2]);
+    assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 3], vec![1, 1, 0]));
+}
+
+#[test]
+fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
+    let mut cluster = Cluster::start(3);
+    cluster.now += 3 * SECOND;
+    cluster.write(3, &[0, 1, 2]);
+    assert_eq!((cluster.sums(), cluster.copies()), (vec![6; 3], vec![0, 1, 1]));
+}
+
+#[test]
+fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
+    for (is_dead, within) in [(true, 2), (false, 12)] {
+        let mut cluster = Cluster::start(2);
+        cluster.write(40, &[1]);
+        (cluster.hosts[1].is_dead, cluster.hosts[1].is_paused) = (is_dead, !is_dead);
+        cluster.write(within, &[0]);
+        assert_eq!(cluster.raised.last(), Some(&(0, "skip".to_owned())), "it has seen the gap");
+    }
+}
+
+#[test]
+fn writes_for_one_member_are_not_compared() {
+    for kind in [WriteKind::Local, WriteKind::Subscription] {
+        let mut cluster = Cluster::start(2);
+        cluster.deliver(0, 100, kind);
+        cluster.write(5, &[0, 1]);
+        assert_eq!((cluster.sums(), cluster.copies()), (vec![9, 8], vec![0, 0]), "{kind:?}");
+        assert_eq!(cluster.raised[0], (0, "skip".to_owned()));
+    }
+}
+
+#[test]
+fn idle_members_exchange_nothing() {
+    let mut cluster = Cluster::start(3);
+    cluster.run(65 * SECOND);
+    cluster.comparisons = 0;
+    cluster.run(60 * SECOND);
+    assert_eq!(cluster.comparisons, 0);
+    cluster.write(2, &[1, 2]);
+    assert_eq!(cluster.copies(), [1, 0, 0], "the others have woken it up");
+}

@@ -199,6 +199,11 @@ impl WriteLog {
         self.contact.tick(now)
     }
 
+    /// Notes that the process has not stalled, even if it is so busy that the next tick is late.
+    pub fn note_running(&mut self, now: Duration) {
+        self.contact.note_running(now);
+    }
+
     /// Makes even an idle member compare for a while, to find out which members answer.
     pub fn compare_soon(&mut self, now: Duration) {
         self.contact.request(now);

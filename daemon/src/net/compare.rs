@@ -25,7 +25,7 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// Runs until it is aborted. It never waits for anything but the next tick, because a late tick counts as a stall.
+    /// Runs until it is aborted. It never waits for the member thread, because tasks wait for the next comparison.
     pub(crate) async fn run(self) {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -91,7 +91,7 @@ impl Base {
     ) -> anyhow::Result<Self> {
         let Restored { member, header, addresses } = restored;
         let (handle, mailbox) = MemberHandle::mailbox();
-        let write_log = Arc::<SharedLog>::default();
+        let write_log = SharedLog::start();
         let services = services(&config, &store, &member, &addresses.api, write_log.clone())?;
         let credentials =
             Credentials::new(keys::configured(&config.cluster), member.key().clone())?;

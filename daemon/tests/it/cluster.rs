@@ -65,20 +65,6 @@ pub(crate) async fn all_see(members: &[&Daemon], n: usize) {
     }
 }
 
-/// Waits until all members know that a task is warm on all. Before that, a member may get the effect of a point
-/// with the state of another one, instead of processing it.
-pub(crate) async fn warm_on_all(members: &[Daemon], id: &str) {
-    for member in members {
-        until(&format!("task {id} is warm on all members"), async || {
-            let cluster = member.get("/cluster").await;
-            let tasks = cluster["tasks"].as_array().into_iter().flatten();
-            let runs = tasks.filter(|task| task["id"] == id).filter_map(|it| it["runs"].as_array());
-            same(&runs.flatten().filter(|run| run["warm"] == true).count(), &members.len())
-        })
-        .await;
-    }
-}
-
 fn ids(cluster: &Json) -> Vec<String> {
     let members = cluster["members"].as_array().into_iter().flatten();
     members.map(|m| m["id"].as_str().unwrap_or("?").to_owned()).collect()

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::cluster::{all_see, cluster_with, warm_on_all};
+use crate::cluster::{all_see, cluster_with};
 use crate::daemon::{ALERT, Daemon, MIRROR, alerts_in, holds_nothing, metric, same, until};
 use crate::http::{Answer, request};
 use crate::write::packed;
@@ -29,7 +29,6 @@ async fn points_written_to_one_member_reach_all_and_their_alert_is_sent_once() {
         member.define("alert", ALERT).await;
         member.define("mirror", MIRROR).await;
     }
-    warm_on_all(&members, "mirror").await;
     let query = async |form: &str| {
         request(members[0].http(), "POST", "/cluster/query", &[], form.as_bytes()).await
     };

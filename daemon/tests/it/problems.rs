@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{cluster_with, warm_on_all};
+use crate::cluster::cluster_with;
 use crate::daemon::{ALERT, Daemon, metric, same, until};
 
 /// The problems that a member shows: kind and subject, with the number of members that have it.
@@ -41,7 +41,6 @@ async fn every_member_shows_what_stops_alerts_on_any() {
         })
         .await;
     }
-    warm_on_all(&members, "blind").await;
     for member in &members {
         member.write("cpu,host=a value=99 1\ncpu,host=b value=99 1\ncpu,host=c value=99 1").await;
     }

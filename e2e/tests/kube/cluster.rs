@@ -322,7 +322,7 @@ impl<'a> Cluster<'a> {
     /// Waits until the InfluxDB's database `smoke` has subscriptions of exactly the first `n` members.
     pub(crate) fn await_subscriptions(&self, influx: &Influx, n: usize, within: Duration) {
         let expected: BTreeSet<String> =
-            (0..n).map(|o| format!("http://{}:9092", self.host(o))).collect();
+            (0..n).map(|o| format!("http://{}:9092/subscription", self.host(o))).collect();
         until(within, &format!("{n} subscriptions"), || {
             let all = influx.subscriptions("");
             let ours = all

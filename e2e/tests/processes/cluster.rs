@@ -82,21 +82,6 @@ pub(crate) fn all_received<'a>(
     receiver.alerts()
 }
 
-/// Waits until all tasks are warm on all members. Before that, a member may get the effect of a point with the
-/// state of another one, and then raises no alert for it.
-pub(crate) fn all_are_warm<'a>(members: impl IntoIterator<Item = &'a Member>) {
-    for member in members {
-        until(NOTICED, &format!("the tasks of {} are warm", member.host()), || {
-            let tasks = member.cluster()?["tasks"].take();
-            let warm = json!({"member": member.id(), "warm": true});
-            let is_warm =
-                |task: &Json| task["runs"].as_array().is_some_and(|it| it.contains(&warm));
-            let all = tasks.as_array().is_some_and(|it| !it.is_empty() && it.iter().all(is_warm));
-            all.then_some(()).ok_or(tasks.to_string())
-        });
-    }
-}
-
 /// Waits until each member has raised an alert, and holds none that it could still send.
 pub(crate) fn all_have_raised_and_sent(members: &[Member]) {
     for member in members {
@@ -230,7 +215,6 @@ fn when_the_acting_member_dies_the_next_one_delivers() {
     for member in &members {
         member.define("every", EVERY);
     }
-    all_are_warm(&members);
     for member in &members {
         raise(member, "a", 1);
     }
@@ -273,7 +257,6 @@ fn an_alert_outlives_the_member_that_was_delivering_it() {
     for member in &members {
         member.define("every", EVERY);
     }
-    all_are_warm(&members);
     for member in &members {
         raise(member, "a", 1);
     }

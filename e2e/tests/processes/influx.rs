@@ -9,7 +9,6 @@ use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
 use serde_json::json;
 
-use crate::cluster::all_are_warm;
 use crate::member::EVERY;
 
 const SOON: Duration = Duration::from_secs(15);
@@ -36,6 +35,10 @@ fn has(influxd: &Influxd, login: &str, expect: &[(&str, &str, &str)]) {
     });
 }
 
+fn destination(member: &Member) -> String {
+    format!("{}/subscription", member.url())
+}
+
 fn own_name(member: &Member) -> String {
     format!("kapacitor-{}", member.id())
 }
@@ -51,7 +54,7 @@ fn each_member_subscribes_separately_to_databases_with_any_name() {
     first.run();
     second.run();
     let (one, two) = (own_name(&first), own_name(&second));
-    let (to_one, to_two) = (first.url(), second.url());
+    let (to_one, to_two) = (destination(&first), destination(&second));
     has(
         &influxd,
         "",
@@ -136,7 +139,7 @@ fn subscriptions_of_others_are_never_touched() {
     create("archive", "udp://127.0.0.1:1");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     let others =
         [("telegraf", foreign, "http://127.0.0.1:1"), ("telegraf", "archive", "udp://127.0.0.1:1")];
     let with_mine: Vec<_> = others.into_iter().chain([("telegraf", &*name, &*url)]).collect();
@@ -154,12 +157,12 @@ fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
     }
     let Some(mut member) = follower(&influxd) else { return };
     member.set("[influxdb.excluded-subscriptions]", "other", "[\"autogen\"]").run();
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     has(&influxd, "", &[("telegraf", &name, &url), ("third", &name, &url)]);
     member.kill();
     member.set("[influxdb.subscriptions]", "telegraf", "[\"autogen\"]");
     member.set("[[influxdb]]", "http-port", "19092").run();
-    let moved = format!("http://{}:19092", member.host());
+    let moved = format!("http://{}:19092/subscription", member.host());
     until(SOON, "the destination of telegraf is replaced", || {
         let found = influxd.subscriptions("");
         let to = found.get(&("telegraf".to_owned(), name.clone())).cloned();
@@ -182,7 +185,7 @@ fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
     assert_eq!(member.metric("kapacitor_influxdb_up"), Ok(0.0));
     influxd.run();
     influxd.query("CREATE DATABASE telegraf");
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     has(&influxd, "", &[("telegraf", &name, &url)]);
     until(SOON, "the warning is gone", || match member.metric("kapacitor_influxdb_up")? {
         1.0 => Ok(()),
@@ -216,7 +219,7 @@ fn credentials_are_used_and_wrong_ones_are_reported() {
     });
     member.kill();
     member.set("[[influxdb]]", "password", "\"it's \\\"secret\\\"\"").run();
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     has(&influxd, login, &[("telegraf", &name, &url)]);
     assert!(!member.log().contains("secret"), "the password is not logged");
 }
@@ -254,8 +257,11 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
         });
     }
     let (one, two) = (own_name(&first), own_name(&second));
-    has(&influxd, "", &[("telegraf", &one, &first.url()), ("telegraf", &two, &second.url())]);
-    all_are_warm([&first, &second]);
+    has(
+        &influxd,
+        "",
+        &[("telegraf", &one, &destination(&first)), ("telegraf", &two, &destination(&second))],
+    );
     influxd.write("telegraf", "cpu,host=a value=99");
     let raised = "kapacitor_alert_events_raised_total";
     for member in [&first, &second] {
@@ -278,7 +284,7 @@ fn each_subscription_logs_in_with_a_separate_token() {
     influxd.query("CREATE DATABASE other");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     has(&influxd, "", &[("telegraf", &name, &url), ("other", &name, &url)]);
     member.kill();
     member.set("[auth]", "enabled", "true").set("[http]", "auth-enabled", "true").run();
@@ -331,7 +337,7 @@ fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
     influxd.query("CREATE DATABASE telegraf");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), member.url());
+    let (name, url) = (own_name(&member), destination(&member));
     has(&influxd, "", &[("telegraf", &name, &url)]);
     let change = |member: &Member, path: &str, body: serde_json::Value| {
         member.send("POST", path, &body).expect("accepted");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use e2e::program::{need, root};
 use e2e::{Member, Process, host, until};
 
-use crate::cluster::{all_are_warm, all_have_raised_and_sent, cluster_of};
+use crate::cluster::{all_have_raised_and_sent, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 /// The consumer's output for one record.
@@ -96,7 +96,6 @@ fn takes_an_alert(brokers: &str, consumer: &Process) {
     for member in &members {
         member.define("load", &format!("stream|from().measurement('cpu'){alert}{handler}"));
     }
-    all_are_warm(&members);
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }

@@ -35,6 +35,7 @@ const MISTAKES: [&str; 10] = [
 ];
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
+const MISSED_WRITES: [&str; 1] = ["behind"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const HOST: [&str; 3] = ["crash", "no-points", "disk"];
 
@@ -103,7 +104,8 @@ fn these_tests_cause_every_kind() {
     let metrics = member.get("/metrics").expect("served").text();
     let series = metrics.lines().filter_map(|line| line.strip_prefix("kapacitor_problems{kind=\""));
     let kinds: BTreeSet<&str> = series.filter_map(|rest| rest.split('"').next()).collect();
-    let caused = [&BEFORE_TASKS[..], &MISTAKES, &OUTAGE, &ABSENCE, &JOINING, &HOST].concat();
+    let caused =
+        [&BEFORE_TASKS[..], &MISTAKES, &OUTAGE, &ABSENCE, &JOINING, &MISSED_WRITES, &HOST].concat();
     assert_eq!(kinds, caused.into_iter().collect());
 }
 
@@ -276,4 +278,23 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
         operate(&members.iter().collect::<Vec<_>>(), 105);
     }
     assert!(receiver.count() as u64 >= minutes * 2, "{} alerts arrived", receiver.count());
+}
+
+#[test]
+fn a_member_that_keeps_missing_writes_is_reported_with_the_database() {
+    let Some(mut members) = prepare(2) else { return };
+    start(&mut members);
+    for member in &members {
+        member.define("cpu", &format!("{CPU}|httpOut('last')"));
+    }
+    members[1].write_as_subscription("cpu value=0 0").expect("accepted");
+    let mut times = 1..;
+    reported(&members, &MISSED_WRITES, || {
+        let line = format!("cpu value=1 {}", times.next().expect("endless"));
+        members[0].write_as_subscription(&line).expect("accepted");
+    });
+    let all = problems(&members[0]).expect("listed");
+    let problem = all.iter().find(|problem| problem["kind"] == "behind").expect("reported");
+    assert_eq!(problem["subject"], "database telegraf");
+    assert_eq!(problem["members"], json!([members[1].http().to_string()]));
 }

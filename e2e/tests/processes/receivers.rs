@@ -12,7 +12,7 @@ use std::time::Duration;
 use e2e::program::need;
 use e2e::{Member, Process, Receiver, host, until};
 
-use crate::cluster::{all_are_warm, all_have_raised_and_sent, all_received, cluster_of};
+use crate::cluster::{all_have_raised_and_sent, all_received, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -65,7 +65,6 @@ fn every_service_gets_an_alert_once_from_three_members() {
     for member in &members {
         member.define("load", &format!("stream|from().measurement('cpu'){alert}"));
     }
-    all_are_warm(&members);
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
@@ -194,7 +193,6 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     for member in &members {
         member.define("load", &format!("stream|from().measurement('cpu'){alert}{handlers}"));
     }
-    all_are_warm(&members);
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }
@@ -239,7 +237,6 @@ fn a_service_configured_on_one_member_gets_every_alert() {
             member.define(task, "stream|from()|alert().crit(lambda: TRUE).slack()");
         }
     }
-    all_are_warm(&members);
     for member in &members {
         member.write("cpu value=95 1700000000000000000").expect("written");
     }

@@ -35,7 +35,6 @@ fn moves_without_loss(each_on: usize) {
     for (task, handler) in (0..TASKS).zip(handlers.iter().cycle()) {
         members[0].define(&format!("t{task}"), &counting_script(task, TASKS, handler));
     }
-    all_warm(&members, TASKS as usize, each_on);
     let writer = Writer::start(&members, TASKS);
     for _ in 0..2 {
         writer.flow();

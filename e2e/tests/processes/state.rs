@@ -111,9 +111,9 @@ fn a_new_member_is_warm_at_once_and_catches_up_when_its_first_points_arrive() {
     shows(7);
     assert_eq!(joiner.metric("kapacitor_task_warming_up"), Ok(0.0));
     // The subscription of the new member does not work yet.
-    members[0].write("m v=8 4").expect("accepted");
+    members[0].write_as_subscription("m v=8 4").expect("accepted");
     for member in [&members[0], &joiner] {
-        member.write("m v=16 5").expect("accepted");
+        member.write_as_subscription("m v=16 5").expect("accepted");
     }
     shows(4 + 8 + 16);
 }
@@ -181,7 +181,7 @@ impl Writer {
     }
 }
 
-/// Waits until all members run their tasks, so that none misses the first point.
+/// Waits until all members agree that the tasks run where they should.
 pub(crate) fn all_warm(members: &[Member], tasks: usize, each_on: usize) {
     for member in members {
         until(SOON, "all tasks run where they should", || {
@@ -210,7 +210,6 @@ fn under_load_a_join_and_a_rolling_restart_neither_miss_nor_repeat_a_point() {
     let receiver = Receiver::start();
     members[0].define_post_handler("all", "h", &receiver.url("/")).expect("defined");
     members[0].define("t", &counting_script(0, 1, ".topic('all')"));
-    all_warm(&members, 1, 2);
     let writer = Writer::start(&members, 1);
     writer.flow();
     members.extend(Member::start());

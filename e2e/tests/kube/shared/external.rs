@@ -25,8 +25,10 @@ fn door(space: &Space, ordinal: usize) {
 
 /// Waits until exactly these are subscribed, by number, each at its own address.
 fn await_subscribed(influx: Influx, ordinals: &[usize]) {
-    let expected: Vec<String> =
-        ordinals.iter().map(|ordinal| format!("http://{}:{PORTS}{ordinal}", node())).collect();
+    let expected: Vec<String> = ordinals
+        .iter()
+        .map(|ordinal| format!("http://{}:{PORTS}{ordinal}/subscription", node()))
+        .collect();
     until(LONG, &format!("{expected:?} are subscribed"), || {
         let all = influx.subscriptions("");
         let ours = all.iter().filter(|((db, _), _)| db == "smoke");

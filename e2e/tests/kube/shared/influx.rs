@@ -25,7 +25,7 @@ pub(super) fn subscribed(space: &Space, n: usize) -> (Cluster<'_>, Influx) {
 pub(super) fn await_subscriptions(cluster: &Cluster<'_>, influx: &Influx, n: usize) {
     until(LONG, &format!("the subscriptions are those of {n} members and the foreign one"), || {
         let mut expected: Vec<String> =
-            (0..n).map(|o| format!("http://{}:9092", cluster.host(o))).collect();
+            (0..n).map(|o| format!("http://{}:9092/subscription", cluster.host(o))).collect();
         expected.push("http://elsewhere.example:9092".to_owned());
         expected.sort();
         let all = influx.subscriptions("");
@@ -56,7 +56,7 @@ fn d24_influxdb_is_away_while_a_member_leaves_and_comes_back() {
     let (_, id) = cluster.recorded()["demo-1"].clone();
     influx.query(&format!(
         "CREATE SUBSCRIPTION \"kapacitor-{id}\" ON \"smoke\".\"autogen\" DESTINATIONS ALL \
-         'http://{}:9092'",
+         'http://{}:9092/subscription'",
         cluster.host(1)
     ));
     cluster.patch(&serde_json::json!({"paused": false}));

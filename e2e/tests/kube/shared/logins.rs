@@ -36,8 +36,9 @@ fn answer(cluster: &Cluster<'_>, ordinal: usize, path: &str, login: &str) -> Res
 
 /// Exactly the first `n` members are subscribed, with a token or without.
 fn await_subscribers(cluster: &Cluster<'_>, influx: Influx, n: usize, token: bool) {
-    let expected: BTreeSet<(bool, String)> =
-        (0..n).map(|ordinal| (token, format!("{}:9092", cluster.host(ordinal)))).collect();
+    let expected: BTreeSet<(bool, String)> = (0..n)
+        .map(|ordinal| (token, format!("{}:9092/subscription", cluster.host(ordinal))))
+        .collect();
     until(LONG, &format!("{n} members are subscribed, with a token: {token}"), || {
         let all = influx.subscriptions("");
         let ours = all.into_iter().filter(|((db, _), _)| db == "smoke").flat_map(|(_, to)| to);

@@ -64,8 +64,9 @@ pub(crate) fn await_sync_by_exec(cluster: &Cluster<'_>, n: usize) {
 }
 
 pub(crate) fn await_destinations(cluster: &Cluster<'_>, influx: Influx, scheme: &str, n: usize) {
-    let expected: BTreeSet<String> =
-        (0..n).map(|ordinal| format!("{scheme}://{}:9092", cluster.host(ordinal))).collect();
+    let expected: BTreeSet<String> = (0..n)
+        .map(|ordinal| format!("{scheme}://{}:9092/subscription", cluster.host(ordinal)))
+        .collect();
     until(LONG, &format!("{expected:?} are subscribed"), || {
         let all = influx.subscriptions("");
         let ours = all.into_iter().filter(|((db, _), _)| db == "smoke");

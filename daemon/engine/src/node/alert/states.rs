@@ -2,7 +2,6 @@
 
 use model::{Group, Str};
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
 
 use super::history::History;
 use super::inhibition::Inhibition;
@@ -13,7 +12,7 @@ use super::text::GroupTexts;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::PointView;
-use crate::snapshot::codec::{codec, plain_codec};
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
 /// Alert ids kept per group. One more clears them all; their levels are then restored from the topics.
 const MAX_IDS: usize = 100_000;
@@ -40,7 +39,18 @@ pub(super) struct Tracked {
     pub(super) unchecked: Option<Check>,
 }
 
-codec!(Tracked { slot, unchecked });
+/// [`Check::Sent`] is not saved, because it concerns only this member.
+impl Codec for Tracked {
+    fn encode(&self, to: &mut Encoder) {
+        self.slot.encode(to);
+        (self.unchecked != Some(Check::Level)).encode(to);
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        let (slot, has_level): (_, bool) = from.read()?;
+        Ok(Self { slot, unchecked: (!has_level).then_some(Check::Level) })
+    }
+}
 
 impl Default for Tracked {
     fn default() -> Self {
@@ -49,15 +59,13 @@ impl Default for Tracked {
 }
 
 /// The comparison with the topics that a state still needs.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Check {
     /// The state is new or comes from the disk, so the topics have its level.
     Level,
     /// The state is a copy. Its level is right, but this member may have sent another one before it took the copy.
     Sent,
 }
-
-plain_codec!(Check);
 
 #[derive(Clone, Default)]
 pub(super) struct States {

@@ -1,0 +1,102 @@
+//! Events of a member that is cut off, and what becomes of them when it returns.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Level, Outcome};
+
+use super::world::{World, event};
+use crate::{Confirmation, Input};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn raise(world: &mut World, n: usize, at: i64, level: Level) {
+    let mut event = event("cpu", "a", at);
+    Arc::make_mut(&mut event.body).level = level;
+    world.input(n, Input::Raise(event));
+}
+
+fn levels(world: &World) -> [Option<Level>; 2] {
+    [0, 1].map(|n| world.member(n).topics().level_of("cpu", "a").map(|(level, _)| level))
+}
+
+/// The sender and the time of each attempt since the last call.
+fn take_sent(world: &mut World) -> Vec<(usize, i64)> {
+    world.sent.drain(..).map(|(n, _, _, at)| (n, at)).collect()
+}
+
+/// Two members that have sent a warning at time 1. Then member 0 is cut off.
+fn apart() -> World {
+    let mut world = World::cluster(2);
+    world.put_handler(0, "cpu", "h", "post");
+    [0, 1].into_iter().for_each(|n| raise(&mut world, n, 1, Level::Warning));
+    world.run(SECOND);
+    world.cut.extend([(0, 1), (1, 0)]);
+    world.input(0, Input::CutOff(true));
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Pending));
+    world.run(30 * SECOND);
+    take_sent(&mut world);
+    world
+}
+
+fn heal(world: &mut World) {
+    world.cut.clear();
+    world.input(0, Input::CutOff(false));
+    world.outcome = Outcome::Delivered;
+    take_sent(world);
+    world.run(30 * SECOND);
+}
+
+#[test]
+fn undelivered_events_wait_for_the_verdict_of_their_task() {
+    use Confirmation::{Confirmed, Replaced};
+    for (verdict, level, attempts) in
+        [(Confirmed, Level::Critical, 1), (Replaced, Level::Warning, 0)]
+    {
+        let mut world = apart();
+        world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+        raise(&mut world, 0, 2, Level::Critical);
+        world.run(5 * SECOND);
+        assert_eq!(take_sent(&mut world)[0], (0, 2), "it tries while it is cut off");
+        heal(&mut world);
+        assert_eq!((take_sent(&mut world), levels(&world)[1]), (vec![], Some(Level::Warning)));
+        world.input(0, Input::TaskConfirmed("t".into(), verdict));
+        world.run(60 * SECOND);
+        world.kill(0);
+        world.start(0);
+        world.run(60 * SECOND);
+        assert_eq!(
+            (take_sent(&mut world).len(), levels(&world)),
+            (attempts, [Some(level); 2]),
+            "{verdict:?}"
+        );
+    }
+}
+
+#[test]
+fn topics_keep_the_last_level_that_was_delivered() {
+    let mut world = apart();
+    raise(&mut world, 0, 2, Level::Critical);
+    world.run(SECOND);
+    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+    raise(&mut world, 0, 3, Level::Ok);
+    heal(&mut world);
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
+    world.run(30 * SECOND);
+    assert_eq!((take_sent(&mut world), levels(&world)), (vec![], [Some(Level::Critical); 2]));
+}
+
+#[test]
+fn the_newest_event_is_sent_again_if_an_older_one_with_another_level_came_after_it() {
+    for (older, repeats) in [(Level::Ok, 1), (Level::Critical, 0)] {
+        let mut world = apart();
+        raise(&mut world, 1, 3, Level::Critical);
+        world.run(SECOND);
+        raise(&mut world, 0, 2, older);
+        world.run(SECOND);
+        assert_eq!(take_sent(&mut world), [(1, 3), (0, 2)]);
+        heal(&mut world);
+        let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
+        assert_eq!(times, vec![3; repeats], "{older:?}");
+    }
+}
