@@ -62,8 +62,8 @@ test-release: ## after `make release`: publish to a registry on this machine, an
 	@e2e/release.sh
 
 .PHONY: soak
-soak: programs ## before a release: load, scenarios on Kubernetes, new seeds, fuzzing, for MINUTES (30)
-	@e2e/soak.sh $(or $(MINUTES),30)
+soak: programs ## before a release: load, faults, scenarios on Kubernetes, new seeds, fuzzing, for MINUTES (45)
+	@e2e/soak.sh $(or $(MINUTES),45)
 
 .PHONY: e2e
 e2e: programs ## run the cluster scenarios on a real one-node Kubernetes, some in parallel, then the demo

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests the shipped programs before a release, for MINUTES: load, scenarios on a real Kubernetes, fuzzing, then new seeds of the
-# simulations until the time is up. Prints each failure and the command that repeats it.
+# Tests the shipped programs before a release, for MINUTES: load, the comparison with an undisturbed member, scenarios on a real
+# Kubernetes, fuzzing, then new seeds of the simulations until the time is up.
+# Prints each failure and the command that repeats it.
 #   soak.sh MINUTES
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -15,14 +16,15 @@ part() {
     if "$@"; then echo "-- ok, $((SECONDS - began)) s"; else failed=$((failed + 1)); echo "-- FAILED; to repeat: $*"; fi
 }
 
+# Derive the seeds from the clock, so that each run uses new ones.
+seed=$(($(date +%s) % 1000000 * 1000))
 as_root=()
 [ "$(id -u)" = 0 ] || as_root=(e2e/rootless.sh)
 part env KAPACITOR_PROGRAMS="$programs" MINUTES=$((($1 + 2) / 3)) "${as_root[@]}" cargo test --quiet --workspace --test processes -- --ignored --test-threads 1
 part env KAPACITOR_PROGRAMS="$programs" KILLS=200 "${as_root[@]}" cargo test --quiet --workspace --test processes -- kill_9
+part e2e/comparison/long.sh "$programs" "$seed"
 part e2e/kube/run.sh "$programs"
 part e2e/fuzz.sh $(((end - SECONDS) / 60 + 1))
-# Derive the seeds from the clock, so that each run uses new ones.
-seed=$(($(date +%s) % 1000000 * 1000))
 while [ "$SECONDS" -lt "$end" ]; do
     for members in 2 3 5 10; do
         part "$programs/simulate" chaos --members $members --seeds $seed..$((seed + 60)) --minutes 10

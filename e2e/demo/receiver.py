@@ -27,6 +27,7 @@ def main():
 
         log_message = lambda self, *_: None
 
+    http.server.ThreadingHTTPServer.request_queue_size = 1024       # many alerts can arrive at the same moment
     server = http.server.ThreadingHTTPServer((host, int(port)), Receive)
     open(a.file, 'a').close()
     print('http://%s:%d/alerts' % server.server_address, flush=True)

@@ -1,0 +1,224 @@
+"""What goes wrong. Each function causes its trouble, and ends it before it returns. Its sleeps are the length of the trouble.
+
+In a fault, one member of each task still gets every point. A scenario is a case in which keeping quiet could go too far.
+"""
+import collections, functools, os, random, shutil, subprocess, time
+
+import tasks
+from lab import DELAY, HTTP, INFLUXD, PATIENCE, UNDISTURBED
+from world import check, until
+
+COPIES = 'kapacitor_task_copies_total'
+BUSY_LOOPS_PER_CORE = 8
+MAX_COPIES_WHEN_SATURATED = 3               # for each task on each member, in a minute
+
+
+class Stage:
+    """What a fault acts on."""
+
+    def __init__(self, lab, load, seed):
+        self.lab, self.load, self.dice = lab, load, random.Random(seed)
+        self.state_count_limit = 5
+        self.checks = []                    # a scenario's own: (what must be true, whether it is, what was seen)
+
+    def victim(self):
+        victim = self.dice.choice(self.lab.members)
+        self.lab.say('  %s' % victim)
+        return victim
+
+    def refuse_writes(self, members):
+        for member in members:
+            self.lab.network.refuse(member.number, INFLUXD, HTTP)
+
+    def copies(self):
+        return sum(member.metric(COPIES) for member in self.lab.members)
+
+
+def none(stage):
+    time.sleep(10)
+
+
+def pause(stage, seconds):
+    victim = stage.victim()
+    victim.pause()
+    time.sleep(seconds)
+    victim.resume()
+
+
+def refused_writes(stage):
+    stage.refuse_writes([stage.victim()])
+    time.sleep(10)
+    stage.lab.network.heal()
+
+
+def no_network(stage, seconds):
+    network = stage.lab.network
+    network.cut(stage.victim().number, network.hosts)
+    time.sleep(seconds)
+    network.heal()
+
+
+def dropped_subscription(stage):
+    victim, influxd, missing = stage.victim(), stage.lab.influxd, 0
+    # The member may be just about to check its subscriptions. Then it misses nothing, and needs a second round.
+    while missing < 5:
+        dropped = time.time()
+        for name in influxd.subscriptions(victim):
+            influxd.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
+        until('%s subscribes again' % victim, lambda: influxd.subscriptions(victim), PATIENCE)
+        missing = time.time() - dropped
+
+
+def join(stage):
+    lab = stage.lab
+    lab.join(lab.start_member(max(host for host in lab.network.hosts if host < UNDISTURBED) + 1))
+
+
+def rolling_restart(stage):
+    for member in stage.lab.members:
+        member.stop()
+        time.sleep(2)
+        member.start()
+        member.wait_until_ready()
+
+
+def kill(stage):
+    victim = stage.victim()
+    victim.kill()
+    time.sleep(10)
+    victim.start()
+    victim.wait_until_ready()
+
+
+def partition(stage):
+    """The other members cannot reach one of them. InfluxDB and the receiver reach all."""
+    lab = stage.lab
+    lab.network.cut(stage.victim().number, [member.number for member in lab.members])
+    time.sleep(20)
+    lab.network.heal()
+
+
+def redefine(stage):
+    """Changes and reloads a task. Both sides do it between the same two writes."""
+    lab, victim = stage.lab, stage.victim()
+    stage.state_count_limit = 6 if stage.state_count_limit == 5 else 5
+    task = tasks.state_count(stage.state_count_limit)
+    with stage.load.writing:
+        until('all members have processed the last write', lambda: all(
+            member.state('state_count') == lab.undisturbed.state('state_count') for member in lab.runners()['state_count']))
+        for side, member in ('undisturbed', lab.undisturbed), ('cluster', victim):
+            for change in {'script': tasks.script(lab, side, 'state_count', task)}, {'status': 'disabled'}, {'status': 'enabled'}:
+                member.api('PATCH', '/tasks/state_count', change)
+
+
+def wipe(stage):
+    """A member loses its disk, and joins again as a new one."""
+    victim = stage.victim()
+    victim.kill()
+    stage.lab.members.remove(victim)
+    shutil.rmtree(os.path.join(victim.dir, 'data'))
+    time.sleep(5)
+    victim.start()
+    stage.lab.join(victim)
+
+
+def remove(stage):
+    members = stage.lab.members
+    check('remove leaves at least two members', len(members) > 2, 'start more members, or put join before it')
+    victim = stage.victim()
+    members.remove(victim)
+    members[0].api('DELETE', '/cluster/members/' + victim.id())
+    time.sleep(20)                          # it runs on, and must not send what the cluster sends
+    victim.stop()
+
+
+FAULTS = {
+    'pause-3s': functools.partial(pause, seconds=3),
+    'pause-20s': functools.partial(pause, seconds=20),
+    'refused-writes': refused_writes,
+    'no-network-4s': functools.partial(no_network, seconds=4),
+    'no-network-40s': functools.partial(no_network, seconds=40),      # InfluxDB gives a write up after 30 s
+    'dropped-subscription': dropped_subscription,
+    'join': join,
+    'rolling-restart': rolling_restart,
+    'kill': kill,
+    'partition': partition,
+    'redefine': redefine,
+    'wipe': wipe,
+    'remove': remove,
+    'none': none,
+}
+
+
+def all_stall(stage):
+    for member in stage.lab.members:
+        member.pause()
+    time.sleep(5)
+    for member in stage.lab.members:
+        member.resume()
+
+
+def all_miss_writes(stage):
+    """Each member misses different writes, for much longer than the cluster may be silent."""
+    members = stage.lab.members
+    for turn in range(15):
+        stage.refuse_writes([members[turn % len(members)]])
+        time.sleep(3)
+        stage.lab.network.heal()
+
+
+def complete_member_dies(stage):
+    """The only member that has all points dies while the others are behind, and stays away for longer than they may be silent."""
+    victim = stage.victim()
+    stage.refuse_writes(member for member in stage.lab.members if member is not victim)
+    time.sleep(6)
+    victim.kill()
+    stage.lab.network.heal()
+    time.sleep(4 * DELAY)
+    victim.start()
+    victim.wait_until_ready()
+
+
+def direct_write(stage):
+    """One member gets a point on its own /write. That does not put the others behind."""
+    lab, copies, line = stage.lab, stage.copies(), 'direct,host=h00 value=1 %d' % time.time()
+    stage.dice.choice(lab.runners()['direct']).write_directly(line)
+    with stage.load.writing:
+        lab.undisturbed.write_directly(line)
+        stage.load.written += 1
+    time.sleep(DELAY * len(lab.members))    # by then each member has had its turn to send
+    arrivals = sum(alert.id.startswith('direct/') for alert in lab.receivers['cluster'].alerts())
+    copies = stage.copies() - copies
+    stage.checks += [('the alert of the point arrives once', arrivals == 1, '%d times' % arrivals),
+                     ('no member copies state', copies == 0, '%d copies' % copies)]
+
+
+def saturated(stage):
+    """A healthy cluster shares the machine with busy loops for a minute."""
+    lab, before = stage.lab, stage.copies()
+    limit = MAX_COPIES_WHEN_SATURATED * sum(map(len, lab.runners().values()))
+    busy = ['timeout', '--foreground', '60', 'sh', '-c', 'while :; do :; done']
+    loops = [subprocess.Popen(busy) for _ in range(BUSY_LOOPS_PER_CORE * len(os.sched_getaffinity(0)))]
+    try:
+        for loop in loops:
+            loop.wait()
+    finally:
+        for loop in loops:
+            loop.terminate()
+    until('no task is behind', lambda: not any(member.metric('kapacitor_tasks_behind') for member in lab.members), 2 * DELAY)
+    during = stage.copies() - before
+    time.sleep(2 * DELAY)
+    later = stage.copies() - before - during
+    stage.checks += [('members copy state at most %d times' % limit, during <= limit, '%d copies' % during),
+                     ('the copying ends with the load', later == 0, '%d copies after it' % later)]
+
+
+# `complete`: some member gets all points in order, so the cluster must also send exactly the right alerts.
+Scenario = collections.namedtuple('Scenario', 'play complete')
+SCENARIOS = {
+    'all-stall': Scenario(all_stall, complete=False),
+    'all-miss-writes': Scenario(all_miss_writes, complete=False),
+    'complete-member-dies': Scenario(complete_member_dies, complete=False),
+    'direct-write': Scenario(direct_write, complete=True),
+    'saturated': Scenario(saturated, complete=True),
+}

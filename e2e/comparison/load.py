@@ -1,0 +1,84 @@
+"""The points: each second, one write to InfluxDB for all hosts. The seed decides which host is in trouble when."""
+import collections, random, threading, time
+
+from lab import PATIENCE
+from world import until
+
+HOSTS = ['h%02d' % n for n in range(50)]
+HISTORY = 45                                # seconds of healthy points that fill all windows before the run begins
+
+
+class Points:
+    def __init__(self, seed):
+        self.seed, self.counters = seed, collections.Counter()
+        self.frozen_at = None               # from this second on, each host stays as it is
+
+    def in_episode(self, kind, host, second, cycle, shortest, longest):
+        """Each host has one episode of each kind in each cycle. All times are in seconds."""
+        dice = random.Random('%d/%s/%s/%d' % (self.seed, kind, host, second // cycle))
+        length = dice.randint(shortest, longest)
+        start = dice.randrange(cycle - length)
+        return second >= 0 and start <= second % cycle < start + length
+
+    def lines(self, second, timestamp):
+        """`second` counts from the beginning of the run; it is negative in the history."""
+        frozen = self.frozen_at is not None
+        moment = self.frozen_at if frozen else second
+        for n, host in enumerate(HOSTS):
+            dice = random.Random('%d/%s/%d' % (self.seed, host, second))
+            bad = self.in_episode('bad', host, moment, 150, 2, 25)
+            flaps = self.in_episode('flap', host, moment, 400, 10, 20) and moment % 2 == 1
+            if frozen:
+                value = 99 if bad else 20
+            else:
+                value = dice.randint(85, 99) if bad else dice.randint(20, 40)
+            self.counters[host] += value
+            direction = 1 if (second + HISTORY) % 40 < 20 else -1
+            yield 'cpu,host=%s,dc=d%d value=%d,counter=%d,direction=%d,flag=%d,status="%s" %d' % (
+                host, n % 5, value, self.counters[host], direction, bad or flaps, 'bad' if bad else 'good', timestamp)
+            yield 'mem,host=%s value=%d %d' % (host, dice.randint(45, 55), timestamp)
+            if not self.in_episode('dead', host, moment, 300, 16, 25):
+                yield 'beat,host=%s value=1 %d' % (host, timestamp)
+
+
+class Load(threading.Thread):
+    """Writes the points in real time."""
+
+    def __init__(self, lab, seed):
+        super().__init__(daemon=True)
+        self.lab, self.points = lab, Points(seed)
+        self.began, self.second = int(time.time()) + 1, 0
+        self.written = 0                    # points
+        self.writing = threading.Lock()     # held during a write; hold it to act between two writes
+        self.stopping, self.error = threading.Event(), None
+
+    def run(self):
+        try:
+            self.write(range(-HISTORY, 0))
+            # InfluxDB forwards writes in parallel. The shortest wait keeps them in order when this thread is late.
+            while not self.stopping.wait(max(0.2, self.began + self.second + 0.4 - time.time())):
+                self.write([self.second])
+                self.second += 1
+        except Exception as error:
+            self.error = error
+
+    def write(self, seconds):
+        with self.writing:
+            lines = [line for second in seconds for line in self.points.lines(second, self.began + second)]
+            self.lab.influxd.write(lines)
+            self.written += len(lines)
+            until('the undisturbed member gets every point', self.has_arrived, PATIENCE)
+
+    def has_arrived(self):
+        return self.lab.undisturbed.metrics()['kapacitor_points_received_total'] >= self.written
+
+    def freeze(self):
+        """Hosts that are in trouble stay so, and the others stay healthy: each alert then has one right level."""
+        with self.writing:
+            self.points.frozen_at = self.second
+
+    def stop(self):
+        self.stopping.set()
+        self.join()
+        if self.error:
+            raise self.error

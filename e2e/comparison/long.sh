@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# The long form of the comparison with an undisturbed member: all faults in clusters of several shapes, then the scenarios.
+# Takes about twelve minutes. Prints the command that repeats each run.
+#   long.sh PROGRAMS [SEED]
+set -uo pipefail
+main=("$(dirname "$0")/main.py" --programs "${1:?directory of kapacitord}" --seed "${2:-1}")
+passed=0 failed=0 log=$(mktemp -d)
+trap 'rm -rf "$log"' EXIT
+
+# together OPTIONS…: one run for each argument, all at the same time.
+together() {
+    local runs=("$@") pids=() options n
+    for n in "${!runs[@]}"; do
+        read -ra options <<<"${runs[n]}"
+        "${main[@]}" "${options[@]}" >"$log/$n" 2>&1 &
+        pids+=($!)
+    done
+    for n in "${!runs[@]}"; do
+        if wait "${pids[n]}"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+        printf '\n== %s %s\n' "${main[*]}" "${runs[n]}"
+        cat "$log/$n"
+    done
+}
+
+together "--members 2" "--members 3" "--members 5" "--members 5 --task-members 2"
+together "--scenario "{all-stall,all-miss-writes,complete-member-dies,direct-write}
+together "--scenario saturated"
+printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"
+[ "$failed" = 0 ]

@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""Compares a cluster under faults with one undisturbed member.
+
+Both get the same points from one real influxd, through subscriptions, and run the same 20 tasks. The cluster must send
+the same alerts, store the same points, and end with the same state. In a scenario it must also never fall silent; if no
+member had all points there, only its final levels count, and that its members agree.
+
+Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
+Each run has its own network, so several can go in parallel.
+"""
+import argparse, os, signal, sys, time
+
+import network, tasks
+from faults import FAULTS, SCENARIOS, Stage
+from lab import DELAY, Lab
+from load import Load
+from verdict import Comparison, Phase
+from world import CheckFailed
+
+START = 5                                   # seconds before the first fault
+FORGET = 45                                 # seconds until no window holds the time of a fault
+TAIL = 12                                   # seconds of points after the last phase, which close its windows
+LAST_TURN = 2 * DELAY                       # seconds that the cluster may take after the last point
+
+
+def parse_options():
+    p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    p.add_argument('--programs', required=True, help='directory of kapacitord')
+    p.add_argument('--members', type=int, default=3)
+    p.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
+    what = p.add_mutually_exclusive_group()
+    what.add_argument('--faults', type=lambda text: text.split(','), default=[name for name in FAULTS if name != 'none'],
+                      metavar='A,B,…', help='each happens once, in order; default: all of ' + ', '.join(FAULTS))
+    what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
+    p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
+    p.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
+    p.add_argument('--keep', metavar='DIR', help='keeps the logs and the alerts there')
+    p.add_argument('-v', '--verbose', action='store_true', help='lists each difference, and the problems that members report')
+    options = p.parse_args()
+    for name in options.faults:
+        if name not in FAULTS:
+            p.error('unknown fault %s: expected one of %s' % (name, ', '.join(FAULTS)))
+    return options
+
+
+def play(stage, steps, complete, options):
+    """Causes the faults under load, and returns their phases."""
+    lab, load = stage.lab, stage.load
+    load.start()
+    # `deadman` may fire between its definition and the first point. That is not compared.
+    beginnings = [('start', load.began + 2)]
+    time.sleep(START)
+    for name, fault in steps:
+        lab.say(name)
+        beginnings.append((name, int(time.time())))
+        fault(stage)
+        if options.verbose:
+            for problem in lab.members[0].api('GET', '/problems')['problems']:
+                lab.say('  problem %s: %s' % (problem['kind'], problem['text']))
+        time.sleep(options.rest)
+    load.freeze()
+    if not complete:
+        time.sleep(FORGET)
+    ends = [first for _, first in beginnings[1:]] + [int(time.time())]
+    time.sleep(TAIL)
+    load.stop()
+    return [Phase(name, first, end - 1) for (name, first), end in zip(beginnings, ends)]
+
+
+def compare_when_done(lab, names, phases, complete):
+    """Waits until no member has anything left to send and all checks hold, or else until the time is up."""
+    end = time.time() + LAST_TURN
+    while True:
+        pending = any(member.metric('kapacitor_alert_pending') for member in [lab.undisturbed, *lab.members])
+        comparison = Comparison(lab, names, phases, complete)
+        if time.time() > end or not pending and all(true for _, true, _ in comparison.checks()):
+            return comparison
+        time.sleep(1)
+
+
+def run(lab, options):
+    """Returns the checks."""
+    defined = {**tasks.ALERTING, **tasks.STORING}
+    if options.scenario:
+        scenario = SCENARIOS[options.scenario]
+        steps, complete = [(options.scenario, scenario.play)], scenario.complete
+        defined.update({**tasks.PULSES, **tasks.DIRECT})
+    else:
+        steps, complete = [(name, FAULTS[name]) for name in options.faults], True
+    lab.start(options.members)
+    tasks.define(lab, defined)
+    lab.say('%d members run %d tasks, each on %d; seed %d' % (options.members, len(defined), lab.members_per_task(), options.seed))
+    stage = Stage(lab, Load(lab, options.seed), options.seed)
+    phases = play(stage, steps, complete, options)
+    comparison = compare_when_done(lab, defined, phases, complete)
+    if options.verbose:
+        for f in comparison.differences():
+            print('%5.0f s  %-14s %s %s' % (f.time - lab.began, f.column, f.id, f.detail))
+    print('', comparison.table(), '', *comparison.by_task(), sep='\n')
+    return [*comparison.checks(), *stage.checks]
+
+
+def main():
+    options = parse_options()
+    network.isolate()
+    for name in list(os.environ):
+        if name.startswith('KAPACITOR_') or name.lower().endswith('_proxy'):
+            del os.environ[name]
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    lab = Lab(options.programs, options.task_members)
+    try:
+        checks = run(lab, options)
+    except (CheckFailed, OSError) as error:
+        checks = [('the run comes to its end', False, '%s; --keep DIR keeps the logs' % error)]
+    finally:
+        lab.close(options.keep)
+    for what, true, seen in checks:
+        print('%-6s  %s (%s)' % ('ok' if true else 'FAILED', what, seen))
+    failed = sum(not true for _, true, _ in checks)
+    print('%d passed, %d failed' % (len(checks) - failed, failed))
+    return 1 if failed else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())
