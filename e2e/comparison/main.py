@@ -18,8 +18,8 @@ from verdict import Comparison, Phase
 from world import CheckFailed
 
 START = 5                                   # seconds before the first fault
-FORGET = 45                                 # seconds until no window holds the time of a fault
-TAIL = 12                                   # seconds of points after the last phase, which close its windows
+END = 10                                    # seconds of unchanging points after the last rest
+END_IF_INCOMPLETE = 45                      # the same if all members have missed points, which must leave the longest window
 LAST_TURN = 2 * DELAY                       # seconds that the cluster may take after the last point
 
 
@@ -59,11 +59,9 @@ def play(stage, steps, complete, options):
                 lab.say('  problem %s: %s' % (problem['kind'], problem['text']))
         time.sleep(options.rest)
     load.freeze()
-    if not complete:
-        time.sleep(FORGET)
-    ends = [first for _, first in beginnings[1:]] + [int(time.time())]
-    time.sleep(TAIL)
+    time.sleep(END if complete else END_IF_INCOMPLETE)
     load.stop()
+    ends = [first for _, first in beginnings[1:]] + [load.began + load.second]
     return [Phase(name, first, end - 1) for (name, first), end in zip(beginnings, ends)]
 
 

@@ -79,9 +79,19 @@ def compare_alerts(sent, right):
             yield Finding('other text', id, time, '%s instead of %s' % (arrivals[0].message, expected[0].message))
 
 
+def levels_at(time, alerts):
+    """What a receiver shows for each id, until the first alert from after this time arrives."""
+    levels, passed = {}, set()
+    for alert in alerts:
+        if alert.time > time:
+            passed.add(alert.id)
+        elif alert.id not in passed:
+            levels[alert.id] = alert.level
+    return levels
+
+
 def compare_levels(sent, right, time):
-    """A receiver's level is that of the alert that arrived last, of those up to this time."""
-    shown, expected = ({a.id: a.level for a in alerts if a.time <= time} for alerts in (sent, right))
+    shown, expected = levels_at(time, sent), levels_at(time, right)
     for id in sorted({*shown, *expected}):
         levels = shown.get(id, 'OK'), expected.get(id, 'OK')
         if levels[0] != levels[1]:
