@@ -104,8 +104,7 @@ def redefine(stage):
     stage.state_count_limit = 6 if stage.state_count_limit == 5 else 5
     task = tasks.state_count(stage.state_count_limit)
     with stage.load.writing:
-        until('all members have processed the last write', lambda: all(
-            member.state('state_count') == lab.undisturbed.state('state_count') for member in lab.runners()['state_count']))
+        tasks.wait_until_processed(lab, ['state_count'])
         for side, member in ('undisturbed', lab.undisturbed), ('cluster', victim):
             for change in {'script': tasks.script(lab, side, 'state_count', task)}, {'status': 'disabled'}, {'status': 'enabled'}:
                 member.api('PATCH', '/tasks/state_count', change)

@@ -72,6 +72,9 @@ class Load(threading.Thread):
     def has_arrived(self):
         return self.lab.undisturbed.metrics()['kapacitor_points_received_total'] >= self.written
 
+    def is_late(self):
+        return time.time() > self.began + self.second + 1
+
     def freeze(self):
         """Hosts that are in trouble stay so, and the others stay healthy: each alert then has one right level."""
         with self.writing:

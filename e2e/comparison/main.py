@@ -12,12 +12,12 @@ import argparse, os, signal, sys, time
 
 import network, tasks
 from faults import FAULTS, SCENARIOS, Stage
-from lab import DELAY, Lab
+from lab import DELAY, PATIENCE, Lab
 from load import Load
 from verdict import Comparison, Phase
-from world import CheckFailed
+from world import CheckFailed, until
 
-START = 5                                   # seconds before the first fault
+START = 5                                   # writes before the first fault
 END = 10                                    # seconds of unchanging points after the last rest
 END_IF_INCOMPLETE = 45                      # the same if all members have missed points, which must leave the longest window
 LAST_TURN = 2 * DELAY                       # seconds that the cluster may take after the last point
@@ -47,9 +47,9 @@ def play(stage, steps, complete, options):
     """Causes the faults under load, and returns their phases."""
     lab, load = stage.lab, stage.load
     load.start()
-    # `deadman` may fire between its definition and the first point. That is not compared.
-    beginnings = [('start', load.began + 2)]
-    time.sleep(START)
+    beginnings = [('start', load.began)]
+    until('the first points are written', lambda: load.second >= START and not load.is_late(), PATIENCE)
+    tasks.wait_until_processed(lab, tasks.STORING)
     for name, fault in steps:
         lab.say(name)
         beginnings.append((name, int(time.time())))

@@ -12,6 +12,7 @@ def isolate():
     if os.environ.get('COMPARISON_ISOLATED'):
         return
     os.environ['COMPARISON_ISOLATED'] = '1'
+    os.environ['PATH'] += ':/usr/sbin'      # for nft
     as_root = [] if os.getuid() == 0 else ['--user', '--map-root-user']
     os.execvp('unshare', ['unshare', *as_root, '--mount', '--net', sys.executable, *sys.argv])
 

@@ -85,3 +85,13 @@ def define(lab, tasks):
         runners = lab.runners()
         return all(len(runners[name]) == lab.members_per_task() for name in tasks)
     until('each task runs on its members', all_run, PATIENCE)
+
+
+def wait_until_processed(lab, names):
+    """Waits until these tasks have come as far on each of their members as on the undisturbed one."""
+    runners = lab.runners()
+    newest = lambda member, name: max((rows[-1]['time'] for rows in member.state(name).values()), default='')
+    for name in names:
+        for member in runners[name]:
+            until('%s has processed the points of %s' % (member, name),
+                  lambda: newest(member, name) >= newest(lab.undisturbed, name), PATIENCE)

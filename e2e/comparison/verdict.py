@@ -18,6 +18,7 @@ ALERTS_PER_FALSE_ONE = 1000
 LATE = 5                                    # seconds
 DEADMAN_INTERVAL = 5                        # seconds
 MAX_SILENCE = 2 * DELAY                     # seconds
+BEFORE_ANY_POINT = 'deadman/nil'            # raised if an interval ends between the task's definition and the first write
 COLUMNS = ['alerts', 'lost', 'false', 'duplicates', 'stuck', 'late', 'out of order', 'other text',
            'points', 'points missing', 'points wrong']
 
@@ -146,7 +147,8 @@ class Comparison:
         self.phases, self.complete = phases, complete
         first, last = phases[0].first, phases[-1].last
         right, sent = (lab.receivers[side].alerts() for side in SIDES)
-        right, sent = ([a for a in alerts if a.time >= first] for alerts in (right, align_deadman(sent, right)))
+        right, sent = ([a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
+                       for alerts in (right, align_deadman(sent, right)))
         findings = [*compare_alerts(sent, right), *compare_points(lab)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
