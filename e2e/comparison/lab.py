@@ -116,7 +116,8 @@ class Member(member.Member):
         return metrics[name]
 
     def running_tasks(self):
-        return {task['id'] for task in self.api('GET', '/tasks?fields=executing')['tasks'] if task['executing']}
+        id = self.id()
+        return {task['id'] for task in self.api('GET', '/cluster')['tasks'] if any(run['member'] == id for run in task['runs'])}
 
     def state(self, task):
         """What the task's httpOut serves: the newest values of each group."""
