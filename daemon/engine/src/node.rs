@@ -289,6 +289,9 @@ pub(crate) trait RunningNode: Send {
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}
 
+    /// See [`crate::Task::recheck_levels`].
+    fn recheck_levels(&mut self) {}
+
     /// True if the node fetches its own data. Its open request is abandoned when the task stops.
     fn is_source(&self) -> bool {
         false

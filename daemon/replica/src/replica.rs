@@ -265,6 +265,7 @@ impl Replica {
 
     fn run_from(&mut self, settled: Duration) {
         (self.phase, self.settled, self.writes_settled) = (Phase::Running, settled, settled);
+        self.state.task.recheck_levels();
         self.report_progress();
     }
 

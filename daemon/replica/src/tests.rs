@@ -284,7 +284,7 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
         cluster.write(40, &[1]);
         (cluster.hosts[1].is_dead, cluster.hosts[1].is_paused) = (is_dead, !is_dead);
         cluster.write(within, &[0]);
-        assert_eq!(cluster.raised.last(), Some(&(0, "skip".to_owned())), "it has seen the gap");
+        assert!(cluster.raised.contains(&(0, "skip".to_owned())), "it has seen the gap");
     }
 }
 

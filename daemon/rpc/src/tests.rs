@@ -288,7 +288,8 @@ fn the_bytes_of_this_version_do_not_change() {
             191  90046647931c1215
             95   50a6a16a4fb40d49
             66   cfc24e8491e9ced1
-            58   3d959f85772db724"#]],
+            62   1b55994e31a025ec
+            59   8ef5c2c75cddcbea"#]],
     );
     check(
         answers().iter().map(encode_answer).collect(),
@@ -299,7 +300,9 @@ fn the_bytes_of_this_version_do_not_change() {
             9    6ae1955bebe84c4c
             141  3a476d492f246d12
             6    857dae8c70573206
-            14   04f2ee94860e8c4b
+            19   277d5245b9c3da03
+            24   123eb301aa09913a
+            37   9753ca39a5f94318
             4    4ee6b1804449074e
             4    0c63f2287b067770
             4    1e386799706b4cb3"#]],

@@ -170,6 +170,7 @@ fn after_a_copy_the_next_point_corrects_a_level_that_this_member_sent() {
         let snapshot = bench.snapshot();
         bench.write(own);
         bench.restore(&snapshot, SnapshotOrigin::Peer);
+        bench.task.recheck_levels();
         bench.write(after);
         let sent = bench.topics.raised[bench.topics.stored..].iter();
         let sent: String = sent.map(|(_, body)| body.level.to_string()).collect();

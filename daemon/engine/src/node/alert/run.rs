@@ -120,14 +120,20 @@ impl RunningNode for AlertNode {
         self.outage.iter_mut().for_each(|outage| outage.alert.resume(resumption));
         for tracked in self.states.iter_mut() {
             // The topics are newer than a snapshot on disk, but may lag behind another member's task.
-            tracked.unchecked = match resumption.origin {
-                SnapshotOrigin::Peer => tracked.unchecked.or(Some(Check::Sent)),
-                _ => Some(Check::Level),
-            };
+            if resumption.origin != SnapshotOrigin::Peer {
+                tracked.unchecked = Some(Check::Level);
+            }
             if let Some(state) = &mut tracked.slot {
                 let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
                 self.evaluator.inhibit(state, is_on);
             }
+        }
+    }
+
+    fn recheck_levels(&mut self) {
+        self.outage.iter_mut().for_each(|outage| outage.alert.recheck_levels());
+        for tracked in self.states.iter_mut() {
+            tracked.unchecked.get_or_insert(Check::Sent);
         }
     }
 
@@ -255,7 +261,7 @@ impl Evaluator {
         }
     }
 
-    /// Looks for an event in the topics that the copied state does not know. If its level is wrong, the next data sends
+    /// Looks for an event in the topics that the state does not know. If its level is wrong, the next data sends
     /// the right one. Returns the check that remains if the data is not yet past that event, and may still raise it.
     pub(super) fn read_sent(
         &self,

@@ -63,7 +63,7 @@ impl Default for Tracked {
 pub(super) enum Check {
     /// The state is new or comes from the disk, so the topics have its level.
     Level,
-    /// The state is a copy. Its level is right, but this member may have sent another one before it took the copy.
+    /// Its level counts, but the cluster may have sent another one: see [`crate::Task::recheck_levels`].
     Sent,
 }
 
