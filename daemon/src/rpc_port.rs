@@ -133,7 +133,9 @@ impl Port {
                 Ok(Reply::State(self.app.tasks.runner.state(header.from, request).await))
             }
             Some(Request::Compare(request)) => {
-                Ok(Reply::Log(self.app.ingest.log.write().serve(clock::elapsed(), request)))
+                let influxdb_up_for = self.app.tasks.runner.common.influxdbs.up_for();
+                let page = self.app.ingest.log.write().serve(clock::elapsed(), request);
+                Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }
             _ => Ok(reply),
         }

@@ -116,6 +116,7 @@ fn comparison(app: &App) -> Comparison {
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
         subscriptions: app.subscriptions.clone(),
+        influxdbs: app.tasks.runner.common.influxdbs.clone(),
         workers: app.tasks.runner.workers.clone(),
     }
 }

@@ -111,6 +111,8 @@ impl Settings {
 pub struct Outage {
     /// When it was first noticed.
     pub since: Time,
+    /// Until then, another member has reached InfluxDB all along. The same as `since` if none has.
+    pub reached_elsewhere: Time,
     /// When InfluxDB responded again; `None` while the outage lasts.
     pub end: Option<Time>,
     /// The reason; never empty.

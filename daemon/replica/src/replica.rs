@@ -91,6 +91,8 @@ pub struct Replica {
     answers: VecDeque<(Duration, Token, Answer)>,
     /// The number of the last write that came here.
     last_write: u64,
+    /// The writes up to this number are no longer queued in the order of the log.
+    sorted_until: u64,
     /// Whatever went wrong until this time no longer matters, or cannot be repaired.
     settled: Duration,
     /// The same for missed writes.
@@ -129,6 +131,7 @@ impl Replica {
             done: 0,
             answers: VecDeque::new(),
             last_write: 0,
+            sorted_until: 0,
             settled: now.elapsed,
             writes_settled: now.elapsed,
             cleared_until: Duration::ZERO,
@@ -202,7 +205,7 @@ impl Replica {
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
-        self.last_write = points.write.number;
+        self.last_write = self.last_write.max(points.write.number);
         self.inbox.push_back(points);
     }
 
@@ -232,12 +235,22 @@ impl Replica {
         let copied_at = search.asked_at;
         match response {
             Response::Copied(state) => self.adopt(now, *state, copied_at),
-            _ if self.is_behind() => self.run_from(now),
+            _ if self.is_behind() => {
+                self.sort_inbox();
+                self.run_from(now);
+            }
             _ => {
                 self.phase = Phase::Loading;
                 self.outputs.push_back(Output::Load);
             }
         }
+    }
+
+    /// Writes that were held up arrive in any order.
+    fn sort_inbox(&mut self) {
+        let untouched = &mut self.inbox.make_contiguous()[usize::from(self.done > 0)..];
+        untouched.sort_by_key(|it| it.points.first().map(|point| point.time));
+        self.sorted_until = self.last_write;
     }
 
     fn adopt(&mut self, now: Duration, state: State, copied_at: Duration) {

@@ -272,9 +272,13 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 #[test]
 fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
     let mut cluster = Cluster::start(3);
-    cluster.now += 3 * SECOND;
+    (cluster.now, cluster.written) = (cluster.now + 3 * SECOND, 6);
+    for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
+        backlog.into_iter().for_each(|number| cluster.deliver(n, number, WriteKind::Cluster));
+    }
     cluster.write(3, &[0, 1, 2]);
-    assert_eq!((cluster.sums(), cluster.copies()), (vec![6; 3], vec![0, 1, 1]));
+    assert_eq!((cluster.sums(), cluster.copies()), (vec![9; 3], vec![0, 1, 1]));
+    assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "it has sorted its backlog");
 }
 
 #[test]

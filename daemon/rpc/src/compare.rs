@@ -1,5 +1,7 @@
 //! The comparison of writes: each member reads which writes the others have received.
 
+use std::time::Duration;
+
 use model::Str;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +42,8 @@ pub struct LogPage {
     /// The databases and retention policies of the writes.
     pub dbrps: Vec<(Str, Str)>,
     pub writes: Vec<LoggedWrite>,
+    /// For how long the callee has reached each of its InfluxDBs without a failure. Zero if it has none.
+    pub influxdb_up_for: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -198,6 +198,7 @@ fn answers() -> Vec<Answer> {
                 kind: WriteKind::Subscription,
                 age_ms: 20,
             }],
+            influxdb_up_for: std::time::Duration::from_secs(90),
         })),
         Err(Refusal::Removed { epoch: 3 }),
         Err(Refusal::Busy { retry_after_ms: 5 }),
@@ -300,9 +301,9 @@ fn the_bytes_of_this_version_do_not_change() {
             9    6ae1955bebe84c4c
             141  3a476d492f246d12
             6    857dae8c70573206
-            19   277d5245b9c3da03
+            21   87491e5fc0a4fd7c
             24   123eb301aa09913a
-            37   9753ca39a5f94318
+            39   b06d634ba4e2a1cb
             4    4ee6b1804449074e
             4    0c63f2287b067770
             4    1e386799706b4cb3"#]],

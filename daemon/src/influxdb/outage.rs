@@ -35,6 +35,26 @@ impl InfluxDbs {
         away.map(|(name, outage)| (name.to_string(), outage.why.to_string())).collect()
     }
 
+    /// For how long all InfluxDBs have been reachable. Zero if there are none.
+    pub(crate) fn up_for(&self) -> Duration {
+        if self.now().by_name.is_empty() {
+            return Duration::ZERO;
+        }
+        let now = clock::now();
+        let up_for = |outage: &Outage| now.since(outage.end.unwrap_or(now)).to_std();
+        self.outages().values().map(up_for).fold(clock::elapsed(), Duration::min)
+    }
+
+    /// Records the [`InfluxDbs::up_for`] of another member.
+    pub(crate) fn note_up_elsewhere(&self, up_for: Duration) {
+        let now = clock::now();
+        for outage in self.outages().values_mut() {
+            if now.since(outage.reached_elsewhere).to_std() < up_for {
+                outage.reached_elsewhere = now;
+            }
+        }
+    }
+
     /// Records that an InfluxDB is reachable, or why it is not.
     fn note(&self, name: &Str, why: Option<&str>) {
         let (now, mut outages) = (clock::now(), self.outages());
@@ -45,7 +65,8 @@ impl InfluxDbs {
                     service = "influxdb", cluster = %name, error = why,
                     "InfluxDB is unreachable: deadman alerts are suspended until it is back"
                 );
-                let outage = Outage { since: now, end: None, why: why.into() };
+                let outage =
+                    Outage { since: now, reached_elsewhere: now, end: None, why: why.into() };
                 outages.insert(name.clone(), outage);
             }
             (Some(outage), None) => {

@@ -11,6 +11,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::call::Caller;
 use crate::clock;
+use crate::influxdb::InfluxDbs;
 use crate::member_handle::MemberHandle;
 use crate::subscribe::Subscriptions;
 use crate::workers::{Job, Worker};
@@ -21,6 +22,7 @@ pub(crate) struct Comparison {
     pub(crate) member: MemberHandle,
     pub(crate) caller: Caller,
     pub(crate) subscriptions: Arc<Subscriptions>,
+    pub(crate) influxdbs: Arc<InfluxDbs>,
     pub(crate) workers: Vec<Worker>,
 }
 
@@ -47,6 +49,9 @@ impl Comparison {
                     self.log.write().set_peers(clock::elapsed(), &peers);
                 }
                 Some(Ok((from, page))) = calls.join_next() => {
+                    if let Some(page) = &page {
+                        self.influxdbs.note_up_elsewhere(page.influxdb_up_for);
+                    }
                     let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
                     self.log.write().handle_page(clock::elapsed(), from, page, subscribes);
                 }

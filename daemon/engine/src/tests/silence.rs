@@ -21,8 +21,8 @@ impl World for Away {
     fn outage(&self, after: Time) -> Option<Outage> {
         let [since, end] = [self.0.start, self.0.end].map(|time| Time(time * 1_000_000));
         let is_over = end <= self.1;
-        let outage = Outage { since, end: is_over.then_some(end), why: "it is off".into() };
-        (since < self.1 && after < end).then_some(outage)
+        let (is_found, end) = (since < self.1 && after < end, is_over.then_some(end));
+        is_found.then(|| Outage { since, reached_elsewhere: since, end, why: "it is off".into() })
     }
 }
 
@@ -127,6 +127,28 @@ fn while_influxdb_is_away_a_deadman_says_so_and_not_who_is_silent() {
         let said = said.replace("raise x ", "").replace(":from1", "").replace(" for task 't'", "");
         assert_eq!(said, wanted, "{away:?}");
     }
+}
+
+#[test]
+fn an_outage_that_only_this_member_has_is_not_reported() {
+    struct OnlyHere(Time);
+    impl World for OnlyHere {
+        fn outage(&self, _: Time) -> Option<Outage> {
+            Some(Outage { since: Time(0), reached_elsewhere: self.0, end: None, why: "off".into() })
+        }
+    }
+    let script = "stream|from().groupBy('k')|deadman(0.0, 1s).topic('x')";
+    let mut bench = Bench::start(script, &settings()).expect("starts");
+    for (second, lines) in (0..).zip([&[][..], &[A], &[]]) {
+        let now = Time(second * 1_000_000_000 + 5);
+        bench.write(lines);
+        bench.task.handle_timeout(now, &OnlyHere(now));
+        bench.drain();
+    }
+    assert_eq!(
+        bench.text().trim().replace(":from1", "").replace(" for task 't'", ""),
+        "raise x k=a CRITICAL"
+    );
 }
 
 #[test]

@@ -48,7 +48,8 @@ impl Replica {
             Phase::Running => {}
             _ => return Err(StateReply::Quiet(self.standing(now.elapsed, log))),
         }
-        let is_ready = self.done == 0 && !self.is_unconfirmed;
+        let is_in_order = self.inbox.front().is_none_or(|it| it.write.number > self.sorted_until);
+        let is_ready = self.done == 0 && is_in_order && !self.is_unconfirmed;
         let is_served =
             request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, log));
         let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();

@@ -2,8 +2,8 @@
 //!
 //! A count is ignored if InfluxDB did not respond during its interval or the previous one, whose data a
 //! batch query may have requested. In a stream task, outages shorter than a tenth of the interval are
-//! ignored. If points keep arriving without InfluxDB, counts are evaluated as usual, so a dead host cannot
-//! go unreported forever.
+//! ignored, and so are those that only this member has, because the task copies the counts of another one then.
+//! If points keep arriving without InfluxDB, counts are evaluated as usual, so a dead host cannot go unreported forever.
 
 use model::{Duration, Group, Point, Str, Tags, Time, Value};
 
@@ -23,8 +23,7 @@ const MESSAGE: &str = "{{ if eq .Level \"OK\" }}Deadman alerts have resumed\
 /// Decides which point counts of a `deadman` are evaluated.
 pub(super) struct OutageWatch {
     interval: Duration,
-    /// Shorter outages are ignored.
-    shortest: Duration,
+    is_batch: bool,
     /// Raises the events about InfluxDB, with the same handlers.
     pub(super) alert: Box<AlertNode>,
     /// The time of the last count passed to `alert`.
@@ -51,9 +50,7 @@ impl OutageWatch {
             ..Alert::new()
         };
         let alert = Box::new(AlertNode::start(alert, start)?);
-        // In a batch task, a single failed query makes all counts 0.
-        let shortest = Duration(if start.is_batch { 0 } else { interval.0 / 10 });
-        Ok(Some(Self { interval, shortest, alert, reported: None, flowed: None }))
+        Ok(Some(Self { interval, is_batch: start.is_batch, alert, reported: None, flowed: None }))
     }
 
     /// True if the count should be evaluated.
@@ -61,7 +58,11 @@ impl OutageWatch {
         let Point { time, fields, .. } = &*count.point;
         let is_silent = fields.get("emitted").and_then(Value::as_float) == Some(0.0);
         let began = time.minus(self.interval);
-        let matters = |it: &Outage| it.end.unwrap_or(*time).since(it.since) >= self.shortest;
+        // In a batch task, a single failed query makes all counts 0.
+        let matters = |it: &Outage| {
+            let length = it.end.unwrap_or(*time).since(it.reached_elsewhere);
+            self.is_batch || length >= Duration(self.interval.0 / 10)
+        };
         let reason = out.outage(began.minus(self.interval)).filter(matters).and_then(|outage| {
             let lasts = outage.end.is_none() && outage.since <= began;
             self.flowed = self.flowed.filter(|at| lasts && *at > outage.since);
