@@ -41,7 +41,13 @@ pub(crate) struct Deliverer {
 }
 
 impl Deliverer {
-    pub(crate) fn attempt(&self, attempt: Attempt, handler: Arc<Handler>) {
+    /// The request waits for `saved`, so that the event is not lost if the request crashes the member.
+    pub(crate) fn attempt(
+        &self,
+        attempt: Attempt,
+        handler: Arc<Handler>,
+        saved: impl Future<Output = ()> + Send + 'static,
+    ) {
         let (member, services) = (self.member.clone(), self.services.clone());
         let disabled = self.disabled.contains(&handler.spec().kind);
         fault::point("attempt");
@@ -54,7 +60,10 @@ impl Deliverer {
                 Err(text) => Err(text),
                 Ok(_) => {
                     let privileged = handler.spec().privileged;
-                    let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
+                    let send = pin!(async {
+                        saved.await;
+                        services.attempt(kind, options, &attempt.event, privileged).await
+                    });
                     let outcome = services.crashes.watch(name_of(&attempt), send).await;
                     outcome.ok_or_else(|| report_set_aside(&attempt, &services.crashes))
                 }

@@ -1,14 +1,16 @@
-//! Fault injection for tests: a crash at a named step, and a skewed wall clock. Only builds with debug
+//! Fault injection for tests: a crash, a panic or a hang at a named step, and a skewed wall clock. Only builds with debug
 //! assertions contain it. In release builds every function here is empty and the names are absent (checked by
 //! `e2e/tests/processes/faults/steps.rs`).
 //!
 //! `KAPACITOR_FAULT_POINT=FILE`: once the file contains `STEP` or `STEP@N`, the process sends itself SIGKILL
-//! the N-th time it reaches that step (by default the first time). Steps:
+//! the N-th time it reaches that step (by default the first time). With `panic STEP` it panics each time. With
+//! `hang STEP` it blocks there until the file changes; `hang write` blocks all steps that begin with `write:`. Steps:
 //!
 //! | step | reached |
 //! |---|---|
 //! | `raise` | a task's event is about to be passed to the member |
 //! | `write:RECORD`, `written:RECORD` | before and after the journal's commit of such a record (`event`, `done`, `state`), or of a `row` |
+//! | `write:attempts` | before the file of the deliveries in progress is written |
 //! | `send:CALL`, `sent:CALL` | before a call to a peer is sent, and after its response arrives (`frame`, `join`, `sync`, …) |
 //! | `recv:CALL` | a peer's call has arrived but has not been handled |
 //! | `send:MESSAGE`, `sent:MESSAGE`, `recv:MESSAGE` | the same for each message in a frame (`offer`, `progress`) |
@@ -57,7 +59,7 @@ mod armed {
     use rpc::Request;
     use rustix::process::{Signal, getpid, kill_process};
 
-    /// How often the clock file is read.
+    /// How often the clock file is read, and the fault file during a hang.
     const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
     /// The file's last content, and how many more times the step must be reached.
@@ -72,16 +74,20 @@ mod armed {
         FILE.get_or_init(|| std::env::var_os("KAPACITOR_FAULT_POINT").map(PathBuf::from)).as_ref()
     }
 
-    /// Kills the process if this step is armed and has been reached often enough.
+    /// Carries out the fault if this step is armed and has been reached often enough.
     fn reached(kind: &str, name: &str) {
         static ARMED: Mutex<Armed> = Mutex::new(Armed { order: String::new(), left: 0 });
-        let Some(order) = orders().and_then(|file| std::fs::read_to_string(file).ok()) else {
-            return;
-        };
+        let read = || orders().and_then(|file| std::fs::read_to_string(file).ok());
+        let Some(order) = read() else { return };
+        let here = if name.is_empty() { kind.to_owned() } else { format!("{kind}:{name}") };
+        assert!(order.strip_prefix("panic ") != Some(&here), "injected at {here}");
+        if order.strip_prefix("hang ").is_some_and(|steps| here.starts_with(steps)) {
+            while read().as_ref() == Some(&order) {
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        }
         let (step, times) = order.split_once('@').unwrap_or((&order, "1"));
-        let is =
-            if name.is_empty() { step == kind } else { step.split_once(':') == Some((kind, name)) };
-        if !is {
+        if step != here {
             return;
         }
         let mut armed = ARMED.lock().unwrap_or_else(PoisonError::into_inner);

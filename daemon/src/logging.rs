@@ -12,8 +12,7 @@ mod secret;
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::fd::AsFd;
+use std::io;
 use std::path::Path;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -21,7 +20,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Mutex, RwLock};
-use rustix::fs::FileType;
 use tokio::sync::mpsc;
 use tracing::level_filters::LevelFilter;
 use tracing::subscriber::Interest;
@@ -52,7 +50,7 @@ pub enum Target {
     File(std::path::PathBuf),
 }
 
-/// How long an exiting process waits for the log's reader.
+/// How long an exiting process waits for its log to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This project's crates, which are logged at the configured level.
@@ -140,16 +138,9 @@ struct Shared {
     level: RwLock<Level>,
     format: Format,
     target: Target,
-    sink: Mutex<Sink>,
+    sink: Mutex<Pipe>,
     lost: AtomicU64,
     followers: Followers,
-}
-
-enum Sink {
-    /// Written directly: a write to a file either succeeds or fails.
-    File(File),
-    /// Written by a thread, because the reader may block.
-    Pipe(Pipe),
 }
 
 /// The log file cannot be opened.
@@ -180,7 +171,7 @@ pub fn open(config: &Logging) -> Result<(impl Subscriber + Send + Sync + use<>, 
         level: RwLock::new(config.level),
         format: config.format,
         target: config.target.clone(),
-        sink: Mutex::new(Sink::open(&config.target)?),
+        sink: Mutex::new(open_sink(&config.target)?),
         lost: AtomicU64::new(0),
         followers: Followers::default(),
     };
@@ -202,8 +193,9 @@ impl Log {
     /// Reopens the log file after a rotation. If that fails, the old file stays in use.
     pub fn reopen(&self) -> Result<(), LogError> {
         if matches!(self.shared.target, Target::File(_)) {
-            let sink = Sink::open(&self.shared.target)?;
-            *self.shared.sink.lock() = sink;
+            let sink = open_sink(&self.shared.target)?;
+            let old = std::mem::replace(&mut *self.shared.sink.lock(), sink);
+            self.shared.lost.fetch_add(old.lost(), Ordering::Relaxed);
         }
         Ok(())
     }
@@ -222,48 +214,23 @@ impl Log {
 
     /// Lines lost since start-up.
     pub fn lost(&self) -> u64 {
-        let of_pipe = match &*self.shared.sink.lock() {
-            Sink::File(_) => 0,
-            Sink::Pipe(pipe) => pipe.lost(),
-        };
-        self.shared.lost.load(Ordering::Relaxed) + of_pipe
+        self.shared.lost.load(Ordering::Relaxed) + self.shared.sink.lock().lost()
     }
 
     /// Waits briefly for pending lines to be written. Call it before the process exits.
     pub fn flush(&self) {
-        let flush = match &*self.shared.sink.lock() {
-            Sink::File(_) => return,
-            Sink::Pipe(pipe) => pipe.flush(),
-        };
+        let flush = self.shared.sink.lock().flush();
         flush(FLUSH_TIMEOUT);
     }
 }
 
-impl Sink {
-    fn open(target: &Target) -> Result<Self, LogError> {
-        let (name, opened) = match target {
-            Target::Stderr => (Path::new("STDERR"), Self::of(io::stderr())),
-            Target::Stdout => (Path::new("STDOUT"), Self::of(io::stdout())),
-            Target::File(path) => (path.as_path(), open_file(path).map(Self::File)),
-        };
-        opened.map_err(|source| LogError { path: name.to_owned(), source })
-    }
-
-    /// Wraps a standard stream, which may be redirected to a file.
-    fn of(stream: impl AsFd + io::Write + Send + 'static) -> io::Result<Self> {
-        let kind = rustix::fs::fstat(&stream).map(|stat| FileType::from_raw_mode(stat.st_mode));
-        if kind == Ok(FileType::RegularFile) {
-            return Ok(Self::File(File::from(stream.as_fd().try_clone_to_owned()?)));
-        }
-        Ok(Self::Pipe(Pipe::start(stream)?))
-    }
-
-    fn write(&mut self, line: &[u8]) -> io::Result<()> {
-        match self {
-            Self::File(file) => file.write_all(line),
-            Self::Pipe(pipe) => pipe.write(line),
-        }
-    }
+fn open_sink(target: &Target) -> Result<Pipe, LogError> {
+    let (name, opened) = match target {
+        Target::Stderr => (Path::new("STDERR"), Pipe::start(io::stderr())),
+        Target::Stdout => (Path::new("STDOUT"), Pipe::start(io::stdout())),
+        Target::File(path) => (path.as_path(), open_file(path).and_then(Pipe::start)),
+    };
+    opened.map_err(|source| LogError { path: name.to_owned(), source })
 }
 
 fn open_file(path: &Path) -> io::Result<File> {
@@ -315,8 +282,7 @@ impl<S: Subscriber> Layer<S> for Log {
             return;
         }
         let line = line.render(self.shared.format, now);
-        let mut sink = self.shared.sink.lock();
-        if sink.write(line.as_bytes()).is_err() {
+        if self.shared.sink.lock().write(line.as_bytes()).is_err() {
             self.shared.lost.fetch_add(1, Ordering::Relaxed);
         }
     }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use alert::{Attempt, Handler};
 use gossip::Key;
 use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
@@ -37,6 +38,8 @@ pub(crate) struct OutputExecutor {
     /// For calls and probes.
     pub(crate) dialer: Dialer,
     pub(crate) deliverer: Deliverer,
+    /// The attempts of this round. They start once its writes have been passed to the disk.
+    pub(crate) attempts: Vec<(Attempt, Arc<Handler>)>,
     pub(crate) workers: Vec<Worker>,
     pub(crate) notices: UnboundedSender<Notice>,
     /// Set if `share-definitions` is enabled.
@@ -75,7 +78,7 @@ impl Executor for OutputExecutor {
                     handle.tell(Input::Probed { id, result });
                 });
             }
-            Output::Attempt { attempt, handler } => self.deliverer.attempt(attempt, handler),
+            Output::Attempt { attempt, handler } => self.attempts.push((attempt, handler)),
             Output::ClusterChanged { cluster, state } => {
                 self.dialer.header.cluster = cluster;
                 if state == ClusterState::Initialized {
@@ -110,6 +113,10 @@ impl Executor for OutputExecutor {
 
     fn flush(&mut self) {
         self.disk.flush();
+        for (attempt, handler) in self.attempts.drain(..) {
+            let saved = self.disk.written(attempt.since);
+            self.deliverer.attempt(attempt, handler, saved);
+        }
     }
 
     fn wake_tasks(&self) {

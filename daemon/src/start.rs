@@ -22,6 +22,7 @@ use crate::config::{Config, Environment};
 use crate::history::chronograf;
 use crate::listener::{ListenerLimits, serve};
 use crate::logging::Log;
+use crate::member_handle::Disk;
 use crate::member_notices::MemberNotices;
 use crate::problems::{self, Problems};
 use crate::store::Store;
@@ -87,6 +88,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         tokio::spawn(net::datagram::receive(sockets.udp, member.clone())),
         tokio::spawn(net::stream::serve(sockets.gossip, member.clone(), app.ended.clone())),
         rpc,
+        tokio::spawn(Disk::report_trouble(app.disk.clone(), member.clone())),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
         tokio::spawn(net::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
@@ -216,7 +218,7 @@ impl Handle {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
         let by = |tenths| began + timeout * tenths / 10;
-        self.app.services.crashes.stop();
+        self.app.services.crashes.stop(timeout / 20).await;
         let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();

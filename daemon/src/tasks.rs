@@ -167,7 +167,7 @@ impl Tasks {
             // The tasks have read their snapshots by then. A later crash must not bring those back.
             tokio::time::sleep(Duration::from_mins(1)).await;
             let _changing = self.changing.lock().await;
-            return self.runner.snapshots.retain(&[]);
+            return tokio::task::block_in_place(|| self.runner.snapshots.retain(&[]));
         }
         let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + interval, interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

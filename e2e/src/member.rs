@@ -119,7 +119,7 @@ impl Member {
         self
     }
 
-    /// Makes the member crash at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/fault.rs`).
+    /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/fault.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
         let (file, new) = (self.fault_file(), self.directory.path().join("fault.new"));
@@ -256,6 +256,13 @@ impl Member {
     /// The log of all its runs.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log_file()).unwrap_or_default()).into_owned()
+    }
+
+    /// Waits until the log has this text. A thread writes the log, so it lags a little.
+    pub fn wait_for_log(&self, text: &str) {
+        until(START, &format!("the log has {text:?}"), || {
+            self.log().contains(text).then_some(()).ok_or("no such line")
+        });
     }
 
     fn log_file(&self) -> PathBuf {

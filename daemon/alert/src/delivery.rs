@@ -89,6 +89,8 @@ pub struct Attempt {
     /// The key that the event was offered with.
     pub key: u128,
     pub event: Arc<Event>,
+    /// The time that the event was offered with.
+    pub since: Duration,
     /// 1 for the first attempt.
     pub number: u32,
 }

@@ -7,13 +7,18 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use alert::Outcome;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
+use tokio::time::timeout;
 
 use super::{ATTEMPT_LIMIT, retryable, within};
 use crate::auth::host::is_log_file;
+
+/// An attempt fails if earlier writes to its file take this long, so that the next member can take over.
+const LOCK_WAIT: Duration = Duration::from_secs(1);
 
 /// The path of a file, and true if the author of the handler had the permission `exec`.
 type Target = (String, bool);
@@ -37,7 +42,8 @@ pub(super) async fn attempt(
 ) -> Outcome {
     let failed = |text: String| retryable(format!("failed to append to {}: {text}", target.0));
     within(ATTEMPT_LIMIT, async {
-        let lock = files.lock(&target).lock_owned().await;
+        let lock = timeout(LOCK_WAIT, files.lock(&target).lock_owned()).await;
+        let lock = lock.map_err(|_| failed("an earlier write has not finished".to_owned()))?;
         let (files, target) = (Arc::clone(files), target.clone());
         let write = move || {
             let _lock = lock;
@@ -109,10 +115,11 @@ mod tests {
             _ = &mut waits => panic!("the file is locked"),
             other = write("other.log") => assert_eq!(other, Outcome::Delivered),
         }
+        let Outcome::Failed { retryable: true, text } = waits.await else { panic!("it is locked") };
+        assert!(text.ends_with("an earlier write has not finished"), "{text}");
         drop(hangs);
-        assert_eq!(waits.await, Outcome::Delivered);
         assert_eq!(write("hangs.log").await, Outcome::Delivered);
-        assert_eq!(std::fs::read_to_string(target("hangs.log").0).unwrap(), "a\na\n");
+        assert_eq!(std::fs::read_to_string(target("hangs.log").0).unwrap(), "a\n");
         let Outcome::Failed { text, .. } = write("none/alerts.log").await else {
             panic!("no directory")
         };

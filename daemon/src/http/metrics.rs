@@ -43,7 +43,7 @@ fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
-    out.gauge("kapacitor_disk_failing", "1 while writes to the disk fail.")
+    out.gauge("kapacitor_disk_failing", "1 while writes to the disk fail or hang.")
         .value(u8::from(app.disk_trouble().is_some()));
     out.gauge("kapacitor_load_errors", "Files in the load directory that failed to load.")
         .value(app.loader.error_count());

@@ -71,27 +71,35 @@ fn time(text: &str) -> ApiResult<Option<Time>> {
 }
 
 async fn list_recordings(app: AppState, params: Params) -> ApiResult {
-    let all = params.page(app.recordings.runs.list(), |run| &run.id)?;
-    let all = params.select(all.iter().map(|run| recording_json(&app, run)))?;
-    Ok(ok(&json!({"recordings": all})))
+    block_in_place(|| {
+        let all = params.page(app.recordings.runs.list(), |run| &run.id)?;
+        let all = params.select(all.iter().map(|run| recording_json(&app, run)))?;
+        Ok(ok(&json!({"recordings": all})))
+    })
 }
 
 async fn list_replays(app: AppState, params: Params) -> ApiResult {
-    let all = params.page(app.replays.runs.list(), |run| &run.id)?;
-    let all = params.select(all.iter().map(|run| replay_json(&app, run)))?;
-    Ok(ok(&json!({"replays": all})))
+    block_in_place(|| {
+        let all = params.page(app.replays.runs.list(), |run| &run.id)?;
+        let all = params.select(all.iter().map(|run| replay_json(&app, run)))?;
+        Ok(ok(&json!({"replays": all})))
+    })
 }
 
 async fn get_recording(app: AppState, id: Path<String>) -> ApiResult {
-    let none = || ApiError::failed("error finding recording: no recording exists");
-    let run = app.recordings.runs.get(&id).ok_or_else(none)?;
-    Ok(with_status(status_code(run.status), &recording_json(&app, &run)))
+    block_in_place(|| {
+        let none = || ApiError::failed("error finding recording: no recording exists");
+        let run = app.recordings.runs.get(&id).ok_or_else(none)?;
+        Ok(with_status(status_code(run.status), &recording_json(&app, &run)))
+    })
 }
 
 async fn get_replay(app: AppState, id: Path<String>) -> ApiResult {
-    let none = || ApiError::missing("could not find replay: no replay exists");
-    let run = app.replays.runs.get(&id).ok_or_else(none)?;
-    Ok(with_status(status_code(run.status), &replay_with_stats(&app, run)))
+    block_in_place(|| {
+        let none = || ApiError::missing("could not find replay: no replay exists");
+        let run = app.replays.runs.get(&id).ok_or_else(none)?;
+        Ok(with_status(status_code(run.status), &replay_with_stats(&app, run)))
+    })
 }
 
 fn status_code(status: RunStatus) -> StatusCode {

@@ -1,5 +1,5 @@
-//! Logging to a pipe, terminal or socket, whose reader may stall. A thread does the writing, so that logging
-//! never blocks. Lines that are not read in time are dropped and counted.
+//! Writes the log on a thread, so that logging never blocks: the reader of a pipe may stall, and the disk of a
+//! file may hang. Lines that are not written in time are dropped and counted.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -8,6 +8,7 @@ fn log_to_file(format: Format, level: Level, what: impl FnOnce(&Log)) -> String 
     let config = Logging { target: Target::File(path.clone()), level, format };
     let (subscriber, log) = open(&config).expect("opened");
     tracing::subscriber::with_default(subscriber, || what(&log));
+    log.flush();
     std::fs::read_to_string(path).expect("a log")
 }
 
@@ -80,6 +81,19 @@ fn the_directory_of_the_file_is_created() {
 }
 
 #[test]
+fn a_file_that_hangs_loses_lines_and_blocks_nothing() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let path = dir.path().join("log");
+    rustix::fs::mkfifoat(rustix::fs::CWD, &path, rustix::fs::Mode::RWXU).expect("created");
+    let _never_read = OpenOptions::new().read(true).write(true).open(&path).expect("opened");
+    let config = Logging { target: Target::File(path), level: Level::Info, format: Format::Logfmt };
+    let (subscriber, log) = open(&config).expect("opened");
+    let text = "x".repeat(100_000);
+    tracing::subscriber::with_default(subscriber, || (0..100).for_each(|_| tracing::info!(text)));
+    assert!(log.lost() > 0);
+}
+
+#[test]
 fn a_rotated_file_is_opened_again_under_its_name() {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = dir.path().join("log");
@@ -92,6 +106,7 @@ fn a_rotated_file_is_opened_again_under_its_name() {
         log.reopen().expect("opened again");
         tracing::info!("after");
     });
+    log.flush();
     assert!(std::fs::read_to_string(path).expect("a log").contains("msg=after"));
     assert_eq!(log.lost(), 0);
 }

@@ -155,6 +155,7 @@ impl Base {
                 services: self.services.clone(),
                 disabled: self.config.disabled_handlers.clone(),
             },
+            attempts: Vec::new(),
             workers: self.workers.clone(),
             notices,
             shared: self.shared.clone(),

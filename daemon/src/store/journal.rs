@@ -118,6 +118,16 @@ impl Journal {
         &self,
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
     ) -> Result<Position, JournalError> {
+        self.append_and_notify(records, &|| {})
+    }
+
+    /// Like [`Self::append`], but calls `written` before it waits for the disk. From then on the records survive
+    /// a crash of the process, but not one of the host.
+    pub fn append_and_notify<'a>(
+        &self,
+        records: impl IntoIterator<Item = (u8, &'a [u8])>,
+        written: &dyn Fn(),
+    ) -> Result<Position, JournalError> {
         let (mut count, mut body) = (0, Vec::new());
         for (kind, bytes) in records {
             if bytes.len() > RECORD_LIMIT {
@@ -129,13 +139,19 @@ impl Journal {
         }
         let mut segments = self.lock();
         if count > 0 {
-            let written = self.write(&mut segments, count, &body);
-            written.map_err(|e| JournalError::Write(e.to_string()))?;
+            let result = self.write(&mut segments, count, &body, written);
+            result.map_err(|e| JournalError::Write(e.to_string()))?;
         }
         Ok(segments.last())
     }
 
-    fn write(&self, segments: &mut Segments, records: u32, body: &[u8]) -> io::Result<()> {
+    fn write(
+        &self,
+        segments: &mut Segments,
+        records: u32,
+        body: &[u8],
+        written: &dyn Fn(),
+    ) -> io::Result<()> {
         #[cfg(test)]
         if self.disk_is_full.load(Ordering::Relaxed) {
             return Err(io::ErrorKind::StorageFull.into());
@@ -152,6 +168,7 @@ impl Journal {
         let mut frame = Vec::with_capacity(bytes);
         encode_frame(&mut frame, current.id.0, first, first, records, body);
         current.write(&frame)?;
+        written();
         current.sync(&self.dir)?;
         current.end += frame.len() as u64;
         segments.next.0 += u64::from(records);

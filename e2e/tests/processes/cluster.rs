@@ -396,7 +396,9 @@ fn a_dead_member_is_removed_and_learns_of_it_when_it_comes_back() {
     has_status(&members[0], &members[2], "failed");
     has_status(&members[1], &members[2], "failed");
     let noticed = |member: &Member| member.log().contains("member refuses connections");
-    assert!(members[..2].iter().any(noticed), "detected by a broken connection, not by timeout");
+    until(Duration::from_secs(10), "it is detected by a broken connection, not by timeout", || {
+        members[..2].iter().any(noticed).then_some(()).ok_or("no such line in the logs")
+    });
     let said = members[0].ctl(&["member", "remove", &id]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     everyone_lists(&[&members[0], &members[1]], 2);

@@ -170,7 +170,7 @@ fn an_alert_that_kills_the_member_that_sends_it_is_set_aside() {
             other => Err(format!("{other}")),
         }
     });
-    assert!(member.log().contains("crashed twice while delivering the event"));
+    member.wait_for_log("crashed twice while delivering the event");
     member.write("good value=2").expect("written");
     receiver.wait_for(2, SOON);
 }

@@ -149,6 +149,7 @@ fn strangers_stay_outside(inside: &Member, retired: &str) {
             other => Err(format!("{other}")),
         });
     }
+    inside.wait_for_log("reason=certificate");
     let log = inside.log();
     let told: Vec<&str> = log.lines().filter(|l| l.contains("reason=certificate")).collect();
     assert_eq!(told.len(), 1, "two within a minute are logged once: {told:#?}");

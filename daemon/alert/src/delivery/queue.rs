@@ -51,8 +51,8 @@ struct Pacing {
 struct Entry {
     key: u128,
     event: Arc<Event>,
-    /// An attempt that fails after this time is the last one.
-    last_from: Duration,
+    /// An attempt that fails later than the timeout after this time is the last one.
+    since: Duration,
     /// At this time the event is given up, even if it was never attempted.
     deadline: Duration,
     attempts: u32,
@@ -93,9 +93,9 @@ impl Queue {
         }
         same_id.push_back(token);
         self.by_key.insert(key, token);
-        let (last_from, deadline) = (since + s.limits.timeout, s.now + s.limits.timeout);
+        let deadline = s.now + s.limits.timeout;
         let (attempts, started, cancelled, paused) = (0, None, false, None);
-        let entry = Entry { key, event, last_from, deadline, attempts, started, cancelled, paused };
+        let entry = Entry { key, event, since, deadline, attempts, started, cancelled, paused };
         self.entries.insert(token, entry);
     }
 
@@ -136,7 +136,8 @@ impl Queue {
             self.counters.retries += 1;
         }
         let (handler, event) = (self.name.clone(), Arc::clone(&entry.event));
-        Attempt { token: Token(token), handler, key: entry.key, event, number: entry.attempts }
+        let (key, since, number) = (entry.key, entry.since, entry.attempts);
+        Attempt { token: Token(token), handler, key, event, since, number }
     }
 
     pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
@@ -165,7 +166,9 @@ impl Queue {
             // Even if it was cancelled, so that the next member does not repeat the request.
             None => self.end(token, End::Refused(text), s),
             Some(_) if entry.cancelled => self.end(token, End::Cancelled, s),
-            Some(_) if s.now >= entry.last_from => self.end(token, End::GivenUp(text), s),
+            Some(_) if s.now >= entry.since + s.limits.timeout => {
+                self.end(token, End::GivenUp(text), s);
+            }
             Some(pause) => {
                 entry.paused = Some((s.now + pause, text));
                 self.pausing.insert((s.now + pause, token));

@@ -13,6 +13,8 @@ impl Member {
             Request::Frame(frame) => !frame.is_handover,
             // A slow disk must not delay the next push. A sync restores states and tasks after a crash.
             Request::Push(rows) => rows.specs.is_empty(),
+            // A disk that hangs must not look like a closed port.
+            Request::Hello => self.gate.has_started(),
             request => matches!(request, Request::Write(_) | Request::Ask(_) | Request::State(_)),
         };
         let answer = match self.authorize(header, &request) {

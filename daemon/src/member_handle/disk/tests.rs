@@ -1,4 +1,6 @@
-//! Tests of large write backlogs, as after a full disk.
+//! Tests of large write backlogs, as after a full disk, and of waiting for writes.
+
+use futures::FutureExt as _;
 
 use super::*;
 
@@ -12,13 +14,12 @@ fn a_large_backlog_and_an_oversized_record_block_nothing() {
     };
     let store = Arc::new(open(&mut Vec::new()));
     let (member, _mailbox) = MemberHandle::mailbox();
-    let (health, compaction) = (Arc::default(), Compaction::default());
-    let writer = Writer { store: store.clone(), member, health, compaction, rewriting: None };
+    let (_, writer, _) = Disk::new(store.clone(), member, Arc::default());
     let sizes = [vec![1 << 20; 70], vec![RECORD_LIMIT + 1], vec![7]].concat();
     let batch = sizes.iter().map(|size| (WriteNumber(0), Write::Journal(vec![0; *size]))).collect();
     let (done, ended) = channel();
     thread::spawn(move || {
-        writer.persist(batch);
+        writer.persist(batch, &|| {});
         drop(writer);
         done.send(()).expect("the test waits");
     });
@@ -36,8 +37,7 @@ fn pending_writes_block_events_until_they_are_durable() {
     let database = dir.path().join("kapacitor.redb");
     let store = Store::open(dir.path(), &database, &mut |_, _, _: &[u8]| {}).expect("opened");
     let (member, _mailbox) = MemberHandle::mailbox();
-    let (batches, inbox) = channel();
-    let mut disk = Disk { waiting: Vec::new(), batches, member: member.clone() };
+    let (mut disk, writer, inbox) = Disk::new(Arc::new(store), member, Arc::default());
     let mut writes = 0;
     while disk.has_room() {
         writes += 1;
@@ -47,7 +47,27 @@ fn pending_writes_block_events_until_they_are_durable() {
     assert_eq!(writes, 8, "of 1 MiB each");
     // The writer ends when all senders are gone.
     disk.batches = channel().0;
-    let (store, health, compaction) = (Arc::new(store), Arc::default(), Compaction::default());
-    Writer { store, member, health, compaction, rewriting: None }.run(&inbox);
+    writer.run(&inbox);
     assert!(disk.has_room());
+}
+
+#[tokio::test]
+async fn an_event_waits_for_its_own_write_but_not_for_later_ones() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let database = dir.path().join("kapacitor.redb");
+    let store = Store::open(dir.path(), &database, &mut |_, _, _: &[u8]| {}).expect("opened");
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let (mut disk, writer, _inbox) = Disk::new(Arc::new(store), member, Arc::default());
+    let mut raise = |number| {
+        let time = clock::elapsed();
+        disk.write(WriteNumber(number), Write::Journal(vec![0]));
+        disk.flush();
+        (time, disk.sent_until)
+    };
+    let [(first, first_round), (second, _)] = [1, 2].map(&mut raise);
+    writer.written.send_replace(first_round);
+    assert!(disk.written(first).now_or_never().is_some());
+    // The second round is never written.
+    disk.written(second).await;
+    assert!(clock::elapsed() >= second + DISK_WAIT);
 }

@@ -170,7 +170,7 @@ fn handlers_are_defined_on_both_sides_of_a_cut_and_the_losing_edit_is_shown() {
     assert_eq!(text("winner"), members[winner].id(), "{shown}");
     assert_eq!(text("loser"), members[1 - winner].id(), "{shown}");
     assert!(text("lost").contains(&url(2 - winner)), "{shown}");
-    assert!(by.log().contains("overwritten by a concurrent one"), "it is logged");
+    by.wait_for_log("overwritten by a concurrent one");
     let said = by.ctl(&["member", "list"]);
     assert_eq!(said.code, Some(0), "conflicts do not break kapacitorctl: {said:?}");
 }

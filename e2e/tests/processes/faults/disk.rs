@@ -1,7 +1,7 @@
-//! A full disk at one member of a cluster.
+//! A disk that is full, or hangs.
 
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use e2e::{Events, Load, Member, Receiver, until};
 
@@ -63,4 +63,54 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
     received_once(&receiver, during..events.next());
     states_are_equal(&all(&members), TOPICS, SOON * 2);
     println!("{twice} of {} events were sent twice", during - before);
+}
+
+#[test]
+fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
+    let members: Option<Vec<Member>> = (0..2).map(|n| prepare(None, n)).collect();
+    let (Some(mut members), Some(_)) = (members, e2e::program::need("kapacitorctl")) else {
+        return;
+    };
+    let Some(_) = members[0].set_faulty() else { return };
+    join(&mut members);
+    let (receiver, events) = (Receiver::start(), Events::default());
+    watch(&members, TOPICS, &receiver);
+    members[0].arm("hang write");
+    events.write(&addresses(&members), TOPICS, TOPICS);
+    events.all_received(&receiver, SOON);
+    until(LONG, "/ready reports the disk", || {
+        let warnings = members[1].json("/ready")?["warnings"].to_string();
+        warnings.contains("a write has not finished").then_some(()).ok_or(warnings)
+    });
+    let said = members[1].ctl(&["doctor"]).out;
+    assert!(said.matches('✗').count() == 1 && said.contains("disk"), "{said}");
+    let refused =
+        members[0].define_post_handler("other", "h", &receiver.url("/")).expect_err("no disk");
+    assert!(refused.contains("a write has not finished"), "{refused}");
+
+    members[0].disarm();
+    until(SOON, "the member accepts changes again", || {
+        members[0].define_post_handler("other", "h", &receiver.url("/"))
+    });
+    received_once(&receiver, 0..events.next());
+}
+
+#[test]
+fn an_alert_waits_for_its_write_but_not_for_long() {
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(_) = member.set_faulty() else { return };
+    member.run();
+    let receiver = Receiver::start();
+    member.define(
+        "t",
+        &format!("stream|from()|alert().crit(lambda: TRUE).post('{}')", receiver.url("/")),
+    );
+    member.write("m value=1").expect("accepted");
+    receiver.wait_for(1, SOON);
+    member.arm("hang write:event");
+    let start = Instant::now();
+    member.write("m value=2").expect("accepted");
+    receiver.wait_for(2, SOON);
+    let took = receiver.received()[1].at - start;
+    assert!(took >= Duration::from_millis(100), "it was sent after {took:?}");
 }
