@@ -7,6 +7,7 @@ use crate::auth::admin::AdminAccess;
 use crate::auth::host::HostRight;
 use crate::auth::origin::Origins;
 use crate::config::Config;
+use crate::crashes::CrashFile;
 use crate::deliver::services::Services;
 use crate::health::DiskHealth;
 use crate::influxdb::cluster_writer::ClusterWriter;
@@ -61,6 +62,7 @@ pub(crate) struct App {
     pub(crate) ended: Arc<ClosedConnections>,
     pub(crate) log: Log,
     pub(crate) disk: Arc<DiskHealth>,
+    pub(crate) crash_file: CrashFile,
     pub(crate) loader: Arc<Loader>,
     pub(crate) member_id: model::MemberId,
 }

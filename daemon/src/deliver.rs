@@ -25,6 +25,7 @@ use tokio::runtime::Handle;
 use crate::clock;
 use crate::fault;
 use crate::member_handle::MemberHandle;
+use crate::panics;
 use crash_guard::CrashGuard;
 use services::Services;
 
@@ -62,7 +63,11 @@ impl Deliverer {
                     let privileged = handler.spec().privileged;
                     let send = pin!(async {
                         saved.await;
-                        services.attempt(kind, options, &attempt.event, privileged).await
+                        let send =
+                            pin!(services.attempt(kind, options, &attempt.event, privileged));
+                        panics::catch_async(send)
+                            .await
+                            .unwrap_or_else(|panic| retryable(panic.to_string()))
                     });
                     let outcome = services.crashes.watch(name_of(&attempt), send).await;
                     outcome.ok_or_else(|| report_set_aside(&attempt, &services.crashes))

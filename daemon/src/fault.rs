@@ -15,6 +15,10 @@
 //! | `recv:CALL` | a peer's call has arrived but has not been handled |
 //! | `send:MESSAGE`, `sent:MESSAGE`, `recv:MESSAGE` | the same for each message in a frame (`offer`, `progress`) |
 //! | `attempt`, `attempted` | before a delivery attempt, and after it but before its result is recorded |
+//! | `render` | in a delivery attempt, before its request is built |
+//! | `task` | on the worker of a task that has raised an event |
+//! | `request` | a request to the HTTP API has arrived |
+//! | `observe` | before each check for problems |
 //!
 //! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It is read
 //! every 50 ms. A missing file means no skew.

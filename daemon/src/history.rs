@@ -18,6 +18,7 @@ use tokio::sync::{Mutex, oneshot};
 
 use crate::clock;
 use crate::config::Alert;
+use crate::panics;
 use files::Files;
 
 /// Maximum number of queued updates. Further ones are dropped and counted.
@@ -86,7 +87,7 @@ impl Recorder {
         let dir = self.dir.clone();
         let read = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            files::read(&dir, &query)
+            panics::catch(|| files::read(&dir, &query)).unwrap_or_default()
         });
         let mut history = read.await.unwrap_or_default();
         for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {

@@ -16,6 +16,8 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use futures::FutureExt as _;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -31,6 +33,7 @@ use self::limiter::Permit;
 pub(crate) use self::limiter::{ConnectionLimiter, network};
 use self::rejections::Rejections;
 use self::timeouts::TimedStream;
+use crate::panics::{self, Panic};
 use crate::tls::{Acceptor, is_about_certificates};
 
 /// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
@@ -138,6 +141,13 @@ pub(crate) async fn serve(
     let _ = timeout(grace, limiter.until_empty()).await;
 }
 
+/// The response to a request that has panicked, in the shape of the API's errors.
+fn failure(panic: &Panic) -> Response {
+    let text = format!("{panic}; report it as a bug, with the log");
+    let body = axum::Json(serde_json::json!({"error": text, "message": text}));
+    (StatusCode::INTERNAL_SERVER_ERROR, body).into_response()
+}
+
 struct Server {
     router: Router,
     limits: ListenerLimits,
@@ -162,7 +172,7 @@ impl Server {
             let server = self.clone();
             tokio::spawn(async move {
                 tokio::select! {
-                    () = server.connection(stream, peer, &permit) => {}
+                    _ = panics::catch_async(server.connection(stream, peer, &permit)) => {}
                     () = permit.lost() => {}
                 }
             });
@@ -207,7 +217,10 @@ impl Server {
             request.extensions_mut().insert(ConnectInfo(peer));
             request.extensions_mut().insert(info.clone());
             let in_flight = permit.begin_request();
-            self.router.clone().oneshot(request).inspect(|_| drop(in_flight))
+            let response = panics::catch_async(self.router.clone().oneshot(request));
+            response
+                .map(|caught| caught.unwrap_or_else(|panic| Ok(failure(&panic))))
+                .inspect(|_| drop(in_flight))
         });
         let stream = TimedStream::new(stream, &self.limits);
         let mut builder = auto::Builder::new(TokioExecutor::new());

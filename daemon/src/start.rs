@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 
 use crate::app::App;
 use crate::config::{Config, Environment};
+use crate::crashes::CrashFile;
 use crate::history::chronograf;
 use crate::listener::{ListenerLimits, serve};
 use crate::logging::Log;
@@ -29,7 +30,7 @@ use crate::store::Store;
 use crate::subscribe::{FirstPasses, warn_of_mode};
 use crate::tasks::shared;
 use crate::udp::UdpListener;
-use crate::{http, load, net, rpc_port, statistics, tls};
+use crate::{clock, http, load, net, rpc_port, statistics, tls};
 
 use assemble::Base;
 use sockets::Sockets;
@@ -66,6 +67,17 @@ pub struct Handle {
 pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
     let config = Arc::new(config);
     let (store, stored) = restore::open_store(&config)?;
+    let crash_file = CrashFile::open(&config.data_dir, clock::now());
+    let started = start_parts(config, log, (store.clone(), stored), crash_file.clone()).await;
+    started.inspect_err(|_| crash_file.start_failed())
+}
+
+async fn start_parts(
+    config: Arc<Config>,
+    log: Log,
+    (store, stored): (Arc<Store>, member::Stored),
+    crash_file: CrashFile,
+) -> anyhow::Result<Handle> {
     let sockets = Sockets::bind(&config).await?;
     let addrs = sockets.addrs()?;
     let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
@@ -74,8 +86,16 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         (shared::written(&restored.member), restored.addresses.rpc.clone());
 
     let (notices, notice_inbox) = mpsc::unbounded_channel();
-    let base = Base::start(config.clone(), store.clone(), restored, sockets.udp.clone(), notices)?;
-    let app = Arc::new(base.into_app(addrs.http.port(), log)?);
+    let (crashed, crashed_tasks) = mpsc::unbounded_channel();
+    let base = Base::start(
+        config.clone(),
+        store.clone(),
+        restored,
+        sockets.udp.clone(),
+        notices,
+        crashed,
+    )?;
+    let app = Arc::new(base.into_app(addrs.http.port(), log, crash_file)?);
     warn_of_mode(&config, state);
     let first_passes = connect_influxdbs(&app).await?;
 
@@ -93,6 +113,7 @@ pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
         tokio::spawn(app.auth.clone().watch()),
         tokio::spawn(net::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
+        tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 
     background.extend(start_tasks(&app).await);
@@ -218,7 +239,10 @@ impl Handle {
         let timeout = self.app.config.http.shutdown_timeout;
         let began = tokio::time::Instant::now();
         let by = |tenths| began + timeout * tenths / 10;
+        let crash_file = self.app.crash_file.clone();
+        let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
         self.app.services.crashes.stop(timeout / 20).await;
+        let _ = tokio::time::timeout_at(by(1), forgotten).await;
         let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
         let _ = self.http_stop.send(true);
         self.app.log.end_followers();

@@ -14,7 +14,6 @@ use rpc::TaskProgress;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use crate::clock;
 use crate::deliver::http::{CAPTURE_LIMIT, build, causes, limit};
 use crate::deliver::services::Services;
 use crate::history::chronograf;
@@ -23,9 +22,9 @@ use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
 use crate::ingest::Ingest;
 use crate::ingest::loopback_quota::LoopbackQuota;
-use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
-use crate::workers::{Host, Job, LoopbackPoints, RequestId, RunningTask};
+use crate::workers::{CrashedTask, Host, Job, LoopbackPoints, RequestId, RunningTask};
+use crate::{clock, fault, kubernetes, panics};
 
 /// How often a blocked replay checks the write queues.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -39,6 +38,8 @@ pub(crate) struct TaskHost {
     runtime: Handle,
     written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
+    /// Bounded by the number of tasks.
+    crashed: mpsc::UnboundedSender<CrashedTask>,
 }
 
 impl TaskHost {
@@ -48,6 +49,7 @@ impl TaskHost {
         influxdbs: Arc<InfluxDbs>,
         cluster_writer: Arc<ClusterWriter>,
         ingest: &Arc<Ingest>,
+        crashed: mpsc::UnboundedSender<CrashedTask>,
     ) -> Self {
         let runtime = Handle::current();
         // Bounded by the loopback quota.
@@ -56,7 +58,16 @@ impl TaskHost {
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
-        Self { member, services, influxdbs, cluster_writer, runtime, written, loopback_quota }
+        Self {
+            member,
+            services,
+            influxdbs,
+            cluster_writer,
+            runtime,
+            written,
+            loopback_quota,
+            crashed,
+        }
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
@@ -175,7 +186,11 @@ impl Host for TaskHost {
     fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>) {
         let host = self.clone();
         self.runtime.spawn(async move {
-            let (answer, reservation) = host.answer(request).await;
+            let failed = |panic: panics::Panic| {
+                (Answer::Failed(panic.to_string()), MemoryReservation::default())
+            };
+            let (answer, reservation) =
+                panics::catch_async(host.answer(request)).await.unwrap_or_else(failed);
             let _ = reply.send(Job::Answer { request_id, answer, reservation });
         });
     }
@@ -185,6 +200,7 @@ impl Host for TaskHost {
     }
 
     fn raise(&self, task: &RunningTask, events: Vec<Event>) {
+        fault::point("task");
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {
@@ -217,5 +233,10 @@ impl Host for TaskHost {
 
     fn progressed(&self, task: &Str, progress: TaskProgress) {
         self.member.tell(Input::TaskProgressed(task.clone(), progress));
+    }
+
+    fn crashed(&self, task: CrashedTask) {
+        // The receiver is gone only during shutdown.
+        let _ = self.crashed.send(task);
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod live;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod put;
+pub(crate) mod restart;
 mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
@@ -31,6 +32,7 @@ use parking_lot::Mutex;
 use self::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
+use self::restart::TaskCrashes;
 use self::runner::StopReason;
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::script::CheckedScript;
@@ -88,6 +90,7 @@ pub(crate) struct RunState {
     ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
+    crashes: Option<TaskCrashes>,
 }
 
 impl RunState {

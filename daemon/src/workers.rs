@@ -4,6 +4,7 @@
 //! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
 //! tasks cost nothing.
 
+mod crash;
 pub(crate) mod feed;
 mod log;
 mod recent;
@@ -23,6 +24,7 @@ use model::{Point, Str, Time};
 use rpc::TaskProgress;
 use tokio::sync::oneshot;
 
+pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_line;
 pub(crate) use recent::RecentWrites;
 pub(crate) use running::{Hold, RestoredTask, RunningTask};
@@ -31,6 +33,7 @@ pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 use self::feed::Feed;
 use self::running::Admitted;
 use crate::clock;
+use crate::panics::{self, Panic};
 use crate::udf::Agent;
 
 /// Points that one task processes before the worker moves on to the next.
@@ -55,6 +58,8 @@ pub(crate) enum Job {
     Stop { key: TaskKey, after_stop: AfterStop, done: oneshot::Sender<Option<Snapshot>> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
     Abort { key: TaskKey },
+    /// Remove a task that has panicked while it was read.
+    Crash { key: TaskKey, panic: Panic },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
     /// Recheck paused tasks.
@@ -101,6 +106,8 @@ pub(crate) trait Host: World + Send + Sync {
     fn restore(&self, topic: Str, id: Str, state: alert::EventState);
     /// Reports that a task has taken over its state, or that its windows have filled.
     fn progressed(&self, task: &Str, progress: TaskProgress);
+    /// Reports that a task has panicked and is gone.
+    fn crashed(&self, task: CrashedTask);
 }
 
 /// A handle on a worker thread; it ends with [`Job::End`].
@@ -153,9 +160,14 @@ impl Worker {
         look: impl Fn(&RunningTask) -> T + Send + 'static,
     ) -> oneshot::Receiver<Vec<(Str, T)>> {
         let (answer, answered) = oneshot::channel();
+        let worker = self.clone();
         let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
-            let here = keys.iter().filter_map(|key| tasks.get(key));
-            let _ = answer.send(here.map(|running| (running.id.clone(), look(running))).collect());
+            let seen = keys.iter().filter_map(|&key| {
+                let running = tasks.get(&key)?;
+                let seen = panics::catch(|| (running.id.clone(), look(running)));
+                seen.map_err(|panic| worker.give(Job::Crash { key, panic })).ok()
+            });
+            let _ = answer.send(seen.collect());
         });
         self.give(Job::Look { after: None, look });
         answered
@@ -195,10 +207,10 @@ impl Loop {
             if wait.is_zero() {
                 self.wake_tasks();
             } else if let Ok(job) = inbox.recv_timeout(wait) {
-                self.take(job);
+                self.take_guarded(job);
             }
             for job in inbox.try_iter() {
-                self.take(job);
+                self.take_guarded(job);
             }
         }
     }
@@ -259,6 +271,7 @@ impl Loop {
                 }
             }
             Job::Abort { key } => self.end(key),
+            Job::Crash { key, panic } => self.crash(key, panic),
             Job::Forget { key } => {
                 if let Some((inbox, feed)) = self.held.remove(&key) {
                     release(&inbox, &feed);
@@ -274,10 +287,12 @@ impl Loop {
         let due = self.timeouts.iter().take_while(|(time, _)| *time <= now);
         let keys: Vec<TaskKey> = due.map(|(_, key)| *key).collect();
         for key in keys {
-            if let Some(running) = self.tasks.get_mut(&key) {
-                running.task.handle_timeout(now, &*self.host);
-                self.settle(key);
-            }
+            self.guard(key, |this| {
+                if let Some(running) = this.tasks.get_mut(&key) {
+                    running.task.handle_timeout(now, &*this.host);
+                    this.settle(key);
+                }
+            });
         }
     }
 
@@ -286,8 +301,7 @@ impl Loop {
         let keys: Vec<TaskKey> = self.busy.iter().copied().collect();
         let mut busy = false;
         for key in keys {
-            busy |= self.run_slice(key);
-            busy |= self.poll_agents(key);
+            busy |= self.guard(key, |this| this.run_slice(key) | this.poll_agents(key));
         }
         busy
     }

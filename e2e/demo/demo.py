@@ -123,6 +123,8 @@ def fail_over(world):
     took = point(world)
     nothing_more(world)
     say('It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000))
+    until('the crash is reported', lambda: 'member-crashed' in world.api(others[0], '/problems'))
+    say('The crash stays in the list of problems for a day, or until a planned restart of member %s.' % actor)
 
 
 def remove(world):

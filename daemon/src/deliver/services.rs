@@ -12,6 +12,7 @@ use super::http::Clients;
 use super::kafka::Producers;
 use super::mqtt::Publisher;
 use super::{exec, http, log, mail, permanent, tcp, udp};
+use crate::fault;
 use crate::history::Recorder;
 use crate::overrides::Overrides;
 
@@ -45,6 +46,7 @@ impl Services {
         event: &Arc<Event>,
         privileged: bool,
     ) -> Outcome {
+        fault::point("render");
         let sections = self.sections();
         let attempt = async {
             let section = sections.element(kind, options)?;

@@ -18,6 +18,7 @@ use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
 use crate::link::Link;
 use crate::overrides::OverrideError;
+use crate::panics;
 
 impl From<OverrideError> for ApiError {
     fn from(error: OverrideError) -> Self {
@@ -70,9 +71,15 @@ pub(crate) async fn update(
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
     // Spawned, so that the change completes even if the client disconnects.
     let change = tokio::spawn(async move {
-        app.overrides.change(&app.member, &app.subscription_syncs, &path, update).await
+        panics::catch_async(app.overrides.change(
+            &app.member,
+            &app.subscription_syncs,
+            &path,
+            update,
+        ))
+        .await
     });
-    change.await.map_err(|e| ApiError::failed(e.to_string()))??;
+    change.await.map_err(|e| ApiError::failed(e.to_string()))?.map_err(ApiError::failed)??;
     Ok(no_content())
 }
 

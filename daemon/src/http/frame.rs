@@ -10,8 +10,8 @@ use axum::response::{IntoResponse as _, Response};
 
 use super::response::{ApiError, ApiResult, raw};
 use super::{AppState, page};
-use crate::clock;
 use crate::listener::BODY_LIMIT;
+use crate::{clock, fault};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 /// The content type of axum's rejections.
@@ -30,6 +30,7 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
 /// Checks the origin and the announced size of a request, then completes, counts and logs the
 /// response.
 pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Response {
+    fault::point("request");
     let started = clock::elapsed();
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let origin = request.headers().get(header::ORIGIN).cloned();

@@ -10,6 +10,7 @@ use super::REMEMBERED;
 use super::observer::Observation;
 use crate::load::LoadError;
 use crate::tasks::findings::FindingKind;
+use crate::tasks::restart::TaskCrashes;
 
 /// Long enough to ignore a failure that the next attempt fixes.
 const RETRY: Duration = Duration::from_secs(5);
@@ -44,9 +45,11 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 20] = [
+pub(super) const KINDS: [ProblemKind; 22] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
+    kind("member-crashed", Duration::ZERO, crashed_member),
+    kind("task-crashed", Duration::ZERO, crashed_tasks),
     kind("section", Duration::ZERO, sections),
     kind("disk", Duration::ZERO, disk),
     kind("influxdb", RETRY, influxdbs),
@@ -87,6 +90,43 @@ fn crashes(seen: &Observation<'_>) -> Vec<Symptom> {
     let alerts = seen.app.services.crashes.reported(seen.now, REMEMBERED);
     let text = |alert| format!("{alert} crashed this member twice and is no longer retried");
     alerts.iter().map(|alert| symptom(alert, text(alert), remedy)).collect()
+}
+
+fn crashed_member(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look for a panic in its log, and for a lack of memory in that of its host; a planned restart clears this";
+    let crashes = seen.app.crash_file.crashes;
+    let count = crashes.count(seen.now);
+    let own = seen.member.members.iter().filter(|it| it.id == seen.app.member_id && count > 0);
+    let found = own.map(|member| {
+        let name = format!("member {}", member.addresses.api);
+        let text = format!(
+            "{name} crashed or was killed {}, and last started at {}",
+            times(count),
+            crashes.last
+        );
+        Symptom { count, ..symptom(name, text, remedy) }
+    });
+    found.collect()
+}
+
+fn crashed_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "report this as a bug, with the script and the log; disabling the task clears this";
+    let found =
+        seen.app.tasks.crashed(seen.now).into_iter().map(|(id, TaskCrashes { crashes, panic })| {
+            let count = crashes.count(seen.now);
+            let text = format!(
+                "task {id} crashed {} and lost its state, last at {}: {panic}",
+                times(count),
+                crashes.last
+            );
+            Symptom { count, ..symptom(format!("task {id}"), text, remedy) }
+        });
+    found.collect()
+}
+
+fn times(count: u64) -> String {
+    if count == 1 { "once".to_owned() } else { format!("{count} times") }
 }
 
 fn sections(seen: &Observation<'_>) -> Vec<Symptom> {

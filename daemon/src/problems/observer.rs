@@ -20,6 +20,7 @@ use super::traffic::Traffic;
 use crate::app::App;
 use crate::clock;
 use crate::config::check_protocols;
+use crate::fault;
 use crate::member_handle::Gone;
 use crate::tasks::Disagreement;
 use crate::tasks::findings::{Finding, missing_section};
@@ -176,6 +177,7 @@ impl Observer {
     }
 
     pub(super) async fn check(&mut self) -> Result<(), Gone> {
+        fault::point("observe");
         let (failing, audit) = (self.problems.lock().failing_elsewhere(), self.audit.clone());
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit);
         let mut member = self.app.member.look(facts).await?;

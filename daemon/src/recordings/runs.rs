@@ -2,7 +2,6 @@
 //! Runs that a crash interrupted are listed as failed.
 
 use std::collections::BTreeMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
+use crate::panics;
 use crate::store::{Store, StoreError, Table};
 use crate::tasks::{TaskError, TaskResult};
 
@@ -151,7 +151,7 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         running.insert(id.clone(), control.clone());
         drop(running);
         let started = std::thread::Builder::new().name("replay".to_owned()).spawn(move || {
-            let result = catch_unwind(AssertUnwindSafe(|| work(&mut info, &control)));
+            let result = panics::catch(|| work(&mut info, &control));
             this.finish(&id, info, result.unwrap_or(Err("internal error; see the log".into())));
         });
         if let Err(error) = started {

@@ -19,6 +19,7 @@ use crate::auth::host::HostRight;
 use crate::auth::origin::Origins;
 use crate::clock;
 use crate::config::Config;
+use crate::crashes::CrashFile;
 use crate::deliver::Deliverer;
 use crate::deliver::crash_guard::CrashGuard;
 use crate::deliver::http::Clients;
@@ -57,7 +58,7 @@ use crate::tasks::snapshots::SnapshotFiles;
 use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
 use crate::udf::Functions;
 use crate::udp::UdpInputs;
-use crate::workers::Worker;
+use crate::workers::{CrashedTask, Worker};
 
 /// Maximum number of task threads. There is at most one per core.
 const MAX_WORKERS: usize = 8;
@@ -87,6 +88,7 @@ impl Base {
         restored: Restored,
         gossip: Arc<UdpSocket>,
         notices: UnboundedSender<Notice>,
+        crashed: UnboundedSender<CrashedTask>,
     ) -> anyhow::Result<Self> {
         let Restored { member, header, addresses } = restored;
         let (handle, mailbox) = MemberHandle::mailbox();
@@ -108,6 +110,7 @@ impl Base {
             influxdbs.clone(),
             cluster_writer,
             &ingest,
+            crashed,
         );
         let task_host = Arc::new(host);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -200,7 +203,12 @@ impl Base {
     }
 
     /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.
-    pub(super) fn into_app(self, port: u16, log: Log) -> anyhow::Result<App> {
+    pub(super) fn into_app(
+        self,
+        port: u16,
+        log: Log,
+        crash_file: CrashFile,
+    ) -> anyhow::Result<App> {
         let tasks = self.open_tasks()?;
         let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
         let recordings =
@@ -261,6 +269,7 @@ impl Base {
             refused,
             dialer,
             log,
+            crash_file,
         })
     }
 }

@@ -15,6 +15,7 @@ use super::journal::Record;
 use super::private;
 use super::table::{Change, Row, StoreError};
 use crate::logging::QUIET_THREAD;
+use crate::panics;
 
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
@@ -261,8 +262,11 @@ fn open_checked(path: &Path) -> Result<Redb, String> {
         read_through(&redb).map_err(|e| e.to_string())?;
         Ok(redb)
     };
-    let thread = std::thread::Builder::new().name(QUIET_THREAD.to_owned()).spawn(look);
-    thread.map_err(|e| e.to_string())?.join().unwrap_or_else(|_| Err("it is corrupt".to_owned()))
+    let thread = std::thread::Builder::new()
+        .name(QUIET_THREAD.to_owned())
+        .spawn(|| panics::catch(look).ok());
+    let opened = thread.map_err(|e| e.to_string())?.join().ok().flatten();
+    opened.unwrap_or_else(|| Err("it is corrupt".to_owned()))
 }
 
 fn open_file(path: &Path, check: bool) -> Result<Redb, redb::DatabaseError> {

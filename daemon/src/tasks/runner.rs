@@ -32,6 +32,7 @@ use crate::ingest::{Ingest, Target};
 use crate::kubernetes;
 use crate::member_handle::MemberHandle;
 use crate::net::call::Caller;
+use crate::panics;
 use crate::sideload::Sideloads;
 use crate::udf;
 use crate::workers::feed::Feed;
@@ -188,7 +189,8 @@ impl Runner {
             kubernetes::find(clusters, id)
                 .map_err(|e| TaskError::Failed(format!("{text}: {e}")))?;
         }
-        Ok((Task::start(&plan, settings).map_err(TaskError::Failed)?, plan))
+        let task = panics::catch(|| Task::start(&plan, settings));
+        Ok((task.unwrap_or_else(|panic| Err(panic.to_string())).map_err(TaskError::Failed)?, plan))
     }
 
     /// Plans a task for running, including the switch of `[deadman] global`.
@@ -377,7 +379,7 @@ impl Runner {
         work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
         let files = self.snapshots.clone();
-        spawn_blocking(move || work(&files)).await?
+        spawn_blocking(move || panics::catch(|| work(&files))).await?.map_err(io::Error::other)?
     }
 
     /// Returns the error of a failing user-defined function, which stalls its task.

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::runner::{Runner, TaskHandle};
 use super::snapshots::StoredSnapshot;
 use crate::clock;
+use crate::panics;
 use crate::udf::Wake;
 use crate::workers::{Hold, Job, RecentWrites, RestoredTask, RunningTask};
 
@@ -252,7 +253,8 @@ impl Runner {
 
 fn rebuild(start: &TaskStart, snapshot: &[u8], origin: SnapshotOrigin) -> Option<Task> {
     let task = Task::start(&start.plan, &start.settings).ok()?;
-    task.restore(snapshot, origin, clock::now()).map_err(|error| warn_unreadable(start, error)).ok()
+    let restored = panics::catch(|| task.restore(snapshot, origin, clock::now())).ok()?;
+    restored.map_err(|error| warn_unreadable(start, error)).ok()
 }
 
 fn warn_unreadable(start: &TaskStart, error: SnapshotError) {

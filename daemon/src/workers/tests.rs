@@ -41,6 +41,8 @@ impl Host for StalledHost {
     fn restore(&self, _: Str, _: Str, _: alert::EventState) {}
 
     fn progressed(&self, _: &Str, _: TaskProgress) {}
+
+    fn crashed(&self, _: CrashedTask) {}
 }
 
 fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
@@ -120,6 +122,27 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
     assert_eq!(seen.await, Ok(vec![("t".into(), (0, 1000))]));
     assert_eq!(worker.look(key, taken).await, Some(5000));
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, Arc::new(StalledHost { member, raised: AtomicUsize::new(0) }));
+    let [(a, feed_a), (b, feed_b), (c, feed_c)] =
+        [(1, "a"), (2, "b"), (3, "c")].map(|(key, id)| {
+            let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
+            start.hold = Hold::UntilState;
+            worker.give(Job::Start(Box::new(start)));
+            assert!(feed.admit_now(1000));
+            worker.give(Job::Points { key, points: points(1), bytes: 1000 });
+            (key, feed)
+        });
+    assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
+    let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&*running.id, "b"));
+    assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
+    assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
+    assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
     worker.give(Job::End);
 }
 

@@ -1,4 +1,4 @@
-//! Real faults: kill -9 at every step of the protocol, pauses, wrong clocks, full disks, lost packets and
+//! Real faults: kill -9 at every step of the protocol, panics, pauses, wrong clocks, bad disks, lost packets and
 //! partitions, under load. Nothing may be lost, and there may be no avoidable duplicates.
 //!
 //! These tests spend most of their time waiting, so they run in parallel.
@@ -7,6 +7,7 @@ mod clock;
 mod cut;
 mod disk;
 mod loaded;
+mod panics;
 mod pause;
 mod restart;
 mod steps;

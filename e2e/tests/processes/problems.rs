@@ -1,5 +1,6 @@
 //! Causes each kind of problem in a real cluster, and finds it on every member. Ordinary operation reports none.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,6 +37,7 @@ const MISTAKES: [&str; 10] = [
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const JOINING: [&str; 1] = ["member-not-ready"];
+const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 const HOST: [&str; 3] = ["crash", "no-points", "disk"];
 
 fn problems(member: &Member) -> Result<Vec<Json>, String> {
@@ -103,7 +105,8 @@ fn these_tests_cause_every_kind() {
     let metrics = member.get("/metrics").expect("served").text();
     let series = metrics.lines().filter_map(|line| line.strip_prefix("kapacitor_problems{kind=\""));
     let kinds: BTreeSet<&str> = series.filter_map(|rest| rest.split('"').next()).collect();
-    let caused = [&BEFORE_TASKS[..], &MISTAKES, &OUTAGE, &ABSENCE, &JOINING, &HOST].concat();
+    let caused =
+        [&BEFORE_TASKS[..], &MISTAKES, &OUTAGE, &ABSENCE, &JOINING, &CRASHES, &HOST].concat();
     assert_eq!(kinds, caused.into_iter().collect());
 }
 
@@ -223,6 +226,18 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
     members[0].kill();
 }
 
+#[test]
+fn crashed_members_and_tasks_are_reported_by_every_member() {
+    let Some(mut members) = prepare(2) else { return };
+    let Some(first) = members[0].set_faulty() else { return };
+    first.run();
+    first.kill();
+    start(&mut members);
+    members[0].define("t", &format!("{CPU}|alert().crit(lambda: TRUE).topic('cpu')"));
+    members[0].arm("panic task");
+    reported(&members, &CRASHES, || drop(members[0].write("cpu,host=a value=1")));
+}
+
 /// Runs for `MINUTES` (60). `UPGRADE_FROM` names the `kapacitord` to begin with; members are upgraded halfway.
 #[test]
 #[ignore = "takes an hour"]
@@ -248,6 +263,12 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
     members[0].define("means", &format!("{CPU}{mean}|influxDBOut().create().database('means')"));
     members[0].define_of("batch", "batch", &format!("{query}.align(){alert}"));
 
+    // Only members that were killed may be reported as crashed.
+    let killed = RefCell::new(BTreeSet::new());
+    let is_expected = |problem: &Json| {
+        let is_about = |name: &String| problem["subject"] == **name;
+        problem["kind"] == "member-crashed" && killed.borrow().iter().any(is_about)
+    };
     let mut written = 0;
     let mut operate = |members: &[&Member], seconds| {
         holds(Duration::from_secs(seconds), "there is no problem", || {
@@ -258,7 +279,8 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
             let value = if (second / 20).is_multiple_of(2) { 10 } else { 99 };
             influxd.write("telegraf", &format!("cpu,host=a value={value}\ncpu,host=b value=5"));
             let all: Result<Vec<_>, _> = members.iter().map(|member| problems(member)).collect();
-            let all = all?.concat();
+            let mut all = all?.concat();
+            all.retain(|problem| !is_expected(problem));
             if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
         });
     };
@@ -268,6 +290,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
         let (member, others) = members.split_first_mut().expect("three");
         if round % 4 == 3 {
             member.kill();
+            killed.borrow_mut().insert(format!("member {}", member.http()));
         } else {
             member.stop(SOON);
         }
