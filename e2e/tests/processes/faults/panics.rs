@@ -6,7 +6,7 @@ use super::SOON;
 
 fn start() -> Option<Member> {
     let mut member = Member::prepare()?;
-    member.set_faulty()?.set("[task]", "snapshot-interval", "\"100ms\"").run();
+    member.set_faulty()?.set("[task]", "snapshot-interval", "\"1s\"").run();
     Some(member)
 }
 
