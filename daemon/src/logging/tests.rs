@@ -88,8 +88,8 @@ fn a_file_that_hangs_loses_lines_and_blocks_nothing() {
     let _never_read = OpenOptions::new().read(true).write(true).open(&path).expect("opened");
     let config = Logging { target: Target::File(path), level: Level::Info, format: Format::Logfmt };
     let (subscriber, log) = open(&config).expect("opened");
-    let text = "x".repeat(100_000);
-    tracing::subscriber::with_default(subscriber, || (0..100).for_each(|_| tracing::info!(text)));
+    let text = "x".repeat(12_000);
+    tracing::subscriber::with_default(subscriber, || (0..999).for_each(|_| tracing::info!(text)));
     assert!(log.lost() > 0);
 }
 
