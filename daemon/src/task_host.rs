@@ -13,7 +13,6 @@ use model::{Str, Time};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use crate::clock;
 use crate::deliver::http::{CAPTURE_LIMIT, build, causes, limit};
 use crate::deliver::services::Services;
 use crate::history::chronograf;
@@ -22,10 +21,10 @@ use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
 use crate::ingest::Ingest;
 use crate::ingest::loopback_quota::LoopbackQuota;
-use crate::kubernetes;
 use crate::member_handle::{Backlog, MemberHandle};
-use crate::workers::{Host, Job, LoopbackPoints, RequestId, RunningTask};
+use crate::workers::{CrashedTask, Host, Job, LoopbackPoints, RequestId, RunningTask};
 use crate::write_log::SharedLog;
+use crate::{clock, fault, kubernetes, panics};
 
 /// How often a blocked replay checks the write queues.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -40,6 +39,8 @@ pub(crate) struct TaskHost {
     written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
     log: Arc<SharedLog>,
+    /// Bounded by the number of tasks.
+    crashed: mpsc::UnboundedSender<CrashedTask>,
 }
 
 impl TaskHost {
@@ -49,6 +50,7 @@ impl TaskHost {
         influxdbs: Arc<InfluxDbs>,
         cluster_writer: Arc<ClusterWriter>,
         ingest: &Arc<Ingest>,
+        crashed: mpsc::UnboundedSender<CrashedTask>,
     ) -> Self {
         let runtime = Handle::current();
         // Bounded by the loopback quota.
@@ -58,7 +60,17 @@ impl TaskHost {
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
-        Self { member, services, influxdbs, cluster_writer, runtime, written, loopback_quota, log }
+        Self {
+            member,
+            services,
+            influxdbs,
+            cluster_writer,
+            runtime,
+            written,
+            loopback_quota,
+            log,
+            crashed,
+        }
     }
 
     /// Performs a task's request. Keep the reservation for as long as the result is in use.
@@ -177,7 +189,11 @@ impl Host for TaskHost {
     fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>) {
         let host = self.clone();
         self.runtime.spawn(async move {
-            let (answer, reservation) = host.answer(request).await;
+            let failed = |panic: panics::Panic| {
+                (Answer::Failed(panic.to_string()), MemoryReservation::default())
+            };
+            let (answer, reservation) =
+                panics::catch_async(host.answer(request)).await.unwrap_or_else(failed);
             let _ = reply.send(Job::Answer { request_id, answer, reservation });
         });
     }
@@ -187,6 +203,7 @@ impl Host for TaskHost {
     }
 
     fn raise(&self, task: &RunningTask, events: Vec<Event>) {
+        fault::point("task");
         if task.writes_history
             && let Some(write) = chronograf::points(&events)
         {
@@ -227,5 +244,10 @@ impl Host for TaskHost {
 
     fn log(&self) -> &SharedLog {
         &self.log
+    }
+
+    fn crashed(&self, task: CrashedTask) {
+        // The receiver is gone only during shutdown.
+        let _ = self.crashed.send(task);
     }
 }

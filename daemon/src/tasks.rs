@@ -11,6 +11,7 @@ pub(crate) mod loaded;
 pub(crate) mod managed;
 mod put;
 mod ready;
+pub(crate) mod restart;
 mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
@@ -32,6 +33,7 @@ use parking_lot::Mutex;
 use self::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
+use self::restart::TaskCrashes;
 use self::runner::StopReason;
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::script::CheckedScript;
@@ -89,6 +91,7 @@ pub(crate) struct RunState {
     ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
+    crashes: Option<TaskCrashes>,
 }
 
 impl RunState {
@@ -168,7 +171,7 @@ impl Tasks {
             // The tasks have read their snapshots by then. A later crash must not bring those back.
             tokio::time::sleep(Duration::from_mins(1)).await;
             let _changing = self.changing.lock().await;
-            return self.runner.snapshots.retain(&[]);
+            return tokio::task::block_in_place(|| self.runner.snapshots.retain(&[]));
         }
         let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + interval, interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -4,6 +4,7 @@
 //! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
 //! tasks cost nothing.
 
+mod crash;
 pub(crate) mod feed;
 mod log;
 mod running;
@@ -24,12 +25,14 @@ use replica::{Output, Points, StateOffer, Stop};
 use rpc::{LogPosition, StateReply, StateRequest};
 use tokio::sync::oneshot;
 
+pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_line;
 pub(crate) use running::{Need, RunningTask, Supply};
 pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 
 use self::feed::Feed;
 use crate::clock;
+use crate::panics::{self, Panic};
 use crate::udf::Agent;
 use crate::write_log::SharedLog;
 
@@ -65,6 +68,8 @@ pub(crate) enum Job {
     Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Option<Snapshot>> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
     Abort { key: TaskKey },
+    /// Remove a task that has panicked while it was read.
+    Crash { key: TaskKey, panic: Panic },
     /// Drop the points held for a task that will not restart.
     Forget { key: TaskKey },
     /// Recheck paused tasks.
@@ -105,6 +110,8 @@ pub(crate) trait Host: World + Send + Sync {
     fn tell(&self, input: Input);
     /// A task has copied the state of another member, which has done whatever led to that state.
     fn copied(&self, task: &RunningTask);
+    /// Reports that a task has panicked and is gone.
+    fn crashed(&self, task: CrashedTask);
     fn log(&self) -> &SharedLog;
 }
 
@@ -158,9 +165,14 @@ impl Worker {
         look: impl Fn(&RunningTask) -> T + Send + 'static,
     ) -> oneshot::Receiver<Vec<(Str, T)>> {
         let (answer, answered) = oneshot::channel();
+        let worker = self.clone();
         let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
-            let here = keys.iter().filter_map(|key| tasks.get(key));
-            let _ = answer.send(here.map(|running| (running.id.clone(), look(running))).collect());
+            let seen = keys.iter().filter_map(|&key| {
+                let running = tasks.get(&key)?;
+                let seen = panics::catch(|| (running.id.clone(), look(running)));
+                seen.map_err(|panic| worker.give(Job::Crash { key, panic })).ok()
+            });
+            let _ = answer.send(seen.collect());
         });
         self.give(Job::Look { after: None, look });
         answered
@@ -190,7 +202,7 @@ impl Loop {
 
     fn run(mut self, inbox: &Receiver<Job>) {
         while !self.ended {
-            let is_busy = self.run_slices();
+            let is_busy = self.run_each(self.busy.iter().copied().collect());
             let wait = match self.timeouts.first() {
                 _ if is_busy => Duration::ZERO,
                 Some((due, _)) => due.saturating_sub(clock::elapsed()),
@@ -200,15 +212,10 @@ impl Loop {
             let mut must_check = false;
             for job in first.into_iter().chain(inbox.try_iter()) {
                 must_check |= matches!(job, Job::Check);
-                self.take(job);
+                self.take_guarded(job);
             }
             if must_check {
-                self.tasks
-                    .keys()
-                    .copied()
-                    .collect::<Vec<_>>()
-                    .into_iter()
-                    .for_each(|key| _ = self.run_slice(key));
+                self.run_each(self.tasks.keys().copied().collect());
             }
             self.wake_tasks();
         }
@@ -296,6 +303,7 @@ impl Loop {
                 }
             }
             Job::Abort { key } => self.end(key),
+            Job::Crash { key, panic } => self.crash(key, panic),
             Job::Forget { key } => {
                 if let Some((inbox, feed)) = self.held.remove(&key) {
                     release(&inbox, &feed);
@@ -314,17 +322,16 @@ impl Loop {
         for (_, key) in due.collect::<Vec<_>>() {
             if let Some(running) = self.tasks.get_mut(&key) {
                 running.timeout = None;
-                self.run_slice(key);
+                self.guard(key, |this| this.run_slice(key));
             }
         }
     }
 
-    /// Runs one slice of every runnable task. Returns true if any made progress.
-    fn run_slices(&mut self) -> bool {
-        let keys: Vec<TaskKey> = self.busy.iter().copied().collect();
+    /// Runs one slice of each of these tasks. Returns true if any made progress.
+    fn run_each(&mut self, keys: Vec<TaskKey>) -> bool {
         let mut busy = false;
         for key in keys {
-            busy |= self.run_slice(key);
+            busy |= self.guard(key, |this| this.run_slice(key));
         }
         busy
     }

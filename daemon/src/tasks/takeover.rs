@@ -15,6 +15,7 @@ use tokio::time::timeout;
 
 use super::runner::{Runner, TaskHandle};
 use crate::clock;
+use crate::panics;
 use crate::udf::{Agent, Wake};
 use crate::workers::{Job, Need, RunningTask, Supply};
 
@@ -68,7 +69,8 @@ impl Runner {
     /// Restores a task from the disk.
     pub(super) fn load(&self, spec: &TaskSpec) -> Option<State> {
         let stored = self.snapshots.read(&spec.settings.task_id, spec.key)?;
-        let restored = State::restore(spec.start().ok()?, &stored, clock::now());
+        let task = spec.start().ok()?;
+        let restored = panics::catch(|| State::restore(task, &stored, clock::now())).ok()?;
         restored.map_err(|error| warn_unreadable(spec, error)).ok()
     }
 
@@ -144,8 +146,8 @@ impl Runner {
         let subscribes = |dbrp: &Dbrp| self.common.subscriptions.includes(dbrp);
         self.ingest.log.write().merge(clock::elapsed(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
-        let state =
-            State::adopt(spec.start().ok()?, &copy, stored.map(|it| it.times.taken), clock::now());
+        let (task, stored) = (spec.start().ok()?, stored.map(|it| it.times.taken));
+        let state = panics::catch(|| State::adopt(task, &copy, stored, clock::now())).ok()?;
         let state = state.map_err(|error| warn_unreadable(spec, error)).ok()??;
         for (node, snapshot) in copy.agents {
             self.common.functions.put_snapshot(id, &node, snapshot.into());
@@ -185,7 +187,8 @@ impl Runner {
                 agents.push((node, snapshot.into()));
             }
         }
-        tokio::task::spawn_blocking(|| offer.encode(agents)).await.unwrap_or(StateReply::Absent)
+        let encoded = tokio::task::spawn_blocking(|| panics::catch(|| offer.encode(agents))).await;
+        encoded.ok().and_then(Result::ok).unwrap_or(StateReply::Absent)
     }
 }
 

@@ -52,6 +52,8 @@ impl Host for StalledHost {
 
     fn copied(&self, _: &RunningTask) {}
 
+    fn crashed(&self, _: CrashedTask) {}
+
     fn log(&self) -> &SharedLog {
         &self.log
     }
@@ -141,6 +143,29 @@ async fn looking_at_many_tasks_waits_for_none_of_their_points() {
     assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
     assert_eq!(seen.await, Ok(vec![("t".into(), (0, 1000))]));
     assert_eq!(worker.look(key, taken).await, Some(5000));
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, StalledHost::new(member));
+    let [(a, feed_a), (b, feed_b), (c, feed_c)] =
+        [(1, "a"), (2, "b"), (3, "c")].map(|(key, id)| {
+            let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
+            // A task that is starting holds its points.
+            let (spec, log) = (start.replica.spec().clone(), replica::WriteLog::new(0));
+            let task = spec.start().expect("it starts");
+            start.replica = Replica::starting(spec, task, clock::both(), &log);
+            worker.give(Job::Start(Box::new(start)));
+            worker.give(Job::Points { key, points: points(1, 1000, &feed) });
+            (key, feed)
+        });
+    assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
+    let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&*running.id, "b"));
+    assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
+    assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
+    assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
     worker.give(Job::End);
 }
 
