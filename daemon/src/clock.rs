@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use engine::ClockStep;
 use jiff::tz::TimeZone;
 use model::Time;
 
@@ -33,6 +34,30 @@ pub(crate) fn zone() -> TimeZone {
 pub(crate) fn elapsed() -> Duration {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();
     ORIGIN.get_or_init(Instant::now).elapsed()
+}
+
+/// Notices when the wall clock is set, by comparing it with the monotonic clock.
+#[derive(Debug)]
+pub(crate) struct Steps {
+    /// The wall-clock time at which [`elapsed`] was zero, as of the last step.
+    origin: Time,
+}
+
+impl Steps {
+    pub(crate) fn new() -> Self {
+        Self { origin: now().minus(running_time()) }
+    }
+
+    /// Returns the sum of the steps since the last one that was returned.
+    pub(crate) fn poll(&mut self) -> Option<ClockStep> {
+        let step = ClockStep::between(self.origin.plus(running_time()), now())?;
+        self.origin = self.origin.plus(step.by);
+        Some(step)
+    }
+}
+
+fn running_time() -> model::Duration {
+    model::Duration(elapsed().as_nanos() as i64)
 }
 
 #[cfg(test)]

@@ -101,9 +101,10 @@ impl Deliverer {
 
 /// An id of the delivery that is stable across restarts.
 fn name_of(attempt: &Attempt) -> u128 {
-    let Position { time, number } = attempt.event.body.position;
+    let Position { round, time, number } = attempt.event.body.position;
     // The key is a hash of everything except the position.
-    attempt.key.wrapping_add(time.0 as u128).wrapping_add(u128::from(number) << 64)
+    let counts = (u128::from(round) << 96) | (u128::from(number) << 64);
+    attempt.key.wrapping_add(time.0 as u128).wrapping_add(counts)
 }
 
 /// Logs and reports a delivery that is set aside. Returns the reason.

@@ -168,6 +168,7 @@ struct Loop {
     busy: BTreeSet<TaskKey>,
     /// The wake-up times of tasks.
     timeouts: BTreeSet<(Time, TaskKey)>,
+    steps: clock::Steps,
     /// Points held for tasks that are restarting.
     held: BTreeMap<TaskKey, (VecDeque<Admitted>, Arc<Feed>)>,
     /// The number of task starts so far.
@@ -180,11 +181,22 @@ struct Loop {
 impl Loop {
     fn new(host: Arc<dyn Host>, own: Sender<Job>) -> Self {
         let (tasks, busy, timeouts, held) = Default::default();
-        Self { tasks, busy, timeouts, held, runs: 0, host, own, ended: false }
+        Self {
+            tasks,
+            busy,
+            timeouts,
+            steps: clock::Steps::new(),
+            held,
+            runs: 0,
+            host,
+            own,
+            ended: false,
+        }
     }
 
     fn run(mut self, inbox: &Receiver<Job>) {
         while !self.ended {
+            self.follow_clock();
             let is_busy = self.run_slices();
             let wait = match self.timeouts.first() {
                 _ if is_busy => Duration::ZERO,
@@ -203,7 +215,17 @@ impl Loop {
         }
     }
 
+    /// Tells the tasks if the wall clock was set. Call it after each wait, before they see the clock.
+    fn follow_clock(&mut self) {
+        let Some(step) = self.steps.poll() else { return };
+        for key in self.tasks.keys().copied().collect::<Vec<_>>() {
+            self.tasks.entry(key).and_modify(|running| running.task.handle_clock_step(step));
+            self.schedule(key);
+        }
+    }
+
     fn take(&mut self, job: Job) {
+        self.follow_clock();
         match job {
             Job::Start(mut running) => {
                 self.runs += 1;
@@ -270,6 +292,7 @@ impl Loop {
     }
 
     fn wake_tasks(&mut self) {
+        self.follow_clock();
         let now = clock::now();
         let due = self.timeouts.iter().take_while(|(time, _)| *time <= now);
         let keys: Vec<TaskKey> = due.map(|(_, key)| *key).collect();

@@ -101,16 +101,17 @@ impl Aggregate {
     }
 
     /// Closes the window if it is over and returns its summary, unless that would exceed the hop
-    /// limit.
+    /// limit. A window is also over if the clock was set back to before its start.
     pub fn handle_timeout(&mut self, now: Time) -> Option<Event> {
-        let window = self.window.take_if(|window| window.end <= now)?;
+        let is_open = |end: Time| (end.minus(self.interval)..end).contains(&now);
+        let window = self.window.take_if(|window| !is_open(window.end))?;
         if window.hops >= crate::MAX_HOPS {
             return None;
         }
         let summary = Summary { count: window.count, interval: self.interval };
         let message = self.message.as_ref().map_err(Clone::clone).and_then(|t| t.render(&summary));
         let mut body = Body {
-            position: self.positions.next(&self.id, window.end),
+            position: self.positions.next(&self.id, window.end, now),
             message: message.unwrap_or_else(|error| error).into(),
             details: Details::of_text(window.details.into()),
             duration: window.duration,
@@ -221,6 +222,16 @@ mod tests {
         aggregate.collect(at(1), &event("t", "a", Level::Info, 1));
         let summary = aggregate.handle_timeout(at(10)).expect("the window is over");
         assert_eq!(&*summary.body.message, "1x10s");
+    }
+
+    #[test]
+    fn a_window_closes_when_the_clock_is_set_back() {
+        let mut aggregate = aggregate();
+        aggregate.collect(at(3_703), &event("t", "a", Level::Info, 1));
+        assert!(aggregate.handle_timeout(at(3_700)).is_none());
+        assert!(aggregate.handle_timeout(at(104)).is_some());
+        aggregate.collect(at(105), &event("t", "a", Level::Info, 2));
+        assert_eq!(aggregate.poll_timeout(), Some(at(110)));
     }
 
     #[test]

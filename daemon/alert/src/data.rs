@@ -224,7 +224,7 @@ pub(crate) mod tests {
     /// An event of `topic` with id, level and time in seconds.
     pub(crate) fn event(topic: &str, id: &str, level: Level, at: i64) -> Event {
         let time = Time(at * 1_000_000_000);
-        let position = Position { time, number: 0 };
+        let position = Position::at(time);
         let body = Body { id: id.into(), level, time, position, ..body() };
         Event::new(topic.into(), Arc::new(body))
     }

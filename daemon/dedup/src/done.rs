@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use alert::Position;
-use model::Time;
 
 use crate::queue::QueueId;
 
@@ -18,19 +17,11 @@ pub(crate) struct Positions {
     limit: usize,
 }
 
-/// Holds the fields of a [`Position`], so that `updated` fits into its padding.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    time: Time,
-    number: u32,
+    position: Position,
     /// Seconds on the monotonic clock.
     updated: u32,
-}
-
-impl Entry {
-    fn position(&self) -> Position {
-        Position { time: self.time, number: self.number }
-    }
 }
 
 impl Positions {
@@ -39,7 +30,7 @@ impl Positions {
     }
 
     pub(crate) fn position(&self, queue: QueueId) -> Position {
-        self.entries.get(&queue).map_or(Position::FIRST, Entry::position)
+        self.entries.get(&queue).map_or(Position::FIRST, |entry| entry.position)
     }
 
     /// Moves a position forward. Returns false if it was already there or further.
@@ -47,7 +38,7 @@ impl Positions {
         if to <= self.position(queue) {
             return false;
         }
-        let entry = Entry { time: to.time, number: to.number, updated: now.as_secs() as u32 };
+        let entry = Entry { position: to, updated: now.as_secs() as u32 };
         self.entries.insert(queue, entry);
         if self.entries.len() > self.limit {
             let mut updated: Vec<u32> = self.entries.values().map(|entry| entry.updated).collect();
@@ -60,7 +51,7 @@ impl Positions {
     }
 
     pub(crate) fn starting_at(&self, from: QueueId) -> impl Iterator<Item = (QueueId, Position)> {
-        self.entries.range(from..).map(|(id, entry)| (*id, entry.position()))
+        self.entries.range(from..).map(|(id, entry)| (*id, entry.position))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -73,7 +64,7 @@ mod tests {
     use super::*;
 
     fn at(time: i64) -> Position {
-        Position { time: Time(time), number: 0 }
+        Position::at(model::Time(time))
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
-use crate::task::{FailedMessages, Outage, World};
+use crate::task::{Dropped, DroppedSeries, FailedMessages, Outage, World};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
 const LOGGED_ERRORS_PER_CALL: u32 = 10;
@@ -32,6 +32,7 @@ pub(crate) struct Graph {
 #[derive(Default)]
 pub(crate) struct Context {
     pub(crate) effects: VecDeque<Effect>,
+    pub(crate) dropped: Dropped,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
     /// Time spent in the children of the node that is being measured.
@@ -344,11 +345,22 @@ impl Out<'_> {
 
     /// Reports data that is dropped because it is too far ahead of the clock.
     pub(crate) fn report_ahead(&mut self, name: &str, tags: &Tags, time: Time) {
-        let tags: String = tags.iter().map(|(key, value)| format!(",{key}={value}")).collect();
+        let series = self.note_dropped(name, tags, time);
         let ahead = Duration::from_secs(time.since(self.now()).0 / 1_000_000_000).to_go_string();
         self.error(format_args!(
-            "dropped data of {name}{tags}: its time {time} is {ahead} ahead of this member's clock"
+            "dropped data of {series}: its time {time} is {ahead} ahead of this member's clock"
         ));
+    }
+
+    /// Notes data that is dropped because its time is far off the clock. Returns its series.
+    pub(crate) fn note_dropped(&mut self, name: &str, tags: &Tags, time: Time) -> String {
+        let tags: String = tags.iter().map(|(key, value)| format!(",{key}={value}")).collect();
+        let (name, at) = (format!("{name}{tags}"), self.now());
+        if !self.info.quiet {
+            let series = DroppedSeries { name: name.clone(), ahead: time.since(at), at };
+            self.context.dropped.add(series);
+        }
+        name
     }
 
     /// State of an event in a topic, including effects of this task that were not polled yet.

@@ -41,8 +41,8 @@ pub use series::{Series, SeriesList};
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{
-    EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline, NodeStats, Outage, Settings,
-    Sideload, Sideloads, Task, TaskStats, World,
+    ClockStep, Dropped, DroppedSeries, EdgeStats, Failure, NoSideloads, NodeActivity, NodeOutline,
+    NodeStats, Outage, Settings, Sideload, Sideloads, Task, TaskStats, World,
 };
 pub use task_index::{Filter, Index, Matches, TaskKey};
 pub use udf::{

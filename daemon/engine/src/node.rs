@@ -56,6 +56,7 @@ use tick::Signature;
 
 pub(crate) use self::property::{Args, Properties, Property, QUIET};
 use self::transform::{Step, Transform};
+use crate::ClockStep;
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
@@ -269,6 +270,9 @@ pub(crate) trait RunningNode: Send {
     }
 
     fn wake(&mut self, _out: &mut Out<'_>) {}
+
+    /// The wall clock was set. A node that keeps times of that clock moves them.
+    fn clock_stepped(&mut self, _step: ClockStep) {}
 
     /// The task stops for good. Emits buffered data, where the original does.
     fn finish(&mut self, _out: &mut Out<'_>) {}

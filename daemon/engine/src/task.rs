@@ -1,11 +1,13 @@
 //! A running task.
 //!
 //! Inputs: [`Task::handle_points`], [`Task::handle_batch`], [`Task::handle_answer`],
-//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::stop`] and [`Task::suspend`]. After each, call
-//! [`Task::poll_effect`] until it returns `None`, then check [`Task::poll_timeout`]. All other methods are
-//! read-only.
+//! [`Task::handle_agent`], [`Task::handle_timeout`], [`Task::handle_clock_step`], [`Task::stop`] and
+//! [`Task::suspend`]. After each, call [`Task::poll_effect`] until it returns `None`, then check
+//! [`Task::poll_timeout`]. All other methods are read-only.
 
+mod clock_step;
 mod dot;
+mod dropped;
 mod failure;
 mod outline;
 mod snapshot;
@@ -19,6 +21,8 @@ use std::time::Duration as Elapsed;
 use jiff::tz::TimeZone;
 use model::{Batch, Duration, Group, Point, Str, Time, Value};
 
+pub use self::clock_step::ClockStep;
+pub use self::dropped::{Dropped, DroppedSeries};
 pub(crate) use self::failure::FailedMessages;
 pub use self::failure::Failure;
 pub use self::outline::{NodeActivity, NodeOutline};
@@ -44,7 +48,7 @@ const MAX_WAITING: usize = 1_000;
 
 /// How far ahead of the clock a point's time is still trusted. A later time, from a host with a wrong
 /// clock, would stall windows and joins until that time.
-const MAX_AHEAD: Duration = Duration::from_secs(600);
+pub(crate) const MAX_AHEAD: Duration = Duration::from_secs(600);
 
 /// Opens the sources of `sideload` nodes.
 pub trait Sideloads: fmt::Debug + Send + Sync {

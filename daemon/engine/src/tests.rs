@@ -5,6 +5,7 @@
 
 mod alerts;
 mod chains;
+mod clock;
 mod flow;
 mod index;
 mod influxdb_out;

@@ -1,6 +1,7 @@
 //! Tests of complete members on an in-memory network.
 
 mod direct_probe;
+mod future;
 mod history;
 mod limits;
 mod membership;

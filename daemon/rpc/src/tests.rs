@@ -52,7 +52,7 @@ fn spec() -> (SpecKey, SpecState) {
 }
 
 fn position() -> Position {
-    Position { time: Time(1), number: 2 }
+    Position { round: 0, time: Time(1), number: 2 }
 }
 
 fn state() -> TopicState {

@@ -25,7 +25,9 @@ impl InfluxDbs {
     /// An outage that was still going on after `after`, if any.
     pub(crate) fn outage(&self, after: Time) -> Option<Outage> {
         let outages = self.outages();
-        outages.values().find(|outage| outage.end.is_none_or(|end| end > after)).cloned()
+        // An end in the future is from before the clock was set back.
+        let matters = |end| after < end && end <= clock::now();
+        outages.values().find(|outage| outage.end.is_none_or(matters)).cloned()
     }
 
     /// The name and error of each InfluxDB that is currently unreachable.

@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use crate::decoders::{KEY, SPEAKER, gossip};
 
-const POSITION: Position = Position { time: Time(1_600_000_000_000_000_000), number: 0 };
+const POSITION: Position = Position::at(Time(1_600_000_000_000_000_000));
 
 /// Valid inputs for the named decoder.
 pub(crate) fn of(name: &str) -> Vec<Vec<u8>> {

@@ -125,7 +125,7 @@ impl Body {
             },
             quiet: false,
             source: Source::of_node(None, "t", "alert2"),
-            position: Position { time, number: 0 },
+            position: Position::at(time),
         }
     }
 }

@@ -7,15 +7,17 @@
 
 use std::collections::BTreeMap;
 
-use model::{Batch, Duration, Group, Time};
+use model::{Batch, Duration, Group, Tags, Time};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::ClockStep;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, saves};
+use crate::task::MAX_AHEAD;
 
 /// The minimum time between two barriers of a group.
 const MIN_INTERVAL: Duration = Duration::from_millis(1);
@@ -88,6 +90,10 @@ impl BarrierNode {
             self.queue.entry(due).or_default().push(group.clone());
             GroupState { due, last: out.now(), barrier: None }
         });
+        if out.is_ahead(state.last) && !out.is_ahead(time) {
+            // The clock was ahead, and has been set back.
+            state.barrier = None;
+        }
         if Some(time) < state.barrier {
             return false;
         }
@@ -98,6 +104,13 @@ impl BarrierNode {
             state.due = due;
         }
         true
+    }
+}
+
+/// Notes data that came too late, if it is so old that a wrong clock is the likely cause.
+fn note_late(name: &str, tags: &Tags, time: Time, out: &mut Out<'_>) {
+    if time < out.now().minus(MAX_AHEAD) {
+        out.note_dropped(name, tags, time);
     }
 }
 
@@ -115,6 +128,8 @@ impl RunningNode for BarrierNode {
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         if self.admit(&point.group, point.point.time, out) {
             out.point(point);
+        } else {
+            note_late(&point.point.name, &point.point.tags, point.point.time, out);
         }
     }
 
@@ -123,6 +138,8 @@ impl RunningNode for BarrierNode {
         if self.admit(&batch.group, batch.tmax, out) {
             let points = batch.points.iter().filter(|p| Some(p.time) >= barrier).cloned().collect();
             out.batch(&Batch { points, ..batch.clone() });
+        } else {
+            note_late(&batch.name, batch.group.tags(), batch.tmax, out);
         }
     }
 
@@ -155,6 +172,17 @@ impl RunningNode for BarrierNode {
                 }
             }
             self.queue.entry(state.due).or_default().push(group);
+        }
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.queue.clear();
+        for (group, state) in self.groups.iter_mut() {
+            state.due = step.moved(state.due, self.interval);
+            self.queue.entry(state.due).or_default().push(group.clone());
+            if self.definition.period.0 > 0 {
+                state.barrier.take_if(|barrier| *barrier > step.now);
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use model::{Duration, Str, Time, Value};
 use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step, Transform};
+use crate::ClockStep;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::snapshot::Resumption;
@@ -74,6 +75,12 @@ impl Transform for Derivative {
 
     fn keeps_state(&self, resumption: &Resumption<'_>) -> bool {
         !(self.is_deadman && resumption.distorts(self.unit))
+    }
+
+    fn clock_stepped(&self, previous: &mut Previous, step: ClockStep) {
+        if let Some((_, time)) = previous.as_mut().filter(|_| self.is_deadman) {
+            *time = time.plus(step.by);
+        }
     }
 
     fn apply(&mut self, previous: &mut Previous, point: PointView<'_>, out: &mut Out<'_>) -> Step {

@@ -13,6 +13,7 @@ use model::{Batch, Duration, Str, Time};
 use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
+use crate::ClockStep;
 use crate::effect::{Destination, Effect, Write, WriteCounters};
 use crate::graph::Out;
 use crate::message::{GroupedPoint, PointView, views, with_tags};
@@ -204,6 +205,10 @@ impl RunningNode for InfluxDbOutNode {
         if self.flush_at.is_some_and(|at| at <= out.now()) {
             self.finish(out);
         }
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.flush_at = self.flush_at.map(|at| step.moved(at, self.definition.flush_interval));
     }
 
     fn finish(&mut self, out: &mut Out<'_>) {

@@ -172,7 +172,8 @@ impl K8sAutoscaleNode {
         }
         let resource = Resource { namespace, kind: kind.clone(), name: name.clone() };
         let known = self.state.resources.get(&resource);
-        match known.filter(|it| out.now().since(it.updated) < CACHE_TTL).map(|it| it.replicas) {
+        let is_fresh = |updated: Time| (updated..updated.plus(CACHE_TTL)).contains(&out.now());
+        match known.filter(|it| is_fresh(it.updated)).map(|it| it.replicas) {
             Some(Some(current)) => self.decide(point, resource, current, out),
             // The failure has been reported already.
             Some(None) => {}
@@ -213,6 +214,7 @@ impl K8sAutoscaleNode {
         }
         let direction = if wanted > current { INCREASE } else { DECREASE };
         let last = self.state.resources.get(&resource).and_then(|it| it.changed[direction]);
+        let last = last.filter(|last| !out.is_ahead(*last));
         if last.is_some_and(|last| out.plausible(view.time) < last.plus(cooldown[direction])) {
             self.state.cooldown_drops += 1;
         } else {

@@ -15,6 +15,7 @@ pub use self::past::{PastQueries, UserQuery};
 use self::schedule::Schedule;
 use self::statement::Statement;
 use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartContext};
+use crate::ClockStep;
 use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
@@ -161,6 +162,15 @@ impl RunningNode for QueryNode {
                 out.request(NodeRequest::Query(Box::new(self.statement.query(tick))));
             }
             Next::Answer { .. } | Next::Suspended(_) | Next::Never => {}
+        }
+    }
+
+    /// Starts the schedule over if runs would be skipped. An open query is for a wrong time then.
+    fn clock_stepped(&mut self, step: ClockStep) {
+        let (Next::At(tick) | Next::Answer { tick, .. }) = self.next else { return };
+        let second = self.schedule.first(step.now).and_then(|first| self.schedule.after(first));
+        if second.is_some_and(|second| second < tick) {
+            self.next = Next::Start;
         }
     }
 

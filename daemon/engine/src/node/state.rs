@@ -80,6 +80,8 @@ impl Transform for StateNode {
         // A batch may hold a forecast, so its future times are real.
         let time = if state.is_batch { point.time } else { out.plausible(point.time) };
         let (since, count) = state.streak.unwrap_or((time, 0));
+        // It is ahead if the clock has been set back.
+        let since = if !state.is_batch && out.is_ahead(since) { time } else { since };
         state.streak = holds.then_some((since, count + 1));
         let value = match self.unit {
             Some(unit) if holds => Value::Float(time.since(since).0 as f64 / unit.0 as f64),

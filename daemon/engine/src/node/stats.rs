@@ -11,6 +11,7 @@ use super::{
     Edge, NodeDefinition, NodeKind, Placement, Property, Provides, RunningNode, StartContext,
     ensure,
 };
+use crate::ClockStep;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
@@ -102,6 +103,14 @@ impl RunningNode for StatsNode {
             out.delete_group(&ungrouped);
         }
         self.groups.iter().for_each(|(group, count)| report(group, *count, time, out));
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        let Stats { interval, align } = self.definition;
+        // Rounds up, because a count over a short time looks like silence. Only a tenth may be cut off.
+        let aligned = |time: Time| time.minus(Duration(interval.0 / 10)).truncate(interval);
+        let next = self.next.map(|next| step.moved(next, interval));
+        self.next = next.map(|next| if align { aligned(next).plus(interval) } else { next });
     }
 
     fn cardinality(&self) -> usize {

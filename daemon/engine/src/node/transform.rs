@@ -5,6 +5,7 @@
 use model::{Batch, BatchPoint, Group};
 
 use super::RunningNode;
+use crate::ClockStep;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
@@ -42,6 +43,9 @@ pub(super) trait Transform: Send + Sized + 'static {
         true
     }
 
+    /// Adapts the state of a group to a step of the wall clock.
+    fn clock_stepped(&self, _state: &mut Self::State, _step: ClockStep) {}
+
     fn into_node(self) -> Box<dyn RunningNode> {
         Box::new(TransformNode { transform: self, groups: Groups::default() })
     }
@@ -59,6 +63,10 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         if !self.transform.keeps_state(resumption) {
             self.groups.iter_mut().for_each(|(_, state)| *state = T::State::default());
         }
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.groups.iter_mut().for_each(|(_, state)| self.transform.clock_stepped(state, step));
     }
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {

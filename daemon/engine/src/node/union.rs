@@ -12,6 +12,7 @@ use model::{Batch, Group, Point, Str, Time};
 use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
+use crate::ClockStep;
 use crate::graph::Out;
 use crate::message::{GroupedPoint, Message};
 use crate::snapshot::codec::codec;
@@ -37,7 +38,7 @@ struct Union {
 impl NodeDefinition for Union {
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let inputs = vec![Input::default(); self.inputs];
-        Ok(Box::new(UnionNode { rename: self.rename.clone(), inputs, held: 0 }))
+        Ok(Box::new(UnionNode { rename: self.rename.clone(), inputs, held: 0, must_flush: false }))
     }
 }
 
@@ -45,6 +46,8 @@ struct UnionNode {
     rename: Str,
     inputs: Vec<Input>,
     held: usize,
+    /// The clock was set back, so the messages that wait could hold up all later ones.
+    must_flush: bool,
 }
 
 #[derive(Clone, Default)]
@@ -62,7 +65,11 @@ impl UnionNode {
         if out.is_ahead(time) {
             return out.held(&message);
         }
-        self.inputs[out.input()].queue.push_back((time, message));
+        let input = out.input();
+        if std::mem::take(&mut self.must_flush) {
+            self.finish(out);
+        }
+        self.inputs[input].queue.push_back((time, message));
         self.held += 1;
         while self.emit(false, out) {}
         if self.held > MAX_HELD {
@@ -128,6 +135,10 @@ impl RunningNode for UnionNode {
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {
         out.delete_group(&self.group(group));
+    }
+
+    fn clock_stepped(&mut self, step: ClockStep) {
+        self.must_flush |= step.is_back();
     }
 
     fn finish(&mut self, out: &mut Out<'_>) {

@@ -180,11 +180,16 @@ impl TimeWindow {
             self.origin = Some(time);
         }
         let window = &self.window;
-        let buffer = self.groups.entry(group, || Buffer {
+        let empty = || Buffer {
             name: point.map(|point| point.name.clone()).unwrap_or_default(),
             next: window.first_emission(time),
             points: SmallVec::new(),
-        });
+        };
+        let buffer = self.groups.entry(group, empty);
+        if point.is_some() && out.is_ahead(buffer.next.minus(window.period).minus(window.every)) {
+            // The clock was ahead, and has been set back.
+            *buffer = empty();
+        }
         if time < buffer.next {
             return buffer.push(point);
         }

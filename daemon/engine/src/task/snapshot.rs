@@ -2,7 +2,7 @@
 
 use model::{Str, Time};
 
-use super::Task;
+use super::{ClockStep, Task};
 use crate::snapshot::{self, Resumption, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 
 impl Task {
@@ -32,6 +32,10 @@ impl Task {
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+        // The clock that took the snapshot was ahead of this one.
+        if let Some(step) = ClockStep::between(times.taken, now).filter(|step| step.is_back()) {
+            self.handle_clock_step(step);
+        }
         Ok(self)
     }
 }

@@ -27,9 +27,7 @@ impl Events {
     pub(super) fn accept(&mut self, mut event: Event) {
         self.counters.raised += 1;
         self.counters.cut += u64::from(event.cut());
-        if self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
-            self.move_to_end(&mut event);
-        }
+        self.place(&mut event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
@@ -62,14 +60,18 @@ impl Events {
         count
     }
 
-    /// Positions an event after all others of its id. Its timestamp may belong to an event that is already done, after
+    /// Puts an event into the current round of its id. Its timestamp may belong to an event that is already done, after
     /// a restart or when data is written again. Only in a cluster does that mean that another member has sent it.
-    fn move_to_end(&self, event: &mut Event) {
+    fn place(&self, event: &mut Event) {
         let handlers = self.handlers.external(&event.topic);
         let done = handlers.map(|(id, _)| self.dedup.done(QueueId::of(event, id)));
         let last = done.fold(self.states.position(&event.topic, &event.body.id), Position::max);
-        if event.body.position <= last {
-            Arc::make_mut(&mut event.body).position = last.next(event.body.time);
+        let mut position = event.body.position.in_round(last, self.now.wall);
+        if position <= last && self.alone_from.is_some_and(|from| from <= self.now.elapsed) {
+            position = last.next(event.body.time);
+        }
+        if position != event.body.position {
+            Arc::make_mut(&mut event.body).position = position;
         }
     }
 

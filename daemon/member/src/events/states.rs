@@ -187,8 +187,7 @@ impl Events {
         if !self.topics.restore(topic, id.clone(), state.clone()) {
             return;
         }
-        let position =
-            self.states.position(topic, id).max(Position { time: state.time, number: 0 });
+        let position = self.states.position(topic, id).max(Position::at(state.time));
         self.states.put(topic, id, (position, state.level));
         if self.persist_topics {
             let state = TopicState::new(topic, id, position, state);
@@ -210,7 +209,8 @@ pub(crate) fn row_key(topic: &str, id: &str) -> RowKey {
 }
 
 pub(crate) fn position_hash(seed: u64, position: Position) -> u64 {
-    let bits = (i128::from(position.time.0) << 32) | i128::from(position.number);
+    let Position { round, time, number } = position;
+    let bits = (i128::from(time.0) << 64) | (i128::from(round) << 32) | i128::from(number);
     xxh3_64_with_seed(&bits.to_le_bytes(), seed)
 }
 
@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     fn at(time: i64, level: Level) -> StateVersion {
-        (Position { time: model::Time(time), number: 0 }, level)
+        (Position::at(model::Time(time)), level)
     }
 
     #[test]

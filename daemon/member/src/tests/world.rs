@@ -18,7 +18,7 @@ const LATENCY: Duration = Duration::from_micros(500);
 /// The time until a write is durable.
 const COMMIT: Duration = Duration::from_millis(1);
 /// Wall time of the world's origin.
-const EPOCH: i64 = 1_600_000_000_000_000_000;
+pub(super) const EPOCH: i64 = 1_600_000_000_000_000_000;
 
 pub(super) struct World {
     pub(super) now: Duration,

@@ -148,8 +148,9 @@ impl World {
         let partial = self.is_filling(n, name);
         let key = format!("{}/{}", name.topic, name.id);
         let task = self.task_of(name);
+        let wall = self.nodes[n].wall(self.now);
         let positions = self.nodes[n].positions.entry(task.clone()).or_default();
-        let event = event(name, positions.next(&key.into(), Time(name.at)), task);
+        let event = event(name, positions.next(&key.into(), Time(name.at), wall), task);
         self.input(n, Input::Raise(event));
         if partial {
             // Members with full windows decide if there is an alert at all.

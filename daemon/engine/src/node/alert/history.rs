@@ -33,6 +33,8 @@ pub(super) struct History {
     /// When it last left OK, if known.
     first: Option<Time>,
     last: Time,
+    /// If `last` lies in the future: the first time since then that did not. Reminders count from it.
+    present: Option<Time>,
     /// The level that its topics have.
     published: Level,
     /// The topics have the recovery, but the receivers have not been notified.
@@ -74,7 +76,8 @@ impl History {
         let ring = (0..length).map(|i| if i == 0 { level } else { Level::Ok }).collect();
         let last = first.unwrap_or(Time(0));
         let (published, owes_recovery) = (level, false);
-        Self { level, ring, newest: 0, flapping: false, first, last, published, owes_recovery }
+        let (newest, flapping, present) = (0, false, None);
+        Self { level, ring, newest, flapping, first, last, present, published, owes_recovery }
     }
 
     pub(super) fn level(&self) -> Level {
@@ -93,11 +96,20 @@ impl History {
         differs
     }
 
+    /// Notes the time of the next message, so that an event in the future holds up no reminder.
+    pub(super) fn note_time(&mut self, time: Time, now: Time) {
+        if time <= now && now < self.last {
+            self.present.get_or_insert(time);
+            self.first = self.first.map(|first| if now < first { time } else { first });
+        }
+    }
+
     /// Records the level of the next message.
     pub(super) fn step(&mut self, rules: &Rules, time: Time, level: Level) -> LevelChange {
         let previous = std::mem::replace(&mut self.level, level);
         let changed = previous != level;
-        let expired = !changed && rules.interval.0 != 0 && time.since(self.last) >= rules.interval;
+        let last = self.present.filter(|_| time < self.last).unwrap_or(self.last);
+        let expired = !changed && rules.interval.0 != 0 && time.since(last) >= rules.interval;
         if let Some((low, high)) = rules.flapping {
             self.newest = (self.newest + 1) % self.ring.len();
             self.ring[self.newest] = level;
@@ -138,7 +150,7 @@ impl History {
 
     /// Records an event and returns its duration.
     pub(super) fn fire(&mut self, step: LevelChange, time: Time) -> Duration {
-        self.last = time;
+        (self.last, self.present) = (time, None);
         if step.previous == Level::Ok && step.level != Level::Ok {
             self.first = Some(time);
         }

@@ -305,6 +305,7 @@ impl Evaluator {
         let (state, time) = (slot.as_mut()?, out.plausible(subject.point.time));
         let (point, names) = (subject.point, self.conditions.references());
         state.values.record(level, point, names, || self.id(point));
+        state.history.note_time(time, out.now());
         let change = state.history.step(&self.rules, time, level);
         let fires = if subject.batch.is_some() {
             change.fires_on_batch()
@@ -396,7 +397,7 @@ impl Evaluator {
     /// Sends an event to the node's topics.
     fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if self.anonymous.is_some() || self.named.is_some() {
-            body.position = self.positions.next(&body.id, body.time);
+            body.position = self.positions.next(&body.id, body.time, out.now());
         }
         let body = Arc::new(body);
         for topic in self.anonymous.iter().chain(&self.named) {
