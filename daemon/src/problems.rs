@@ -3,6 +3,7 @@
 //! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the others ([`share`]). So
 //! every member can show the whole list without waiting for another one.
 
+mod clocks;
 mod kinds;
 mod losses;
 mod observer;
@@ -18,6 +19,8 @@ use model::{MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::app::App;
+use crate::clock;
+use clocks::{Comparison, Zone};
 use kinds::{KINDS, Symptom};
 use observer::Observer;
 pub(crate) use share::PROBLEMS;
@@ -83,10 +86,13 @@ struct ProblemList {
     others: BTreeMap<MemberId, Report>,
     /// The time of another member's last delivery for each handler that failed here.
     delivered_by_others: BTreeMap<String, Time>,
+    zone: Zone,
+    clocks: BTreeMap<MemberId, Comparison>,
 }
 
 /// Checks for problems once. The returned future keeps checking, and sharing the results, until the member stops.
 pub(crate) async fn watch(app: Arc<App>, problems: Arc<Problems>) -> impl Future<Output = ()> {
+    problems.lock().zone = Zone::of(&app.tasks.runner.common.zone, clock::now());
     let mut observer = Observer::new(app.clone(), problems.clone());
     // Fails only if the member is already stopping.
     let _ = observer.check().await;
@@ -141,7 +147,7 @@ impl ProblemList {
         let before = std::mem::take(&mut self.own);
         for (kind, Symptom { subject, count, text, remedy }) in found {
             let key = (kind, subject);
-            let since = before.get(&key).map_or(now, |problem| problem.since);
+            let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
             let (kind, subject) = (KINDS[kind].name.to_owned(), key.1.clone());
             let problem = Problem { kind, subject, since, count, text, remedy };
@@ -210,6 +216,35 @@ impl ProblemList {
         (self.me, self.members) = (Some(me), up);
         // Keep the reports of unreachable members: they resend them only after a restart.
         self.others.retain(|id, _| all.contains(id));
+    }
+
+    /// The pairs of this member and another one whose clocks differ: the one that is ahead, the other, and the seconds.
+    fn skews(&self) -> Vec<(Str, Str, u64)> {
+        let skews = self.compared().filter_map(|(me, other, clock)| {
+            let ahead = clock.ahead?;
+            let (fast, slow) = if ahead > 0 { (other, me) } else { (me, other) };
+            Some((fast.clone(), slow.clone(), ahead.unsigned_abs()))
+        });
+        skews.collect()
+    }
+
+    /// The pairs of this member and another one whose time zones differ: the member and the zone of each, sorted.
+    fn zones(&self) -> Vec<[(Str, String); 2]> {
+        let differing = self.compared().filter(|(.., clock)| clock.zone.differs_from(&self.zone));
+        let pairs = differing.map(|(me, other, Comparison { zone, .. })| {
+            let mut pair =
+                [(me.clone(), self.zone.name.clone()), (other.clone(), zone.name.clone())];
+            pair.sort();
+            pair
+        });
+        pairs.collect()
+    }
+
+    /// The address of this member, that of another one, and the comparison of their clocks.
+    fn compared(&self) -> impl Iterator<Item = (&Str, &Str, &Comparison)> {
+        let clocks = self.clocks.iter();
+        clocks
+            .filter_map(|(id, it)| Some((self.members.get(&self.me?)?, self.members.get(id)?, it)))
     }
 
     /// The subjects of the handlers that fail on other members.

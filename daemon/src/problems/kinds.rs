@@ -1,6 +1,7 @@
 //! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in `docs/operate.md`, and a cause
 //! in `e2e/tests/processes/problems.rs`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use gossip::Status;
@@ -44,7 +45,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 20] = [
+pub(super) const KINDS: [ProblemKind; 23] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("section", Duration::ZERO, sections),
@@ -57,6 +58,9 @@ pub(super) const KINDS: [ProblemKind; 20] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("point-time", Duration::ZERO, point_times),
+    kind("clock", Duration::ZERO, clocks),
+    kind("time-zone", Duration::ZERO, time_zones),
     kind("member-away", RESTART, members_away),
     kind("member-not-ready", RESTART, members_not_ready),
     kind("options", Duration::ZERO, options),
@@ -171,6 +175,45 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.losses.iter().map(|(what, lost, why)| {
         let text = format!("{lost} {what} were lost, most recently within the last hour: {why}");
         Symptom { count: *lost, ..symptom(what, text, remedy) }
+    });
+    found.collect()
+}
+
+fn point_times(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "correct the clock or the time zone of the host that writes them";
+    let describe = |series: &engine::DroppedSeries| {
+        let minutes = (series.ahead.as_secs_f64() / 60.0).round();
+        let side = if minutes > 0.0 { "ahead" } else { "behind" };
+        format!("{} ({} minutes {side})", series.name, minutes.abs())
+    };
+    let found = seen.mistimed.iter().map(|(id, dropped)| {
+        let series: BTreeSet<String> = dropped.series.iter().map(describe).collect();
+        let series = series.into_iter().collect::<Vec<_>>().join("; ");
+        let text = format!(
+            "task {id} drops points whose times are far from this member's clock: {series}"
+        );
+        Symptom { count: dropped.count, ..symptom(format!("task {id}"), text, remedy) }
+    });
+    found.collect()
+}
+
+fn clocks(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "synchronize the clocks with NTP: deadman, barrier, queries and now() depend on them";
+    let found = seen.skews.iter().map(|(fast, slow, seconds)| {
+        let text = format!("the clock of {fast} is {seconds} s ahead of that of {slow}");
+        symptom(format!("members {fast} and {slow}"), text, remedy)
+    });
+    found.collect()
+}
+
+fn time_zones(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy =
+        "set TZ to the same value on all members and restart them: hour() and cron depend on it";
+    let found = seen.zones.iter().map(|[(a, zone_a), (b, zone_b)]| {
+        let text =
+            format!("members have different time zones: {a} has {zone_a}, and {b} has {zone_b}");
+        symptom(format!("members {a} and {b}"), text, remedy)
     });
     found.collect()
 }

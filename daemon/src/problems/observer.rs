@@ -35,6 +35,9 @@ const PAUSE_FACTOR: u32 = 50;
 /// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
 const CERTAIN_FAILURES: u64 = 3;
 
+/// A series that was dropped because of its times is named for this long.
+const MISTIMED: Duration = Duration::from_mins(10);
+
 /// The result of one check.
 pub(super) struct Observation<'a> {
     pub(super) app: &'a App,
@@ -43,6 +46,12 @@ pub(super) struct Observation<'a> {
     pub(super) failing_tasks: Vec<(Str, engine::Failure)>,
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
+    /// Tasks that have recently dropped data because of its times.
+    pub(super) mistimed: Vec<(Str, engine::Dropped)>,
+    /// Clocks that differ: the member that is ahead, the other one, and the seconds.
+    pub(super) skews: Vec<(Str, Str, u64)>,
+    /// Pairs of members with different time zones.
+    pub(super) zones: Vec<[(Str, String); 2]>,
     pub(super) audit: &'a Audit,
 }
 
@@ -60,6 +69,14 @@ pub(super) struct Audit {
     pub(super) options: Vec<String>,
     /// Databases whose points have stopped, and the time of the last ones.
     pub(super) silent: Vec<(Str, Time)>,
+}
+
+/// Facts from the workers.
+struct TaskFacts {
+    failing: Vec<(Str, engine::Failure)>,
+    /// The number of points that each task has dropped because it could not keep up.
+    dropping: Vec<(Str, u64)>,
+    mistimed: Vec<(Str, engine::Dropped)>,
 }
 
 /// Facts from the member thread.
@@ -180,7 +197,8 @@ impl Observer {
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
-        let (failing_tasks, dropped) = self.tasks(now).await;
+        let TaskFacts { failing: failing_tasks, dropping: dropped, mistimed } =
+            self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let up = member.members.iter().filter(|member| member.status.is_active());
         let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
@@ -192,7 +210,12 @@ impl Observer {
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
         let (app, audit) = (&*self.app, &*self.audit);
-        let seen = Observation { app, now, member, failing_tasks, losses, audit };
+        let (skews, zones) = {
+            let list = self.problems.lock();
+            (list.skews(), list.zones())
+        };
+        let seen =
+            Observation { app, now, member, failing_tasks, losses, mistimed, skews, zones, audit };
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
         let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
@@ -201,10 +224,11 @@ impl Observer {
         Ok(())
     }
 
-    /// Returns the tasks that fail, and the number of points that each task has dropped.
-    async fn tasks(&self, now: Time) -> (Vec<(Str, engine::Failure)>, Vec<(Str, u64)>) {
+    async fn tasks(&self, now: Time) -> TaskFacts {
         let tasks = &self.app.tasks.runner;
-        let look = |running: &RunningTask| (running.task.failure(), running.feed.dropped());
+        let look = |running: &RunningTask| {
+            (running.task.failure(), running.feed.dropped(), running.task.dropped().clone())
+        };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
             let is_certain = failure.messages >= CERTAIN_FAILURES
@@ -212,12 +236,14 @@ impl Observer {
             let is_query = failure.node.starts_with("query");
             is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
         };
-        let (mut failing, mut dropping) = (Vec::new(), Vec::new());
-        for (id, (failure, dropped)) in seen {
+        let (mut failing, mut dropping, mut mistimed) = (Vec::new(), Vec::new(), Vec::new());
+        for (id, (failure, dropped, mut off)) in seen {
+            off.series.retain(|it| now.since(it.at).0.unsigned_abs() < MISTIMED.as_nanos() as u64);
+            mistimed.extend((!off.series.is_empty()).then(|| (id.clone(), off)));
             failing.extend(failure.filter(is_tasks_fault).map(|failure| (id.clone(), failure)));
             dropping.extend((dropped > 0).then_some((id, dropped)));
         }
-        (failing, dropping)
+        TaskFacts { failing, dropping, mistimed }
     }
 
     fn losses(

@@ -21,7 +21,7 @@ const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
 
 // The kinds that each test causes.
 const BEFORE_TASKS: [&str; 1] = ["old-database"];
-const MISTAKES: [&str; 10] = [
+const MISTAKES: [&str; 12] = [
     "receiver",
     "section",
     "task-fails",
@@ -32,11 +32,13 @@ const MISTAKES: [&str; 10] = [
     "subscription",
     "lost",
     "file",
+    "point-time",
+    "time-zone",
 ];
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const JOINING: [&str; 1] = ["member-not-ready"];
-const HOST: [&str; 3] = ["crash", "no-points", "disk"];
+const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 fn problems(member: &Member) -> Result<Vec<Json>, String> {
     Ok(member.json("/problems")?["problems"].as_array().cloned().expect("a list"))
@@ -125,6 +127,8 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     members[2].set("[[influxdb]]", "subscription-protocol", "\"https\"");
     put(&members[2], "load/tasks/broken.tick", "stream|from(");
     set_load_directory(&mut members[2]);
+    members[1].set_variable("TZ", "UTC");
+    members[2].set_variable("TZ", "Asia/Tokyo");
     start(&mut members);
     reported(&members, &BEFORE_TASKS, || ());
 
@@ -139,12 +143,17 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
         ("stopped", format!("{CPU}{out}.cluster('only-here')")),
         ("disagreement", format!("{CPU}|window().periodCount(3).everyCount(3)|count('value')")),
         ("lost", format!("{CPU}{out}")),
+        ("ahead", "stream|from().groupBy('host')|window().period(1s).every(1s).align()".to_owned()),
     ] {
         members[0].define(id, &script);
     }
-    reported(&members, &MISTAKES, || influxd.write("telegraf", "cpu,host=a value=99"));
+    let points = "cpu,host=a value=99\nmemory,host=ahead value=1 7258118400000000000";
+    reported(&members, &MISTAKES, || influxd.write("telegraf", points));
     let doctor = members[0].ctl(&["doctor"]);
     assert_eq!(doctor.code, Some(1), "{doctor:?}");
+    for named in ["task ahead drops points", "memory,host=ahead (", "has Asia/Tokyo"] {
+        assert!(doctor.out.contains(named), "{named}: {doctor:?}");
+    }
 
     influxd.kill();
     put(&members[1], "users.yaml", "- {name: ann}");
@@ -210,10 +219,10 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
             (seen > f64::from(step)).then_some(()).ok_or(format!("{seen} steps"))
         });
     }
-    reported(&members, &HOST[1..2], || ());
+    reported(&members, &HOST[1..3], || ());
 
     let (large, mut n) = (format!("http://127.0.0.1:9/{}", "x".repeat(20_000)), 0);
-    reported(&members, &HOST[2..], || {
+    reported(&members, &HOST[3..], || {
         disk.fill();
         n += 1;
         // Uses up the space that the member has preallocated.

@@ -59,7 +59,9 @@ async fn run(call: Call) -> CommandResult {
     let client = call.client()?;
     let cluster = client.cluster().await?;
     let mut findings = Vec::new();
-    for Problem { text, remedy, since, members, .. } in client.problems().await? {
+    let problems = client.problems().await?;
+    let are_clocks_reported = problems.iter().any(|problem| problem.kind == "clock");
+    for Problem { text, remedy, since, members, .. } in problems {
         findings.push(Finding::new(
             format!("{text} (on {}, since {since})", members.join(", ")),
             remedy,
@@ -86,7 +88,9 @@ async fn run(call: Call) -> CommandResult {
         }
     }
     findings.extend(ports(&cluster, &checked));
-    findings.extend(clocks(&cluster, &checked));
+    if !are_clocks_reported {
+        findings.extend(clocks(&cluster, &checked));
+    }
     let pairs = || checked.windows(2).map(|pair| (&pair[0].check, &pair[1].check));
     if pairs().any(|(a, b)| a.key_names != b.key_names) {
         findings.push(Finding::new("members have different cluster keys", SAME_KEYS));

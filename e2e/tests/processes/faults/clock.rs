@@ -1,10 +1,10 @@
-//! Wrong wall clocks: alerts do not depend on them, and the doctor reports them.
+//! Wrong wall clocks and times of points: alerts do not depend on them, and the doctor reports them.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use e2e::{Events, Member, Receiver, until};
 
-use super::{SOON, TOPICS, all, each_once, join, prepare, produce, states_are_equal, watch};
+use super::{LONG, SOON, TOPICS, all, each_once, join, prepare, produce, states_are_equal, watch};
 use crate::cluster::everyone_lists;
 
 /// Sets the clock of a member that was started with this file.
@@ -53,6 +53,97 @@ fn setting_a_clock_back_or_forward_changes_nothing() {
     states_are_equal(&all(&members), TOPICS, SOON);
 }
 
+/// Two members that share their tasks. The first one's clock can be set with the returned file.
+fn pair() -> Option<(Vec<Member>, std::path::PathBuf)> {
+    e2e::program::need("kapacitorctl")?;
+    let mut members = vec![Member::prepare()?, Member::prepare()?];
+    let clock = members[0].directory().join("clock");
+    members[0].set_faulty()?.set_variable("KAPACITOR_FAULT_CLOCK", &clock.display().to_string());
+    Some((members, clock))
+}
+
+fn nanos_from_now(seconds: u64) -> u128 {
+    (SystemTime::UNIX_EPOCH.elapsed().expect("after 1970") + Duration::from_secs(seconds))
+        .as_nanos()
+}
+
+fn wait_for_level(
+    members: &[Member],
+    receiver: &Receiver,
+    level: &str,
+    mut meanwhile: impl FnMut(),
+) {
+    until(LONG, &format!("the receiver and the topic have {level}"), || {
+        meanwhile();
+        let mut levels = vec![receiver.alerts().pop().map(|alert| alert.level)];
+        for member in members {
+            levels.push(member.events("cpu")?.remove("a"));
+        }
+        let is_reached = levels.iter().all(|it| it.as_deref() == Some(level));
+        if is_reached { Ok(()) } else { Err(format!("{levels:?}")) }
+    });
+}
+
+#[test]
+fn a_point_from_the_future_mutes_no_alert() {
+    let Some((mut members, _)) = pair() else { return };
+    join(&mut members);
+    let receiver = Receiver::start();
+    members[0].define_post_handler("cpu", "post", &receiver.url("/")).expect("defined");
+    let alert = "alert().id('a').warn(lambda: \"v\" > 1).crit(lambda: \"v\" > 2).topic('cpu')";
+    members[0].define("cpu", &format!("stream|from()|{alert}"));
+    let write = |value: u8, ahead: u64| {
+        let line = format!("cpu v={value} {}", nanos_from_now(ahead));
+        for member in &members {
+            member.write(&line).expect("accepted");
+        }
+    };
+    for ahead in [200 * 365 * 86_400, 300] {
+        wait_for_level(&members, &receiver, "WARNING", || write(2, ahead));
+        assert_eq!(members[0].cli(&["reload", "cpu"]).code, Some(0));
+        wait_for_level(&members, &receiver, "CRITICAL", || write(3, 0));
+    }
+}
+
+#[test]
+fn a_deadman_goes_on_after_the_clock_was_ahead() {
+    let Some((mut members, clock)) = pair() else { return };
+    members.truncate(1);
+    members[0].run();
+    let receiver = Receiver::start();
+    members[0].define_post_handler("cpu", "post", &receiver.url("/")).expect("defined");
+    members[0]
+        .define("alive", "stream|from()|deadman(0.0, 1s).id('a').stateChangesOnly().topic('cpu')");
+    wait_for_level(&members, &receiver, "CRITICAL", || ());
+    set(&clock, 3_600);
+    let before = receiver.count();
+    wait_for_level(&members, &receiver, "OK", || drop(members[0].write("cpu v=1")));
+    assert_eq!(receiver.count(), before + 1);
+    set(&clock, 0);
+    wait_for_level(&members, &receiver, "CRITICAL", || ());
+}
+
+#[test]
+fn a_difference_between_clocks_is_a_problem_while_it_lasts() {
+    let Some((mut members, clock)) = pair() else { return };
+    join(&mut members);
+    let (wrong, right) = (members[0].http(), members[1].http());
+    let text = |fast, slow| format!("the clock of {fast} is 3600 s ahead of that of {slow}");
+    for (seconds, expect) in
+        [(3_600, vec![text(wrong, right)]), (0, vec![]), (-3_600, vec![text(right, wrong)])]
+    {
+        set(&clock, seconds);
+        for member in &members {
+            until(LONG, &format!("the problems are {expect:?}"), || {
+                let list = member.json("/problems")?;
+                let problems = list["problems"].as_array().expect("a list").iter();
+                let texts: Vec<_> = problems.filter_map(|it| it["text"].as_str()).collect();
+                if texts == expect { Ok(()) } else { Err(format!("{texts:?}")) }
+            });
+        }
+    }
+}
+
 #[test]
 fn the_doctor_finds_nothing_until_a_clock_is_off() {
     if e2e::program::need("kapacitorctl").is_none() {
@@ -76,5 +167,5 @@ fn the_doctor_finds_nothing_until_a_clock_is_off() {
         "3 of 3 members responded; checked: known problems, names, ports, clocks, keys\nnothing",
     );
     set(&clock, 60);
-    doctor(1, &format!("the clock of {} is 60.", members[0].http()));
+    doctor(1, &format!("the clock of {} is 60", members[0].http()));
 }
