@@ -185,6 +185,7 @@ struct Loop {
     busy: BTreeSet<TaskKey>,
     /// The wake-up times of tasks.
     timeouts: BTreeSet<(Duration, TaskKey)>,
+    steps: clock::Steps,
     /// Points held for tasks that are restarting.
     held: BTreeMap<TaskKey, (VecDeque<Points>, Arc<Feed>)>,
     /// The number of task starts so far.
@@ -197,11 +198,22 @@ struct Loop {
 impl Loop {
     fn new(host: Arc<dyn Host>, own: Sender<Job>) -> Self {
         let (tasks, busy, timeouts, held) = Default::default();
-        Self { tasks, busy, timeouts, held, runs: 0, host, own, ended: false }
+        Self {
+            tasks,
+            busy,
+            timeouts,
+            steps: clock::Steps::new(),
+            held,
+            runs: 0,
+            host,
+            own,
+            ended: false,
+        }
     }
 
     fn run(mut self, inbox: &Receiver<Job>) {
         while !self.ended {
+            self.follow_clock();
             let is_busy = self.run_each(self.busy.iter().copied().collect());
             let wait = match self.timeouts.first() {
                 _ if is_busy => Duration::ZERO,
@@ -221,7 +233,17 @@ impl Loop {
         }
     }
 
+    /// Tells the tasks if the wall clock was set. Call it after each wait, before they see the clock.
+    fn follow_clock(&mut self) {
+        let Some(step) = self.steps.poll() else { return };
+        for key in self.tasks.keys().copied().collect::<Vec<_>>() {
+            self.tasks.entry(key).and_modify(|running| running.replica.handle_clock_step(step));
+            self.schedule(key);
+        }
+    }
+
     fn take(&mut self, job: Job) {
+        self.follow_clock();
         match job {
             Job::Start(mut running) => {
                 self.runs += 1;
@@ -318,6 +340,7 @@ impl Loop {
         if self.timeouts.is_empty() {
             return;
         }
+        self.follow_clock();
         let due = self.timeouts.extract_if(..(clock::elapsed(), TaskKey(u64::MAX)), |_| true);
         for (_, key) in due.collect::<Vec<_>>() {
             if let Some(running) = self.tasks.get_mut(&key) {

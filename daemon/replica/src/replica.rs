@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Answer, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
+use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
 use member::{Confirmation, Input, Now};
 use model::{Point, Str, Time};
 use rpc::{Standing, StateRequest, TaskProgress};
@@ -217,6 +217,11 @@ impl Replica {
     /// Queues the result of a request of a node.
     pub fn handle_answer(&mut self, now: Duration, token: Token, answer: Answer) {
         self.answers.push_back((now, token, answer));
+    }
+
+    /// The wall clock was set.
+    pub fn handle_clock_step(&mut self, step: ClockStep) {
+        self.state.task.handle_clock_step(step);
     }
 
     /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].

@@ -36,6 +36,9 @@ const PAUSE_FACTOR: u32 = 50;
 /// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
 const CERTAIN_FAILURES: u64 = 3;
 
+/// A series that was dropped because of its times is named for this long.
+const MISTIMED: Duration = Duration::from_mins(10);
+
 /// The result of one check.
 pub(super) struct Observation<'a> {
     pub(super) app: &'a App,
@@ -46,6 +49,12 @@ pub(super) struct Observation<'a> {
     pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
+    /// Tasks that have recently dropped data because of its times.
+    pub(super) mistimed: Vec<(Str, engine::Dropped)>,
+    /// Clocks that differ: the member that is ahead, the other one, and the seconds.
+    pub(super) skews: Vec<(Str, Str, u64)>,
+    /// Pairs of members with different time zones.
+    pub(super) zones: Vec<[(Str, String); 2]>,
     pub(super) audit: &'a Audit,
 }
 
@@ -70,8 +79,9 @@ pub(super) struct Audit {
 struct TaskFacts {
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
-    /// The number of points that each task has dropped.
+    /// The number of points that each task has dropped because it could not keep up.
     dropped: Vec<(Str, u64)>,
+    mistimed: Vec<(Str, engine::Dropped)>,
 }
 
 /// Facts from the member thread.
@@ -193,7 +203,7 @@ impl Observer {
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
-        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, dropped } =
+        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, dropped, mistimed } =
             self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let up = member.members.iter().filter(|member| member.status.is_active());
@@ -206,7 +216,22 @@ impl Observer {
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
         let (app, audit) = (&*self.app, &*self.audit);
-        let seen = Observation { app, now, member, failing_tasks, lagging_tasks, losses, audit };
+        let (skews, zones) = {
+            let list = self.problems.lock();
+            (list.skews(), list.zones())
+        };
+        let seen = Observation {
+            app,
+            now,
+            member,
+            failing_tasks,
+            lagging_tasks,
+            losses,
+            mistimed,
+            skews,
+            zones,
+            audit,
+        };
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
         let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
@@ -219,7 +244,8 @@ impl Observer {
         let tasks = &self.app.tasks.runner;
         let look = |running: &RunningTask| {
             let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
-            (running.task().failure(), cause, running.feed.dropped())
+            let task = running.task();
+            (task.failure(), cause, running.feed.dropped(), task.dropped().clone())
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -229,13 +255,14 @@ impl Observer {
             is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
-        for (id, (failure, cause, dropped)) in seen {
+        for (id, (failure, cause, dropped, mut off)) in seen {
             if let Some(cause) = cause {
                 facts.lagging.entry(cause).or_default().push(id.clone());
             }
-            facts
-                .failing
-                .extend(failure.filter(is_tasks_fault).map(|failure| (id.clone(), failure)));
+            off.series.retain(|it| now.since(it.at).0.unsigned_abs() < MISTIMED.as_nanos() as u64);
+            facts.mistimed.extend((!off.series.is_empty()).then(|| (id.clone(), off)));
+            let failure = failure.filter(is_tasks_fault);
+            facts.failing.extend(failure.map(|failure| (id.clone(), failure)));
             facts.dropped.extend((dropped > 0).then_some((id, dropped)));
         }
         facts
