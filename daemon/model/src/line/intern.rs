@@ -13,11 +13,14 @@ use rustc_hash::FxHasher;
 use super::selection::Decision;
 use crate::{Fields, SortedMap, Str, Tags, Value};
 
-/// Maximum entries per generation, for names and series separately.
-const MAX_ENTRIES: usize = 65_536;
-
 /// Maximum bytes of keys and values per generation, for names and series separately.
 const MAX_BYTES: usize = 16 << 20;
+
+/// A generation has at most one entry for this many of its bytes.
+const BYTES_PER_ENTRY: usize = 256;
+
+/// An interner takes up to this many times the bytes of one generation: it has four, and their entries have overhead.
+const GENERATIONS_WITH_OVERHEAD: usize = 6;
 
 /// Bytes of a name in a [`Layout`].
 const NAME_BYTES: usize = size_of::<Str>() + size_of::<u32>();
@@ -39,6 +42,14 @@ pub struct Interner {
 impl Interner {
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// An interner that caches less if it would otherwise take more than `bytes`.
+    pub fn within(bytes: usize) -> Self {
+        let max_bytes = MAX_BYTES.min(bytes / GENERATIONS_WITH_OVERHEAD);
+        let mut interner = Self::new();
+        (interner.names.max_bytes, interner.series.max_bytes) = (max_bytes, max_bytes);
+        interner
     }
 
     /// Caches the name and tags of a raw series key, which must not be cached yet.
@@ -158,6 +169,8 @@ impl Keyed for Series {
 pub(super) struct Generations<V> {
     young: Generation<V>,
     old: Generation<V>,
+    /// For each generation.
+    max_bytes: usize,
 }
 
 struct Generation<V> {
@@ -182,7 +195,7 @@ impl<V: Keyed> Generation<V> {
 
 impl<V> Default for Generations<V> {
     fn default() -> Self {
-        Self { young: Generation::default(), old: Generation::default() }
+        Self { young: Generation::default(), old: Generation::default(), max_bytes: MAX_BYTES }
     }
 }
 
@@ -214,7 +227,9 @@ impl<V: Keyed> Generations<V> {
 
     /// Accounts for a new or larger entry, and starts a new generation if the young one is full.
     pub(super) fn grow(&mut self, bytes: usize) {
-        if self.young.entries.len() >= MAX_ENTRIES || self.young.bytes + bytes > MAX_BYTES {
+        if self.young.entries.len() >= self.max_bytes / BYTES_PER_ENTRY
+            || self.young.bytes + bytes > self.max_bytes
+        {
             mem::swap(&mut self.old, &mut self.young);
             self.young.index.clear();
             self.young.entries.clear();
@@ -263,14 +278,16 @@ mod tests {
 
     #[test]
     fn the_interner_is_bounded() {
-        let (mut interner, name) = (Interner::new(), "d".into());
-        for chunk in 0..20 {
-            let body: String = (0..10_000).map(|i| format!("m,h={chunk}x{i} v=1 1\n")).collect();
-            parse(body.as_bytes(), Time(0), Precision::Nanos, &mut interner, &name, &name)
-                .expect("valid");
+        let name = "d".into();
+        for (mut interner, most) in [(Interner::new(), 131_072), (Interner::within(6 << 20), 8_192)]
+        {
+            for chunk in 0..20 {
+                let body: String =
+                    (0..10_000).map(|i| format!("m,h={chunk}x{i} v=1 1\n")).collect();
+                parse(body.as_bytes(), Time(0), Precision::Nanos, &mut interner, &name, &name)
+                    .expect("valid");
+            }
+            assert!(len(&interner.names) <= most && len(&interner.series) <= most);
         }
-        assert!(
-            len(&interner.names) <= 2 * MAX_ENTRIES && len(&interner.series) <= 2 * MAX_ENTRIES
-        );
     }
 }
