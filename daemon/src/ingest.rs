@@ -36,6 +36,8 @@ pub(crate) struct Ingest {
     default_retention_policy: String,
     routes: RwLock<Routes>,
     interners: Mutex<Vec<Interner>>,
+    /// The memory that each interner may take.
+    interner_bytes: Option<usize>,
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
@@ -56,6 +58,11 @@ struct Routes {
 impl Ingest {
     pub(crate) fn new(default_retention_policy: &str) -> Self {
         Self { default_retention_policy: default_retention_policy.to_owned(), ..Self::default() }
+    }
+
+    /// Bounds the memory of the parser's caches.
+    pub(crate) fn with_cache_bytes(self, bytes: usize) -> Self {
+        Self { interner_bytes: Some(bytes / INTERNERS), ..self }
     }
 
     /// Starts routing matching points to a task.
@@ -149,7 +156,9 @@ impl Ingest {
             Some(matches) => matches,
             None => &no_tasks,
         };
-        let mut interner = self.interners.lock().pop().unwrap_or_default();
+        let pooled = self.interners.lock().pop();
+        let mut interner =
+            pooled.or_else(|| self.interner_bytes.map(Interner::within)).unwrap_or_default();
         let selection = line::select(body, now, precision, &mut interner, database, policy, wanted);
         drop(routes);
         let mut kept = self.interners.lock();

@@ -26,6 +26,7 @@ mod load;
 pub mod logging;
 mod member_handle;
 mod member_notices;
+mod memory;
 mod net;
 mod outputs;
 mod overrides;

@@ -126,7 +126,7 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
 }
 
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to date.
-async fn start_tasks(app: &App) -> [JoinHandle<()>; 5] {
+async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
     let context = &app.tasks.runner.common;
     context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
@@ -136,7 +136,15 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 5] {
     let files = tokio::spawn(load::watch(app.loader.clone(), loaded));
     let placement = tokio::spawn(app.tasks.clone().follow_placement());
     let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
-    [functions, files, placement, snapshots, tokio::spawn(context.sideloads.clone().watch())]
+    let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
+    [
+        functions,
+        files,
+        placement,
+        snapshots,
+        memory,
+        tokio::spawn(context.sideloads.clone().watch()),
+    ]
 }
 
 fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {

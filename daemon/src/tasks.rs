@@ -9,6 +9,7 @@ pub(crate) mod inspect;
 pub(crate) mod live;
 pub(crate) mod loaded;
 pub(crate) mod managed;
+mod memory_limit;
 mod put;
 mod runner;
 pub(crate) mod script;
@@ -88,6 +89,8 @@ pub(crate) struct RunState {
     ties: Option<Arc<LocalTies>>,
     /// The reason why an enabled task is not running.
     pub(crate) error: String,
+    /// The size of its state when it was last measured.
+    bytes: usize,
 }
 
 impl RunState {
@@ -321,10 +324,12 @@ impl Tasks {
     ) -> TaskResult<String> {
         let _changing = self.begin_change().await;
         let missing = || TaskError::NotFound("task does not exist, cannot update".into());
-        let (old, _) = self.task(id).ok_or_else(missing)?;
+        let (old, state) = self.task(id).ok_or_else(missing)?;
+        // Enabling a task that has stopped starts it again.
+        let restarts = request.status == Some(TaskStatus::Enabled) && !state.is_started();
+        let mut before = if restarts { TaskStatus::Disabled } else { old.status };
         let new = self.patched(&old, request, right)?;
-        let (new_id, mut before, mut edits) =
-            (new.id.clone(), old.status, vec![Edit::PutTask(new)]);
+        let (new_id, mut edits) = (new.id.clone(), vec![Edit::PutTask(new)]);
         if new_id != id {
             check_id("task", &new_id)?;
             if self.task(&new_id).is_some() {
@@ -485,6 +490,7 @@ impl Tasks {
             self.runner.member.tell(Input::TaskFailed(id.into()));
         }
         self.update_run_state(id, |state| {
+            state.bytes = 0;
             state.executing = started.is_ok() && runs_here;
             state.is_elsewhere = started.is_ok() && !runs_here;
             state.error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();

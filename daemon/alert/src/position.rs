@@ -53,6 +53,11 @@ impl Positions {
         self.recent.insert(id.clone(), position);
         position
     }
+
+    /// The ids that it remembers.
+    pub fn ids(&self) -> [impl ExactSizeIterator<Item = &Str>; 2] {
+        [self.recent.keys(), self.older.keys()]
+    }
 }
 
 #[cfg(test)]

@@ -37,6 +37,9 @@ pub struct Task {
     pub index: Vec<String>,
     /// In a cluster: the API addresses of the members that run it.
     pub members: Vec<String>,
+    /// With `?memory=true`: the estimated bytes that the state of a running task takes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory: Option<usize>,
 }
 
 /// A template as the API returns it. The fields mean the same as in [`Task`].

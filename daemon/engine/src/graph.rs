@@ -14,6 +14,7 @@ use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
+use crate::size::{self, Allowance};
 use crate::task::{FailedMessages, Outage, World};
 
 /// Errors that one node may log per call of the task. Further errors are only counted.
@@ -46,6 +47,13 @@ pub(crate) struct Context {
     input: usize,
     /// The database of computed points. Not global, so that threads do not share its reference count.
     empty: Str,
+    max_result_bytes: usize,
+}
+
+impl Context {
+    pub(crate) fn new(max_result_bytes: usize) -> Self {
+        Self { max_result_bytes, ..Self::default() }
+    }
 }
 
 /// A node with its bookkeeping.
@@ -295,6 +303,16 @@ impl Out<'_> {
     /// Returns the value, or reports the error as [`Out::error`] does.
     pub(crate) fn ok<T>(&mut self, result: Result<T, impl fmt::Display>) -> Option<T> {
         result.map_err(|error| self.error(error)).ok()
+    }
+
+    /// The memory that the node may allocate for its result of the current message.
+    pub(crate) fn allowance(&self) -> Allowance {
+        Allowance::new(self.context.max_result_bytes)
+    }
+
+    /// True if a batch is small enough to be rendered as text. Otherwise reports an error.
+    pub(crate) fn can_render(&mut self, batch: &Batch) -> bool {
+        self.ok(self.allowance().spend(size::batch_text_bytes(batch))).is_some()
     }
 
     pub(crate) fn is_quiet(&self) -> bool {

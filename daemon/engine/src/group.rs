@@ -1,11 +1,13 @@
 //! Finds the group of a point, and stores a node's state per group.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
 use model::{Dimensions, Group, Str, Tags};
 
 use crate::graph::Out;
+use crate::size::{self, Measurement};
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
 
 /// Groups that a [`Grouper`] always caches. Beyond this, it drops those that are no longer
@@ -85,6 +87,12 @@ impl Grouper {
         self.limit = REMEMBERED.max(2 * self.known.len());
     }
 
+    pub(crate) fn measure(&self, measurement: &mut Measurement) {
+        measurement.add_once(|| {
+            size::list(self.known.capacity(), self.known.iter()) + self.recent.heap_bytes()
+        });
+    }
+
     /// The index of these tags in `recent`.
     fn place(&self, tags: &Tags) -> usize {
         let mixed = (tags.address() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
@@ -125,7 +133,7 @@ impl Grouper {
     /// Drops groups for which no node keeps state.
     fn forget_unused(&mut self) {
         self.recent.fill(None);
-        self.known.retain(|group| group.is_shared());
+        self.known.retain(|group| group.owners() > 1);
         self.limit = REMEMBERED.max(2 * self.known.len());
         self.known.shrink_to(self.limit, Group::key_hash);
     }
@@ -289,8 +297,16 @@ impl<S: Clone> Groups<S> {
     }
 }
 
+impl<S: Codec + Clone> Groups<S> {
+    /// The memory of the slots at these positions, with their parts of the index and of their pieces.
+    fn bytes_at(&self, places: Range<usize>) -> usize {
+        let each = size_of::<Slot<S>>() + 2 * size_of::<usize>();
+        places.map(|at| each + slot(&self.pieces, at).map_or(0, Codec::heap_bytes)).sum()
+    }
+}
+
 impl<S: Codec + Clone> Codec for Groups<S> {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.pairs(self.len(), self.iter());
     }
 
@@ -300,6 +316,14 @@ impl<S: Codec + Clone> Codec for Groups<S> {
             groups.add(from.read()?, from.read()?);
         }
         Ok(groups)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.bytes_at(0..self.places)
+    }
+
+    fn measure(&self, measurement: &mut Measurement) {
+        measurement.add_groups(self.places, |places| self.bytes_at(places));
     }
 }
 

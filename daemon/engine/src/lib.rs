@@ -19,6 +19,7 @@ mod message;
 mod node;
 mod plan;
 mod series;
+mod size;
 mod snapshot;
 mod tag_filter;
 mod task;
@@ -38,6 +39,7 @@ pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use plan::{Definition, Plan, PlanError};
 pub use series::{Series, SeriesList};
+pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};
 pub use tag_filter::TagFilter;
 pub use task::{

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use alert::json::Document;
 use model::{Batch, BatchPoint, Fields, Group, Point, Str, Tags, Time};
 
+use crate::size::{self, Allowance, TooLarge};
+
 /// A point on a stream edge, with its group under the dimensions of that edge.
 #[derive(Clone, Debug)]
 pub(crate) struct GroupedPoint {
@@ -60,6 +62,20 @@ pub(crate) fn map_points(batch: &Batch, f: impl FnMut(PointView<'_>) -> BatchPoi
     Batch { points: views(batch).map(f).collect(), ..batch.clone() }
 }
 
+/// Like [`map_points`], for a function that can make points much larger.
+pub(crate) fn extend_points(
+    batch: &Batch,
+    mut allowance: Allowance,
+    f: impl FnMut(PointView<'_>) -> BatchPoint,
+) -> Result<Batch, TooLarge> {
+    let mut points = Vec::with_capacity(batch.points.len());
+    for point in views(batch).map(f) {
+        allowance.spend_on(&point)?;
+        points.push(point);
+    }
+    Ok(Batch { points: points.into(), ..batch.clone() })
+}
+
 /// Adds the given tags, replacing those with the same key.
 pub(crate) fn with_tags(tags: &Tags, added: &[(Str, Str)]) -> Tags {
     added.iter().fold(tags.clone(), |tags, (key, value)| tags.with(key.clone(), value.clone()))
@@ -91,6 +107,15 @@ impl Message {
             Self::Batch(batch) => MessageRef::Batch(batch),
             Self::Barrier(group, time) => MessageRef::Barrier(group, *time),
             Self::DeleteGroup(group) => MessageRef::DeleteGroup(group),
+        }
+    }
+
+    /// The approximate length of [`Self::to_json`].
+    pub(crate) fn text_bytes(&self) -> usize {
+        match self {
+            Self::Point(it) => size::text_bytes(&it.point.tags, &it.point.fields),
+            Self::Batch(batch) => size::batch_text_bytes(batch),
+            Self::Barrier(..) | Self::DeleteGroup(_) => 0,
         }
     }
 

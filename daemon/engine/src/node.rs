@@ -59,6 +59,7 @@ use self::transform::{Step, Transform};
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
+use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
 use crate::task::Settings;
@@ -285,6 +286,9 @@ pub(crate) trait RunningNode: Send {
     fn restore(&mut self, _from: &mut Decoder<'_>) -> Decoded<()> {
         Ok(())
     }
+
+    /// Adds the memory of the node's state.
+    fn measure(&self, _measurement: &mut Measurement) {}
 
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}

@@ -11,12 +11,12 @@ pub(crate) mod codec;
 mod values;
 
 use model::{Duration, Group, Str, Time};
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -59,8 +59,20 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub fn encode(self) -> Vec<u8> {
-        let mut to = Encoder::default();
-        to.bytes.push(FORMAT);
+        let mut bytes = Vec::new();
+        self.encode_in_parts(|part| bytes.extend_from_slice(part));
+        bytes
+    }
+
+    /// Passes the encoding to `write` in small parts, so that it is never in memory as a whole.
+    pub fn encode_in_parts(self, mut write: impl FnMut(&[u8])) {
+        let mut checksum = Xxh3Default::new();
+        let mut write_part = |part: &[u8]| {
+            checksum.update(part);
+            write(part);
+        };
+        let mut to = Encoder::new(&mut write_part);
+        to.plain(&FORMAT);
         to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
         for (name, fields) in self.nodes {
             name.encode(&mut to);
@@ -68,9 +80,8 @@ impl Snapshot {
                 field.encode(&mut to);
             }
         }
-        let checksum = xxh3_64(&to.bytes);
-        to.bytes.extend(checksum.to_le_bytes());
-        to.bytes
+        to.flush();
+        write(&checksum.digest().to_le_bytes());
     }
 }
 
@@ -117,9 +128,15 @@ impl Resumption<'_> {
     }
 }
 
-/// Implements `save` and `restore` of [`crate::node::RunningNode`] for the listed fields.
+/// Implements `save`, `restore` and `measure` of [`crate::node::RunningNode`] for the listed fields. A field after
+/// `measures` is a cache, which takes memory but is not saved.
 macro_rules! saves {
-    ($($($field:ident).+),+) => {
+    ($($($field:ident).+),+ $(; measures $unsaved:ident)?) => {
+        fn measure(&self, measurement: &mut $crate::size::Measurement) {
+            $($crate::snapshot::codec::Codec::measure(&self.$($field).+, measurement);)+
+            $(self.$unsaved.measure(measurement);)?
+        }
+
         fn save(&self) -> $crate::snapshot::SavedFields {
             vec![$(Box::new(self.$($field).+.clone())),+]
         }

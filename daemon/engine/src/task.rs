@@ -95,6 +95,8 @@ pub struct Settings {
     pub zone: TimeZone,
     /// The seed of `rand()`.
     pub seed: u64,
+    /// Bytes that a node may allocate for its result of one message.
+    pub max_result_bytes: usize,
 }
 
 impl Settings {
@@ -173,7 +175,7 @@ impl Task {
         slots.sort_by_key(|slot| slot.info.id);
         Ok(Self {
             plan: plan.clone(),
-            graph: Graph { slots, context: Context::default() },
+            graph: Graph { slots, context: Context::new(settings.max_result_bytes) },
             ungrouped: Group::none(),
             throughput: Throughput::default(),
             points: 0,

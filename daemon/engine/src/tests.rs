@@ -10,6 +10,7 @@ mod index;
 mod influxdb_out;
 mod inputs;
 mod k8s_autoscale;
+mod memory;
 mod mistakes;
 mod nodes;
 mod outline;
@@ -71,6 +72,7 @@ fn settings() -> Settings {
         disabled_handlers: std::collections::BTreeSet::new(),
         zone: jiff::tz::TimeZone::UTC,
         seed: 1,
+        max_result_bytes: usize::MAX,
     }
 }
 

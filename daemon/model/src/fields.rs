@@ -44,6 +44,11 @@ impl<V: Clone> SortedMap<V> {
         Arc::as_ptr(&self.0).addr()
     }
 
+    /// The number of maps that share these entries.
+    pub fn owners(&self) -> usize {
+        Arc::strong_count(&self.0)
+    }
+
     pub fn get(&self, name: &str) -> Option<&V> {
         if self.0.len() <= 8 {
             return self.0.iter().find(|(n, _)| &**n == name).map(|(_, v)| v);

@@ -131,9 +131,19 @@ impl Group {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// True if other clones of this group exist.
-    pub fn is_shared(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
+    /// The number of clones of this group, including itself.
+    pub fn owners(&self) -> usize {
+        Arc::strong_count(&self.0)
+    }
+
+    /// The bytes that all clones take together, without the tags. Dimensions count in equal parts for the groups
+    /// that share them.
+    pub fn key_bytes(&self) -> usize {
+        let Shared { dimensions, id, .. } = &*self.0.shared;
+        let shared = size_of::<Shared>()
+            + size_of_val(&*dimensions.tags)
+            + id.as_ref().map_or(0, String::capacity);
+        size_of::<Key>() + shared / Arc::strong_count(&self.0.shared)
     }
 
     /// A hash of the name and the tag values, computed once.

@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod batch;
+mod byte_size;
 mod duration;
 mod fields;
 mod group;
@@ -19,6 +20,7 @@ mod value;
 pub mod wire;
 
 pub use batch::{Batch, BatchPoint};
+pub use byte_size::ByteSize;
 pub use duration::Duration;
 pub use fields::{Fields, SortedMap, Tags};
 pub use group::{Dimensions, Group};

@@ -54,6 +54,8 @@ pub struct Config {
     pub functions: BTreeMap<String, Function>,
     /// `[task] snapshot-interval`; 0 means only when the member stops.
     pub snapshot_interval: Duration,
+    /// `[task] memory-limit` in bytes, if it is set.
+    pub memory_limit: Option<usize>,
     pub tls: Tls,
     pub auth: Auth,
     /// `-disable-handlers`: kinds that scripts and topics must not use.

@@ -12,10 +12,10 @@ use member::{ClusterView, Counters, Member};
 use super::AppState;
 use super::families::Families;
 use super::response::{ApiResult, text};
-use super::vars::memory;
 use crate::app::App;
 use crate::clock;
 use crate::influxdb::write::WriteStatus;
+use crate::memory;
 use crate::problems::Problems;
 use crate::udp::UdpCounts;
 use crate::workers::RunningTask;
@@ -39,7 +39,8 @@ pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -
 fn process(out: &mut Families, app: &App, problems: &Problems) {
     out.gauge("kapacitor_build_info", "Version of this member; always 1.")
         .by("version", [(crate::VERSION, 1)]);
-    out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.").value(memory());
+    out.gauge("kapacitor_resident_memory_bytes", "Resident memory of the process.")
+        .value(memory::resident());
     out.counter("kapacitor_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds());
     out.gauge("kapacitor_uptime_seconds", "Seconds since the process started.")
         .value(clock::elapsed().as_secs_f64());
@@ -90,6 +91,10 @@ async fn tasks(out: &mut Families, app: &App) {
             .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.dropped())));
         out.gauge("kapacitor_task_queue_bytes", "Bytes of points in the task's queue.")
             .by("task", tasks.iter().map(|(id, (_, feed, _))| (id, feed.waiting())));
+        out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
+            .by("task", app.tasks.sizes());
+        out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
+            .value(app.tasks.runner.common.memory_limit);
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.").by(
             "task",
             tasks.iter().map(|(id, (.., is_warming_up))| (id, u8::from(*is_warming_up))),

@@ -140,5 +140,6 @@ fn view_options(params: &Params) -> ApiResult<ViewOptions> {
         value => Err(ApiError::bad(format!("invalid {name} parameter {value:?}"))),
     };
     let raw = switch("script-format", "formatted", "raw")?;
-    Ok(ViewOptions { raw, labels: switch("dot-view", "attributes", "labels")? })
+    let labels = switch("dot-view", "attributes", "labels")?;
+    Ok(ViewOptions { raw, labels, memory: switch("memory", "false", "true")? })
 }

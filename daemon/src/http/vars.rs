@@ -6,9 +6,9 @@ use serde_json::{Map, Value as Json, json};
 
 use super::AppState;
 use super::response::{ApiResult, ok};
-use crate::clock;
 use crate::statistics::sets::collect;
 use crate::tasks::definition::TaskStatus;
+use crate::{clock, memory};
 
 pub(super) async fn vars(app: AppState) -> ApiResult {
     let statistics = collect(&app).await?;
@@ -17,7 +17,7 @@ pub(super) async fn vars(app: AppState) -> ApiResult {
     let tasks = app.tasks.tasks();
     let enabled = tasks.iter().filter(|(task, _)| task.status == TaskStatus::Enabled).count();
     let linked: usize = app.subscriptions.health().values().map(|h| h.linked).sum();
-    let memory = memory();
+    let memory = memory::resident();
     let vars = BTreeMap::from([
         ("cluster_id", json!(statistics.cluster)),
         ("cmdline", json!(std::env::args().collect::<Vec<_>>())),
@@ -34,11 +34,4 @@ pub(super) async fn vars(app: AppState) -> ApiResult {
         ("version", json!(crate::VERSION)),
     ]);
     Ok(tokio::task::block_in_place(|| ok(&vars)))
-}
-
-/// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
-pub(super) fn memory() -> u64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages: u64 = statm.split(' ').nth(1).and_then(|n| n.parse().ok()).unwrap_or(0);
-    pages * rustix::param::page_size() as u64
 }

@@ -37,6 +37,7 @@ use crate::listener::rejections::{Rejections, Tally};
 use crate::load::Loader;
 use crate::logging::Log;
 use crate::member_handle::{self, Disk, MemberHandle};
+use crate::memory;
 use crate::net::call::Caller;
 use crate::net::credentials::Credentials;
 use crate::net::datagram;
@@ -97,7 +98,9 @@ impl Base {
             credentials: Arc::new(credentials),
             refused: Arc::new(Rejections::new("rpc")),
         };
-        let ingest = Arc::new(Ingest::new(&config.default_retention_policy));
+        let ingest = Arc::new(
+            Ingest::new(&config.default_retention_policy).with_cache_bytes(memory::for_caches()),
+        );
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
         let writer = Writer::new(influxdbs.clone(), Runtime::current());
@@ -181,6 +184,7 @@ impl Base {
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
             deadman: config.deadman.clone(),
+            memory_limit: config.memory_limit.unwrap_or_else(memory::for_tasks),
             history_influxdb: config.alert.history_influxdb,
             statistics: config.stats.enabled.then(|| {
                 (

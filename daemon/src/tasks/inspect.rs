@@ -15,6 +15,8 @@ pub(crate) struct InspectionRequest {
     pub(crate) task: String,
     /// The node and the id of an alert whose values are wanted.
     pub(crate) alert: Option<(Str, Str)>,
+    /// Measure the size of its state.
+    pub(crate) memory: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -25,6 +27,8 @@ pub(crate) struct TaskInspection {
     pub(crate) nodes: Vec<NodeOutline>,
     /// `None` unless the requested alert is firing.
     pub(crate) judged: Option<JudgedValues>,
+    /// The bytes that its state takes, if they were requested and it is running.
+    pub(crate) memory: Option<usize>,
     /// The API addresses of the members that run it.
     pub(crate) members: Vec<Str>,
     /// True if other members run it, and none of them responded.
@@ -52,7 +56,9 @@ impl Tasks {
     }
 
     pub(super) async fn inspect_here(&self, request: InspectionRequest) -> TaskInspection {
-        let InspectionRequest { task: id, alert } = request;
+        let InspectionRequest { task: id, alert, memory } = request;
+        let memory =
+            if memory { self.measure(std::slice::from_ref(&id)).await.remove(&*id) } else { None };
         let look = move |RunningTask { task, .. }: &RunningTask| {
             (
                 task.outline(),
@@ -63,7 +69,7 @@ impl Tasks {
             self.runner.look_at(&[&id], look).await.into_values().next().unwrap_or_default();
         let error = self.task(&id).and_then(|(_, state)| self.run_error(&id, &state));
         let error = error.or_else(|| self.problems.lock().get(&id).cloned());
-        TaskInspection { error, nodes, judged, ..<_>::default() }
+        TaskInspection { error, nodes, judged, memory, ..<_>::default() }
     }
 
     /// Plans a task without running it. The vars are the script's defaults and the task's own values.

@@ -36,6 +36,7 @@ pub(crate) struct WantedFields {
     pub(super) dot: bool,
     /// `dot-view=labels`
     pub(super) labels: bool,
+    pub(super) memory: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -44,6 +45,8 @@ pub(super) struct LiveFields {
     pub(super) dot: Option<String>,
     /// The conditions by which the index finds the task.
     pub(super) index: BTreeSet<String>,
+    /// The bytes that its state takes.
+    pub(super) memory: Option<usize>,
 }
 
 impl Tasks {
@@ -81,7 +84,7 @@ impl Tasks {
         wanted: WantedFields,
     ) -> BTreeMap<Str, LiveFields> {
         let look = move |RunningTask { id, task, .. }: &RunningTask| {
-            let (now, WantedFields { stats, dot, labels }) = (clock::now(), wanted);
+            let (now, WantedFields { stats, dot, labels, .. }) = (clock::now(), wanted);
             (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, labels, now)))
         };
         let seen = match ids {
@@ -95,9 +98,10 @@ impl Tasks {
                 .collect(),
             ids => self.runner.look_at(ids, look).await,
         };
+        let sizes = self.measure(if wanted.memory { ids } else { &[] }).await;
         let fields = |(id, (stats, dot)): (Str, (Option<_>, _))| {
-            let index = self.runner.conditions(&id);
-            (id, LiveFields { stats: stats.as_ref().map(view::stats), dot, index })
+            let (index, memory) = (self.runner.conditions(&id), sizes.get(&id).copied());
+            (id, LiveFields { stats: stats.as_ref().map(view::stats), dot, index, memory })
         };
         seen.into_iter().map(fields).collect()
     }

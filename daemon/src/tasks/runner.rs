@@ -72,6 +72,8 @@ pub(super) enum StopReason {
     Deleted,
     /// Other members have taken it over.
     Moved,
+    /// Its state takes too much memory.
+    TooLarge,
 }
 
 /// The services and settings that all tasks share.
@@ -87,6 +89,8 @@ pub(crate) struct TaskContext {
     pub(crate) history_influxdb: bool,
     /// The database and retention policy of `[stats]`, if it is enabled.
     pub(crate) statistics: Option<(Str, Str)>,
+    /// `[task] memory-limit` in bytes.
+    pub(crate) memory_limit: usize,
 }
 
 pub(crate) struct Runner {
@@ -219,6 +223,7 @@ impl Runner {
             disabled_handlers: self.common.disabled_handlers.clone(),
             zone: self.common.zone.clone(),
             seed: getrandom::u64().expect("the system provides random bytes"),
+            max_result_bytes: self.common.memory_limit / 4,
         }
     }
 
@@ -291,8 +296,10 @@ impl Runner {
         let running = self.handles.lock().remove(id).map(|(handle, _)| handle);
         if let Some(handle) = running {
             self.ingest.disconnect(handle.key);
-            let after =
-                if reason == StopReason::Moved { AfterStop::Suspend } else { AfterStop::Remove };
+            let after = match reason {
+                StopReason::Disabled | StopReason::Deleted => AfterStop::Remove,
+                StopReason::Moved | StopReason::TooLarge => AfterStop::Suspend,
+            };
             end(id, &handle, after, Instant::now() + STOP_TIMEOUT).await;
         }
         self.stopped(id, reason).await;

@@ -4,7 +4,7 @@
 //! power cut has damaged fails its checksum, and its task starts without state.
 
 use std::collections::BTreeSet;
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -68,15 +68,27 @@ impl SnapshotFiles {
     }
 
     pub(super) fn write(&self, task: &str, key: u64, snapshot: Snapshot) -> io::Result<()> {
-        self.replace(&self.path(task), &[&key.to_le_bytes(), &snapshot.encode()])
+        self.replace(&self.path(task), |file| {
+            let mut written = file.write_all(&key.to_le_bytes());
+            snapshot.encode_in_parts(|part| {
+                if written.is_ok() {
+                    written = file.write_all(part);
+                }
+            });
+            written
+        })
     }
 
     /// Records that the snapshots are the last state of their tasks.
     pub(super) fn mark_stopped(&self) -> io::Result<()> {
-        self.replace(&self.dir.join(STOPPED), &[])
+        self.replace(&self.dir.join(STOPPED), |_| Ok(()))
     }
 
-    fn replace(&self, path: &Path, parts: &[&[u8]]) -> io::Result<()> {
+    fn replace(
+        &self,
+        path: &Path,
+        write: impl FnOnce(&mut File) -> io::Result<()>,
+    ) -> io::Result<()> {
         if !self.dir.is_dir() {
             create_dir(&self.dir)?;
         }
@@ -84,9 +96,8 @@ impl SnapshotFiles {
         let mut options = OpenOptions::new();
         let mut file =
             options.write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary)?;
-        let written = parts.iter().try_for_each(|part| file.write_all(part));
         // A full disk gets its space back.
-        written
+        write(&mut file)
             .and_then(|()| fs::rename(&temporary, path))
             .inspect_err(|_| _ = fs::remove_file(&temporary))
     }

@@ -19,6 +19,8 @@ pub(crate) struct ViewOptions {
     pub(crate) raw: bool,
     /// `dot-view=labels`
     pub(crate) labels: bool,
+    /// `memory=true`
+    pub(crate) memory: bool,
 }
 
 /// The result of a search for tasks.
@@ -65,8 +67,9 @@ impl Tasks {
     ) -> Vec<Json> {
         let (stats, dot) = (wants(fields, "stats"), wants(fields, "dot"));
         let mut live = BTreeMap::new();
-        if stats || dot {
-            live = self.live_fields(ids, WantedFields { stats, dot, labels: options.labels }).await;
+        let ViewOptions { labels, memory, .. } = options;
+        if stats || dot || memory {
+            live = self.live_fields(ids, WantedFields { stats, dot, labels, memory }).await;
         }
         let names = ids.to_vec();
         let look = move |member: &Member| {
@@ -76,10 +79,13 @@ impl Tasks {
         let members: Vec<_> = self.runner.member.look(look).await.unwrap_or_default();
         let render = |(id, members): (&String, Option<BTreeSet<Str>>)| {
             let mut live = live.remove(&**id).unwrap_or_default();
-            let index = std::mem::take(&mut live.index);
+            let (index, memory) = (std::mem::take(&mut live.index), live.memory);
             let mut task = self.task_json(id, live, options, fields)?;
             if with_index && !index.is_empty() {
                 task["index"] = json!(index);
+            }
+            if let Some(bytes) = memory {
+                task["memory"] = bytes.into();
             }
             if self.is_elsewhere(id) {
                 task["executing"] = members.as_ref().is_some_and(|it| !it.is_empty()).into();

@@ -62,6 +62,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
         disabled_handlers: BTreeSet::new(),
         zone: jiff::tz::TimeZone::UTC,
         seed: 1,
+        max_result_bytes: usize::MAX,
     };
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
     let task = Task::start(&plan, &settings).expect("it starts");

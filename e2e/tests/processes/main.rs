@@ -10,6 +10,7 @@ mod input;
 mod isolation;
 mod kafka;
 mod member;
+mod memory;
 mod moving;
 mod nodes;
 mod problems;

@@ -27,8 +27,8 @@ pub(crate) const TEMPLATE: Command = Command {
 
 async fn task(call: Call) -> CommandResult {
     let [id] = call.exactly("Must specify one task ID")?;
-    let replay = call.value("replay").map(|replay| ("replay-id", replay));
-    let task = call.client()?.get(&["tasks", id], replay.as_slice()).await?;
+    let query = call.value("replay").map_or(("memory", "true"), |replay| ("replay-id", replay));
+    let task = call.client()?.get(&["tasks", id], &[query]).await?;
     Ok(call.show(&task, || render_task(&task)))
 }
 
@@ -49,6 +49,8 @@ pub(super) fn render_task(task: &Task) -> String {
         names if names.is_empty() => names,
         names => format!("Members: {names}\n"),
     };
+    let memory =
+        task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
     let rows = task
         .vars
         .iter()
@@ -57,7 +59,8 @@ pub(super) fn render_task(task: &Task) -> String {
     let vars = if task.vars.is_empty() { String::new() } else { format!("Vars:\n{vars}") };
     format!(
         "ID: {id}\nError: {error}\nTemplate: {template_id}\nType: {kind}\nStatus: {status}\n\
-         Executing: {executing}\n{members}Created: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
+         Executing: {executing}\n{members}{memory}\
+         Created: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )
 }

@@ -41,7 +41,7 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
                 oven,
             );
         }
-        "GET tasks/oven" => oven,
+        "GET tasks/oven" | "GET tasks/oven?memory=true" => oven,
         "GET templates/tm" | "PATCH templates/tm" | "POST templates" | "POST tasks" => {
             r#"{"id":"x"}"#.to_owned()
         }

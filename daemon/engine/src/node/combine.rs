@@ -135,10 +135,17 @@ impl Combiner {
             matches.push(points.iter().map(test).collect());
         }
         let mut chosen: Vec<usize> = (0..self.conditions.len()).collect();
+        let mut allowance = out.allowance();
         for _ in 0..total {
             if let Some(parts) = assign(&chosen, &matches) {
                 let merged = self.merge(slot, &parts, &points);
-                out.held(&Message::Point(slot.origin.with(merged)));
+                out.held(&Message::Point(slot.origin.with(merged.clone())));
+                // Only the combinations that a later node keeps take memory.
+                if merged.fields.owners() > 1
+                    && let Err(error) = allowance.spend_on(&merged)
+                {
+                    return out.error(error);
+                }
             }
             advance(&mut chosen, points.len());
         }

@@ -9,7 +9,7 @@ use tick::{ArgType, Signature, Value as Argument};
 
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
-use crate::message::{GroupedPoint, PointView, map_points};
+use crate::message::{GroupedPoint, PointView, extend_points};
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -104,7 +104,8 @@ impl RunningNode for DefaultNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        let mut filled = map_points(batch, |point| self.fill(point));
+        let filled = extend_points(batch, out.allowance(), |point| self.fill(point));
+        let Some(mut filled) = out.ok(filled) else { return };
         let tags = self.fill_tags(batch.group.tags());
         if !tags.is_same(batch.group.tags()) {
             filled.group = batch.group.showing(tags);

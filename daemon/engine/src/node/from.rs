@@ -74,7 +74,7 @@ struct FromNode {
 }
 
 impl RunningNode for FromNode {
-    saves!(state);
+    saves!(state; measures grouper);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         self.grouper.adopt(resumption.groups);

@@ -67,7 +67,7 @@ impl GroupByNode {
 }
 
 impl RunningNode for GroupByNode {
-    saves!(tmax, buffered);
+    saves!(tmax, buffered; measures grouper);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         self.grouper.adopt(resumption.groups);

@@ -9,6 +9,7 @@ use super::{NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::size::Allowance;
 use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -22,14 +23,17 @@ pub(crate) struct HttpOut {
 }
 
 impl NodeDefinition for HttpOut {
-    fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        Ok(Box::new(HttpOutNode { name: self.name.clone(), latest: Groups::default() }))
+    fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let allowance = Allowance::new(start.settings.max_result_bytes);
+        Ok(Box::new(HttpOutNode { name: self.name.clone(), latest: Groups::default(), allowance }))
     }
 }
 
 struct HttpOutNode {
     name: Str,
     latest: Groups<Option<Message>>,
+    /// For each response.
+    allowance: Allowance,
 }
 
 impl RunningNode for HttpOutNode {
@@ -55,8 +59,12 @@ impl RunningNode for HttpOutNode {
 
     fn served(&self, name: &str) -> Option<String> {
         (*self.name == *name).then(|| {
-            let latest = self.latest.iter().filter_map(|(_, latest)| latest.as_ref());
-            match latest.map(Message::to_json).reduce(|all, next| all + "," + &next) {
+            let latest = || self.latest.iter().filter_map(|(_, latest)| latest.as_ref());
+            let mut allowance = self.allowance;
+            if let Err(error) = allowance.spend(latest().map(Message::text_bytes).sum()) {
+                return format!("{{\"series\":null,\"error\":\"{error}\"}}");
+            }
+            match latest().map(Message::to_json).reduce(|all, next| all + "," + &next) {
                 Some(series) => format!("{{\"series\":[{series}]}}"),
                 None => "{\"series\":null}".to_owned(),
             }

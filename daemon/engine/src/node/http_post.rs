@@ -136,6 +136,9 @@ impl RunningNode for HttpPostNode {
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         self.groups.entry(&batch.group, || ());
+        if !out.can_render(batch) {
+            return out.batch(batch);
+        }
         self.send(Message::Batch(batch.clone()), || alert::SeriesRow::of_batch(batch), out);
     }
 

@@ -16,7 +16,7 @@ use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartCont
 use crate::effect::{Destination, Effect, Write, WriteCounters};
 use crate::graph::Out;
 use crate::message::{GroupedPoint, PointView, views, with_tags};
-use crate::snapshot::codec::codec;
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 use crate::snapshot::saves;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -122,6 +122,20 @@ struct Buffer {
 codec!(Destination { influxdb, database, retention_policy, consistency, precision });
 codec!(Buffer { to, lines, points });
 
+impl Codec for Arc<Destination> {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        Destination::encode(self, to);
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        from.read().map(Self::new)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size_of::<Destination>()
+    }
+}
+
 impl Buffer {
     fn flush(&mut self, counters: &Arc<WriteCounters>, out: &mut Out<'_>) {
         if self.points > 0 {
@@ -189,7 +203,9 @@ impl RunningNode for InfluxDbOutNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        if let Some(buffer) = self.buffer(&Str::default(), &Str::default(), out) {
+        if out.can_render(batch)
+            && let Some(buffer) = self.buffer(&Str::default(), &Str::default(), out)
+        {
             views(batch).for_each(|point| self.add(buffer, point, out));
         }
     }

@@ -21,8 +21,9 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefi
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
+use crate::size::Measurement;
 use crate::snapshot::SavedFields;
-use crate::snapshot::codec::{Decoded, Decoder, codec};
+use crate::snapshot::codec::{Codec as _, Decoded, Decoder, codec};
 
 /// Messages held back for a silent input. Beyond this, the group that grows emits its incomplete sets,
 /// and an error is counted.
@@ -207,6 +208,11 @@ impl JoinNode {
 }
 
 impl RunningNode for JoinNode {
+    fn measure(&self, measurement: &mut Measurement) {
+        self.groups.measure(measurement);
+        self.matching.iter().for_each(|matching| matching.measure(measurement));
+    }
+
     fn save(&self) -> SavedFields {
         let matching = self.matching.as_ref().map(|matching| matching.state.clone());
         vec![Box::new(self.groups.clone()), Box::new(self.held), Box::new(matching)]

@@ -49,7 +49,9 @@ impl RunningNode for LogNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        out.log(self.level, self.prefix.clone(), Message::Batch(batch.clone()).to_json());
+        if out.can_render(batch) {
+            out.log(self.level, self.prefix.clone(), Message::Batch(batch.clone()).to_json());
+        }
         out.batch(batch);
     }
 }

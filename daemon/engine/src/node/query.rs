@@ -18,7 +18,8 @@ use super::{NodeDefinition, NodeKind, Placement, Property, RunningNode, StartCon
 use crate::effect::{Answer, NodeRequest};
 use crate::graph::Out;
 use crate::message::GroupedPoint;
-use crate::snapshot::codec::{Decoded, Decoder};
+use crate::size::{Allowance, Measurement};
+use crate::snapshot::codec::{Codec as _, Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 use crate::task::Settings;
 
@@ -73,7 +74,8 @@ impl QueryDefinition {
     }
 
     fn compile(&self, settings: &Settings) -> Result<(Statement, Schedule), String> {
-        let (statement, schedule) = (Statement::new(self)?, self.schedule(settings)?);
+        let statement = Statement::new(self, Allowance::new(settings.max_result_bytes))?;
+        let schedule = self.schedule(settings)?;
         statement.check_sources(&settings.dbrps)?;
         Ok((statement, schedule))
     }
@@ -174,7 +176,8 @@ impl RunningNode for QueryNode {
             Answer::Http { .. } | Answer::Replicas(_) => return,
         };
         let found = series.len();
-        let batches = self.statement.batches(tick, series);
+        let (batches, filled) = self.statement.batches(tick, series);
+        out.ok(filled);
         batches[..found].iter().for_each(|batch| self.batch(batch, out));
         batches[found..].iter().for_each(|batch| out.filled(batch));
     }
@@ -189,6 +192,10 @@ impl RunningNode for QueryNode {
 
     fn suspend(&mut self, _: &mut Out<'_>) {
         self.next = self.next.tick().map_or(Next::Never, Next::Suspended);
+    }
+
+    fn measure(&self, measurement: &mut Measurement) {
+        self.statement.filled.measure(measurement);
     }
 
     fn save(&self) -> SavedFields {

@@ -14,7 +14,7 @@ use tick::Signature;
 use super::default::{Defaults, FIELD, TAG};
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext};
 use crate::graph::Out;
-use crate::message::{GroupedPoint, PointView, map_points};
+use crate::message::{GroupedPoint, PointView, extend_points};
 use crate::task::Sideload;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -138,7 +138,8 @@ impl RunningNode for SideloadNode {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         let paths = self.paths(batch.group.tags(), out);
         let group = batch.group.showing(self.load_tags(&paths, batch.group.tags(), out));
-        let loaded = map_points(batch, |point| self.load(point, out));
+        let loaded = extend_points(batch, out.allowance(), |point| self.load(point, out));
+        let Some(loaded) = out.ok(loaded) else { return };
         out.batch(&Batch { group, ..loaded });
     }
 }

@@ -74,11 +74,18 @@ impl<T: Transform> RunningNode for TransformNode<T> {
         let state = self.groups.entry(&batch.group, T::State::default);
         T::begin_batch(state);
         let mut points = Vec::with_capacity(batch.points.len());
+        let mut allowance = out.allowance();
         for point in views(batch) {
             match self.transform.apply(state, point, out) {
                 Step::Drop => {}
                 Step::Keep => points.push(point.to_batch_point()),
-                Step::Replace(new) => points.push(new),
+                Step::Replace(new) => {
+                    if let Err(error) = allowance.spend_on(&new) {
+                        *state = T::State::default();
+                        return out.error(error);
+                    }
+                    points.push(new);
+                }
             }
         }
         let mut batch = Batch { points: points.into(), ..batch.clone() };

@@ -1,35 +1,47 @@
 //! The encoding of snapshots: plain values as postcard, and shared values once.
 //!
-//! Millions of points share a few names, tags and groups. With serde alone, each point would be saved with
-//! copies of them, and would take several times the memory after a restart. So the first occurrence is
+//! Millions of points share a few names, tags and groups, and several nodes may hold the same point. With serde alone,
+//! each would be saved as a copy, and would take many times the memory after a restart. So the first occurrence is
 //! written in full, and later ones as its number.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use model::{Group, Str, Tags};
+use model::{BatchPoint, Fields, Group, Point, Str, Tags};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use smallvec::SmallVec;
 
 use super::SnapshotError;
+use super::values::Addresses;
+use crate::size::{self, Measurement};
+
+/// The encoder passes its output on when it has this many bytes.
+const PART_BYTES: usize = 64 << 10;
 
 pub(crate) type Decoded<T> = Result<T, SnapshotError>;
 
 /// A value that can be part of a snapshot.
 pub(crate) trait Codec: Send + Sync + 'static {
-    fn encode(&self, to: &mut Encoder);
+    fn encode(&self, to: &mut Encoder<'_>);
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self>
     where
         Self: Sized;
+
+    /// The memory that the value owns beyond its own `size_of`. See [`crate::size`].
+    fn heap_bytes(&self) -> usize;
+
+    fn measure(&self, measurement: &mut Measurement) {
+        measurement.add_once(|| self.heap_bytes());
+    }
 }
 
-#[derive(Default)]
-pub(crate) struct Encoder {
-    pub(super) bytes: Vec<u8>,
+pub(crate) struct Encoder<'a> {
+    bytes: Vec<u8>,
+    write: &'a mut dyn FnMut(&[u8]),
     /// The shared values so far, numbered from 1.
     pub(super) strings: FxHashMap<Str, usize>,
     pub(super) tags: FxHashMap<Tags, usize>,
@@ -38,12 +50,43 @@ pub(crate) struct Encoder {
     pub(super) group_count: usize,
     /// The tags of the previous point, which the next one usually has, too.
     pub(super) last_tags: Option<(Tags, usize)>,
+    /// Values that are rarely equal unless they are shared.
+    pub(super) texts: Addresses,
+    pub(super) fields: Addresses,
+    pub(super) points: Addresses,
+    pub(super) batches: Addresses,
 }
 
-impl Encoder {
+impl<'w> Encoder<'w> {
+    pub(super) fn new(write: &'w mut dyn FnMut(&[u8])) -> Self {
+        let (bytes, strings, tags, groups, group_count, last_tags) = Default::default();
+        let (texts, fields, points, batches) = Default::default();
+        Self {
+            bytes,
+            write,
+            strings,
+            tags,
+            groups,
+            group_count,
+            last_tags,
+            texts,
+            fields,
+            points,
+            batches,
+        }
+    }
+
+    pub(super) fn flush(&mut self) {
+        (self.write)(&self.bytes);
+        self.bytes.clear();
+    }
+
     pub(crate) fn plain(&mut self, value: &(impl Serialize + ?Sized)) {
         let bytes = postcard::to_extend(value, std::mem::take(&mut self.bytes));
         self.bytes = bytes.expect("state is plain data of known length");
+        if self.bytes.len() >= PART_BYTES {
+            self.flush();
+        }
     }
 
     pub(crate) fn list<'a, T: Codec>(&mut self, items: impl ExactSizeIterator<Item = &'a T>) {
@@ -69,11 +112,16 @@ pub(crate) struct Decoder<'a> {
     pub(super) strings: Vec<Str>,
     pub(super) tags: Vec<Tags>,
     pub(crate) groups: Vec<Group>,
+    pub(super) texts: Vec<Str>,
+    pub(super) fields: Vec<Fields>,
+    pub(super) points: Vec<Arc<Point>>,
+    pub(super) batches: Vec<Arc<[BatchPoint]>>,
 }
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(rest: &'a [u8]) -> Self {
-        Self { rest, strings: Vec::new(), tags: Vec::new(), groups: Vec::new() }
+        let (strings, tags, groups, texts, fields, points, batches) = Default::default();
+        Self { rest, strings, tags, groups, texts, fields, points, batches }
     }
 
     pub(crate) fn read<T: Codec>(&mut self) -> Decoded<T> {
@@ -104,7 +152,7 @@ impl<'a> Decoder<'a> {
 macro_rules! codec {
     ($name:ty { $($field:ident),+ }) => {
         impl $crate::snapshot::codec::Codec for $name {
-            fn encode(&self, to: &mut $crate::snapshot::codec::Encoder) {
+            fn encode(&self, to: &mut $crate::snapshot::codec::Encoder<'_>) {
                 $($crate::snapshot::codec::Codec::encode(&self.$field, to);)+
             }
 
@@ -113,16 +161,28 @@ macro_rules! codec {
             ) -> $crate::snapshot::codec::Decoded<Self> {
                 Ok(Self { $($field: from.read()?),+ })
             }
+
+            fn heap_bytes(&self) -> usize {
+                0 $(+ $crate::snapshot::codec::Codec::heap_bytes(&self.$field))+
+            }
+
+            fn measure(&self, measurement: &mut $crate::size::Measurement) {
+                $($crate::snapshot::codec::Codec::measure(&self.$field, measurement);)+
+            }
         }
     };
 }
 pub(crate) use codec;
 
-/// Implements [`Codec`] through serde, for types without shared values.
+/// Implements [`Codec`] through serde, for types without shared values. A type that owns memory is followed by `=>`
+/// and a function that returns its bytes.
 macro_rules! plain_codec {
     ($($name:ty),+) => {$(
+        $crate::snapshot::codec::plain_codec!($name => |_| 0);
+    )+};
+    ($name:ty => $heap_bytes:expr) => {
         impl $crate::snapshot::codec::Codec for $name {
-            fn encode(&self, to: &mut $crate::snapshot::codec::Encoder) {
+            fn encode(&self, to: &mut $crate::snapshot::codec::Encoder<'_>) {
                 to.plain(self);
             }
 
@@ -131,25 +191,41 @@ macro_rules! plain_codec {
             ) -> $crate::snapshot::codec::Decoded<Self> {
                 from.plain()
             }
+
+            fn heap_bytes(&self) -> usize {
+                let heap_bytes: fn(&Self) -> usize = $heap_bytes;
+                heap_bytes(self)
+            }
         }
-    )+};
+    };
 }
 pub(crate) use plain_codec;
 
-plain_codec!((), bool, usize, u64, i64, f64, String);
+plain_codec!((), bool, usize, u64, i64, f64);
+plain_codec!(String => String::capacity);
 
 impl<T: Codec> Codec for Option<T> {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.list(self.iter());
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         from.read::<bool>()?.then(|| from.read()).transpose()
     }
+
+    fn heap_bytes(&self) -> usize {
+        self.as_ref().map_or(0, T::heap_bytes)
+    }
+
+    fn measure(&self, measurement: &mut Measurement) {
+        if let Some(value) = self {
+            value.measure(measurement);
+        }
+    }
 }
 
 impl<A: Codec, B: Codec> Codec for (A, B) {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         self.0.encode(to);
         self.1.encode(to);
     }
@@ -157,74 +233,109 @@ impl<A: Codec, B: Codec> Codec for (A, B) {
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         Ok((from.read()?, from.read()?))
     }
+
+    fn heap_bytes(&self) -> usize {
+        self.0.heap_bytes() + self.1.heap_bytes()
+    }
 }
 
 impl<T: Codec, const N: usize> Codec for [T; N] {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.list(self.iter());
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         from.list()?.try_into().map_err(|_| SnapshotError::Damaged)
     }
+
+    fn heap_bytes(&self) -> usize {
+        size::list(0, self.iter())
+    }
 }
 
-macro_rules! pointer_codec {
-    ($($name:ident),+) => {$(
-        impl<T: Codec> Codec for $name<T> {
-            fn encode(&self, to: &mut Encoder) {
-                T::encode(self, to);
-            }
+impl<T: Codec> Codec for Box<T> {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        T::encode(self, to);
+    }
 
-            fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-                from.read().map(Self::new)
-            }
-        }
-    )+};
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        from.read().map(Self::new)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size_of::<T>() + T::heap_bytes(self)
+    }
 }
-pointer_codec!(Box, Arc);
 
+/// Implements [`Codec`] for a list, given a function that returns its capacity on the heap.
 macro_rules! list_codec {
-    ($($name:ty),+) => {$(
+    ($name:ty, $capacity:expr) => {
         impl<T: Codec> Codec for $name {
-            fn encode(&self, to: &mut Encoder) {
+            fn encode(&self, to: &mut Encoder<'_>) {
                 to.list(self.iter());
             }
 
             fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
                 from.list::<T>().map(Self::from)
             }
+
+            fn heap_bytes(&self) -> usize {
+                size::list($capacity(self), self.iter())
+            }
         }
-    )+};
+    };
 }
-list_codec!(Vec<T>, VecDeque<T>, Arc<[T]>, SmallVec<[T; 1]>, SmallVec<[T; 2]>);
+list_codec!(Vec<T>, Vec::capacity);
+list_codec!(VecDeque<T>, VecDeque::capacity);
+list_codec!(SmallVec<[T; 1]>, spilled_capacity);
+list_codec!(SmallVec<[T; 2]>, spilled_capacity);
+
+fn spilled_capacity<A: smallvec::Array>(list: &SmallVec<A>) -> usize {
+    if list.spilled() { list.capacity() } else { 0 }
+}
 
 impl<K: Codec + Ord, V: Codec> Codec for BTreeMap<K, V> {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.pairs(self.len(), self);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         from.list().map(Self::from_iter)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        // A node of the tree has room for 11 entries and holds about 6. The root stays when the map is emptied.
+        let capacity = (self.len() / 6).max(1) * 11;
+        capacity * size_of::<(K, V)>()
+            + size::sum(self.iter(), |(key, value)| key.heap_bytes() + value.heap_bytes())
     }
 }
 
 impl<K: Codec + Eq + Hash, V: Codec> Codec for FxHashMap<K, V> {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.pairs(self.len(), self);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         from.list().map(Self::from_iter)
     }
+
+    fn heap_bytes(&self) -> usize {
+        self.capacity() * size_of::<(K, V)>()
+            + size::sum(self.iter(), |(key, value)| key.heap_bytes() + value.heap_bytes())
+    }
 }
 
 impl<T: Codec + Eq + Hash> Codec for FxHashSet<T> {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         to.list(self.iter());
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         from.list().map(Self::from_iter)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size::list(self.capacity(), self.iter())
     }
 }

@@ -1,19 +1,24 @@
 //! The encoding of points, groups and messages. A shared value is either its number, or 0 and its content.
 
+use std::sync::Arc;
+
 use model::{
-    Batch, BatchPoint, Dimensions, Duration, Fields, Group, Point, Str, Tags, Time, Value,
-    ValueKind,
+    Batch, BatchPoint, Dimensions, Duration, Fields, Group, Point, SortedMap, Str, Tags, Time,
+    Value, ValueKind,
 };
+use rustc_hash::FxHashMap;
 
 use super::SnapshotError;
 use super::codec::{Codec, Decoded, Decoder, Encoder, codec, plain_codec};
 use crate::lambda::FunctionState;
 use crate::message::{GroupedPoint, Message};
+use crate::size;
 
 /// Marks a shared value that follows in full.
 const NEW: usize = 0;
 
-plain_codec!(Time, Duration, Value, ValueKind, FunctionState);
+plain_codec!(Time, Duration, ValueKind);
+plain_codec!(FunctionState => FunctionState::heap_bytes);
 codec!(Dimensions { by_name, tags });
 codec!(BatchPoint { fields, tags, time });
 codec!(Batch { name, group, tmax, points });
@@ -24,8 +29,111 @@ fn known<T: Clone>(all: &[T], number: usize) -> Decoded<T> {
     all.get(number - 1).cloned().ok_or(SnapshotError::Damaged)
 }
 
+/// Numbers the shared values of one type by their address. All values of a snapshot existed at the same time, so no two
+/// have the same address.
+#[derive(Default)]
+pub(super) struct Addresses {
+    numbers: FxHashMap<usize, usize>,
+    count: usize,
+}
+
+impl Addresses {
+    /// Returns the number of a value that has been written before, or [`NEW`].
+    fn number(&mut self, address: usize, owners: usize) -> usize {
+        if let Some(number) = self.numbers.get(&address) {
+            return *number;
+        }
+        self.count += 1;
+        if owners > 1 {
+            self.numbers.insert(address, self.count);
+        }
+        NEW
+    }
+
+    fn number_of<T: ?Sized>(&mut self, value: &Arc<T>) -> usize {
+        self.number(Arc::as_ptr(value).addr(), Arc::strong_count(value))
+    }
+}
+
+/// Writes the number of a shared value. Returns true if its content must follow.
+fn is_new(number: usize, to: &mut Encoder<'_>) -> bool {
+    to.plain(&number);
+    number == NEW
+}
+
+/// Reads a shared value. `all` selects the values of its type that have been read.
+fn read_shared<'a, T: Clone>(
+    from: &mut Decoder<'a>,
+    all: impl for<'d> Fn(&'d mut Decoder<'a>) -> &'d mut Vec<T>,
+    content: impl FnOnce(&mut Decoder<'a>) -> Decoded<T>,
+) -> Decoded<T> {
+    match from.plain()? {
+        NEW => content(from).inspect(|value| all(from).push(value.clone())),
+        number => known(all(from), number),
+    }
+}
+
+impl Codec for Value {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        let Self::Str(text) = self else { return to.plain(self) };
+        to.plain(&Self::Str(Str::default()));
+        if is_new(to.texts.number_of(text), to) {
+            to.plain(text);
+        }
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        match from.plain()? {
+            Self::Str(_) => read_shared(from, |it| &mut it.texts, Decoder::plain).map(Self::Str),
+            other => Ok(other),
+        }
+    }
+
+    fn heap_bytes(&self) -> usize {
+        if let Self::Str(text) = self { text.heap_bytes() } else { 0 }
+    }
+}
+
+impl Codec for Arc<Point> {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        if is_new(to.points.number_of(self), to) {
+            Point::encode(self, to);
+        }
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        read_shared(from, |it| &mut it.points, |from| from.read().map(Self::new))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size::share(size_of::<Point>() + Point::heap_bytes(self), Self::strong_count(self))
+    }
+}
+
+impl Codec for Arc<[BatchPoint]> {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        if is_new(to.batches.number_of(self), to) {
+            to.list(self.iter());
+        }
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        read_shared(from, |it| &mut it.batches, |from| from.list().map(Self::from))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size::share(size::list(self.len(), self.iter()), Self::strong_count(self))
+    }
+}
+
+/// Not a sample: one entry may be much larger than the others.
+fn map_bytes<V: Codec + Clone>(map: &SortedMap<V>) -> usize {
+    let entries: usize = map.iter().map(|entry| size_of_val(entry) + entry.heap_bytes()).sum();
+    size::share(entries, map.owners())
+}
+
 impl Codec for Str {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         if let Some(number) = to.strings.get(self).copied() {
             return to.plain(&number);
         }
@@ -34,15 +142,16 @@ impl Codec for Str {
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        match from.plain()? {
-            NEW => from.plain().inspect(|text: &Self| from.strings.push(text.clone())),
-            number => known(&from.strings, number),
-        }
+        read_shared(from, |it| &mut it.strings, Decoder::plain)
+    }
+
+    fn heap_bytes(&self) -> usize {
+        size::share(self.len(), Self::strong_count(self))
     }
 }
 
 impl Codec for Tags {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         if let Some((_, number)) = to.last_tags.as_ref().filter(|(last, _)| last.is_same(self)) {
             return to.plain(&{ *number });
         }
@@ -58,25 +167,32 @@ impl Codec for Tags {
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        match from.plain()? {
-            NEW => from.list().map(Self::from_unsorted).inspect(|it| from.tags.push(it.clone())),
-            number => known(&from.tags, number),
-        }
+        read_shared(from, |it| &mut it.tags, |from| from.list().map(Self::from_unsorted))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        map_bytes(self)
     }
 }
 
 impl Codec for Fields {
-    fn encode(&self, to: &mut Encoder) {
-        to.list(self.iter());
+    fn encode(&self, to: &mut Encoder<'_>) {
+        if is_new(to.fields.number(self.address(), self.owners()), to) {
+            to.list(self.iter());
+        }
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
-        from.list().map(Self::from_unsorted)
+        read_shared(from, |it| &mut it.fields, |from| from.list().map(Self::from_unsorted))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        map_bytes(self)
     }
 }
 
 impl Codec for Group {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         // Equality ignores a kept id, so such a group is never shared.
         let is_shared = self.kept_id().is_none();
         if let Some(number) = to.groups.get(self).copied().filter(|_| is_shared) {
@@ -110,13 +226,23 @@ impl Codec for Group {
         from.groups.push(group.clone());
         Ok(group)
     }
+
+    fn heap_bytes(&self) -> usize {
+        size::share(self.key_bytes() + self.tags().heap_bytes(), self.owners())
+    }
 }
 
 impl Codec for Message {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         match self {
-            Self::Point(point) => (0_usize, point.clone()).encode(to),
-            Self::Batch(batch) => (1_usize, batch.clone()).encode(to),
+            Self::Point(point) => {
+                0_usize.encode(to);
+                point.encode(to);
+            }
+            Self::Batch(batch) => {
+                1_usize.encode(to);
+                batch.encode(to);
+            }
             Self::Barrier(group, time) => (2_usize, (group.clone(), *time)).encode(to),
             Self::DeleteGroup(group) => (3_usize, group.clone()).encode(to),
         }
@@ -130,5 +256,13 @@ impl Codec for Message {
             3 => Self::DeleteGroup(from.read()?),
             _ => return Err(SnapshotError::Damaged),
         })
+    }
+
+    fn heap_bytes(&self) -> usize {
+        match self {
+            Self::Point(point) => point.heap_bytes(),
+            Self::Batch(batch) => batch.heap_bytes(),
+            Self::Barrier(group, _) | Self::DeleteGroup(group) => group.heap_bytes(),
+        }
     }
 }

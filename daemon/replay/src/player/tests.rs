@@ -69,6 +69,7 @@ fn start(task_type: TaskType, script: &str) -> Player {
         disabled_handlers: BTreeSet::new(),
         zone: jiff::tz::TimeZone::UTC,
         seed: 1,
+        max_result_bytes: usize::MAX,
     };
     let (vars, functions) = (&BTreeMap::new(), &Functions::new());
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };

@@ -105,6 +105,11 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Interval between snapshots of the state of tasks. A crash loses the changes since the
         /// last snapshot. 0s: take a snapshot only when the member stops.
         "snapshot-interval" = Duration("1m0s"), ZeroOrWithin("1s", "24h");
+        /// Memory that the state of all tasks may take together, in MiB. Above it, the largest task
+        /// is stopped and reported. If it is too high, one task can exhaust the member's memory. 0:
+        /// half of what the cgroup, the limits of the process and the host allow,
+        /// or a quarter if that is less than 256 MiB.
+        "memory-limit" = Int(0), Between(0, 1 << 24);
     }),
     ConfigSection::table("storage", "The database.").with(keys! {
         /// Database file. A relative path is relative to data_dir. The file on disk has the

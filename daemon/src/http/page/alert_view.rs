@@ -59,6 +59,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let CurrentAlert { origin, id, .. } = &facts.alert;
     let request = InspectionRequest {
         task: origin.task.to_string(),
+        memory: false,
         alert: Some((origin.source.node().into(), id.clone())),
     };
     let (inspection, history) =

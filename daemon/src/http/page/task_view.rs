@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use engine::NodeOutline;
 use maud::{Markup, html};
-use model::{Duration, Time};
+use model::{ByteSize, Duration, Time};
 use regex::Regex;
 use serde_json::Value as Json;
 
@@ -40,7 +40,8 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     let id = params.get("id");
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
-        inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None }).await;
+        inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None, memory: true })
+            .await;
     let (plan, script) = tokio::task::block_in_place(|| {
         let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
         (app.tasks.plan_with_vars(&task), script)
@@ -64,6 +65,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                         (source(&task))
                         @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
                         (runs_on(&inspection))
+                        @if let Some(bytes) = inspection.memory { ", takes " (ByteSize(bytes)) " of memory" }
                     }
                 }
                 h1 { (cut(id, LINE)) }

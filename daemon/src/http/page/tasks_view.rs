@@ -43,7 +43,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
 /// `None` if the task has just been deleted.
 async fn row(app: &App, id: &str) -> Option<Markup> {
     let inspection =
-        inspect_task(app, InspectionRequest { task: id.to_owned(), alert: None }).await;
+        inspect_task(app, InspectionRequest { task: id.to_owned(), ..<_>::default() }).await;
     let (task, _) = app.tasks.task(id)?;
     let activities =
         || inspection.nodes.iter().filter_map(|it| Some((&*it.kind, it.activity.as_ref()?)));

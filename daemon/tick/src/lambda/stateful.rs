@@ -16,6 +16,11 @@ impl FunctionState {
         self.0.is_none()
     }
 
+    /// The memory that it owns beyond its own `size_of`.
+    pub fn heap_bytes(&self) -> usize {
+        self.0.as_deref().map_or(0, size_of_val)
+    }
+
     pub(super) fn memory(&mut self) -> &mut Memory {
         self.0.get_or_insert_default()
     }

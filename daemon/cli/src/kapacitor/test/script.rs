@@ -72,6 +72,7 @@ impl Script {
             disabled_handlers: <_>::default(),
             zone: TimeZone::UTC,
             seed: 1,
+            max_result_bytes: usize::MAX,
         };
         let script = Self { plan, settings };
         script.start(&[], Time(0)).map(|_| script)

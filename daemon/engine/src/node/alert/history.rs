@@ -39,7 +39,7 @@ pub(super) struct History {
     owes_recovery: bool,
 }
 
-plain_codec!(History);
+plain_codec!(History => |history| size_of_val(&*history.ring));
 
 /// The effect of one message on an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

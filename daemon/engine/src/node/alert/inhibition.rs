@@ -38,12 +38,16 @@ impl Inhibition {
 }
 
 impl Codec for Inhibition {
-    fn encode(&self, to: &mut Encoder) {
+    fn encode(&self, to: &mut Encoder<'_>) {
         (self.tags.clone(), self.is_on).encode(to);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
         let (tags, is_on) = from.read()?;
         Ok(Self { is_on, ..Self::new(tags) })
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.tags.heap_bytes()
     }
 }

@@ -21,7 +21,8 @@ use crate::effect::Effect;
 use crate::graph::Out;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
-use crate::snapshot::codec::{Decoded, Decoder, plain_codec};
+use crate::size::{self, Measurement};
+use crate::snapshot::codec::{Codec as _, Decoded, Decoder, plain_codec};
 use crate::snapshot::{Resumption, SavedFields, SnapshotOrigin};
 
 /// The maximum `history`. Flapping detection walks it for every point.
@@ -55,7 +56,10 @@ pub(super) struct Evaluator {
     inhibited: i64,
 }
 
-plain_codec!(Positions);
+plain_codec!(Positions => |positions| {
+    let entry = |id: &Str| size_of::<(Str, Position)>() + id.heap_bytes();
+    positions.ids().into_iter().map(|ids| size::sum(ids, entry)).sum()
+});
 
 /// The data behind an event.
 #[derive(Clone, Copy)]
@@ -104,6 +108,12 @@ impl AlertNode {
 }
 
 impl RunningNode for AlertNode {
+    fn measure(&self, measurement: &mut Measurement) {
+        self.outage.iter().for_each(|outage| outage.alert.measure(measurement));
+        self.states.measure(measurement);
+        self.evaluator.positions.measure(measurement);
+    }
+
     fn save(&self) -> SavedFields {
         let mut fields = self.outage.as_ref().map(|it| it.alert.save()).unwrap_or_default();
         fields.push(Box::new((self.states.clone(), self.evaluator.positions.clone())));

@@ -4,12 +4,11 @@ use std::cmp::Ordering::{Equal, Greater, Less};
 
 use model::{BatchPoint, Str, Tags, Time, Value, ValueKind};
 use rustc_hash::FxHashSet;
-use serde::{Deserialize, Serialize};
 
 use super::holt_winters::HoltWinters;
 use super::{add, order, subtract, total_order};
 use crate::message::PointView;
-use crate::snapshot::codec::{codec, plain_codec};
+use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
 #[derive(Clone, Copy)]
 pub(super) enum Aggregate {
@@ -95,13 +94,28 @@ pub(super) struct Accumulator {
 codec!(Accumulator { kind, count, sum, range, mean, squares, samples, points, seen });
 
 /// A hashable value.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 enum Key {
     Number(u64),
     Text(Str),
 }
 
-plain_codec!(Key);
+impl Codec for Key {
+    fn encode(&self, to: &mut Encoder<'_>) {
+        match self {
+            Self::Number(bits) => Value::Int(*bits as i64).encode(to),
+            Self::Text(text) => Value::Str(text.clone()).encode(to),
+        }
+    }
+
+    fn decode(from: &mut Decoder<'_>) -> Decoded<Self> {
+        from.read().map(|value| Self::of(&value))
+    }
+
+    fn heap_bytes(&self) -> usize {
+        if let Self::Text(text) = self { text.heap_bytes() } else { 0 }
+    }
+}
 
 impl Key {
     fn of(value: &Value) -> Self {

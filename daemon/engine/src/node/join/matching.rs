@@ -14,7 +14,8 @@ use model::{Group, Str, Time};
 use super::waiting::Specific;
 use super::{Arrival, MAX_HELD};
 use crate::group::{Grouper, Grouping, Groups};
-use crate::snapshot::codec::codec;
+use crate::size::Measurement;
+use crate::snapshot::codec::{Codec as _, codec};
 
 pub(super) struct Matching {
     grouper: Grouper,
@@ -84,6 +85,11 @@ fn moved(arrival: &Arrival, group: &Group) -> Arrival {
 }
 
 impl Matching {
+    pub(super) fn measure(&self, measurement: &mut Measurement) {
+        self.grouper.measure(measurement);
+        self.state.measure(measurement);
+    }
+
     pub(super) fn new(on: &[Str], inputs: usize) -> Self {
         let tags = on.iter().collect::<BTreeSet<_>>().len();
         let grouper = Grouper::new(Grouping::tags(on.to_vec()));

@@ -12,6 +12,7 @@ use crate::effect::Query;
 use crate::group::Groups;
 use crate::node::ensure;
 use crate::series::Series;
+use crate::size::{Allowance, TooLarge};
 use crate::snapshot::codec::codec;
 
 /// Maximum number of groups that are filled.
@@ -32,6 +33,8 @@ pub(super) struct Statement {
     fill: String,
     /// With `fill(NUMBER)`: the groups that have had rows.
     pub(super) filled: Groups<Filled>,
+    /// For the filled rows of each query.
+    allowance: Allowance,
 }
 
 #[derive(Clone, Debug)]
@@ -46,7 +49,7 @@ pub(super) struct Filled {
 codec!(Filled { name, fields, missed });
 
 impl Statement {
-    pub(super) fn new(definition: &QueryDefinition) -> Result<Self, String> {
+    pub(super) fn new(definition: &QueryDefinition, allowance: Allowance) -> Result<Self, String> {
         let select = Select::parse(&definition.text)?;
         let (mut intervals, mut tags) = (Vec::new(), Vec::new());
         for dimension in &definition.by {
@@ -77,7 +80,7 @@ impl Statement {
             Some(other) => return Err(format!("unexpected fill option {}", other.type_name())),
         };
         let (definition, interval) = (definition.clone(), intervals.pop());
-        Ok(Self { definition, select, interval, tags, fill, filled: Groups::default() })
+        Ok(Self { definition, select, interval, tags, fill, filled: Groups::default(), allowance })
     }
 
     /// Checks that the statement reads only from these databases and retention policies.
@@ -116,13 +119,17 @@ impl Statement {
     }
 
     /// Converts the result of the query at `tick`: one batch for each series, then the filled groups.
-    pub(super) fn batches(&mut self, tick: Time, series: Vec<Series>) -> Vec<Batch> {
+    /// With an error, no group is filled.
+    pub(super) fn batches(
+        &mut self,
+        tick: Time,
+        series: Vec<Series>,
+    ) -> (Vec<Batch>, Result<(), TooLarge>) {
         let mut batches = series.into_iter().map(|series| self.batch(series, tick)).collect();
         let argument = self.fill.split_once('(').map(|(_, rest)| rest.trim_end_matches(')').trim());
-        if let Some(Ok(number)) = argument.map(str::parse) {
-            self.fill(number, tick, &mut batches);
-        }
-        batches
+        let Some(Ok(number)) = argument.map(str::parse) else { return (batches, Ok(())) };
+        let filled = self.fill(number, tick, &mut batches);
+        (batches, filled)
     }
 
     fn batch(&self, series: Series, tick: Time) -> Batch {
@@ -133,7 +140,7 @@ impl Statement {
     }
 
     /// Appends a batch for each known group without rows.
-    fn fill(&mut self, number: f64, tick: Time, batches: &mut Vec<Batch>) {
+    fn fill(&mut self, number: f64, tick: Time, batches: &mut Vec<Batch>) -> Result<(), TooLarge> {
         self.filled.iter_mut().for_each(|(_, filled)| filled.missed += 1);
         for batch in &*batches {
             let Some(row) = batch.points.last() else { continue };
@@ -149,20 +156,21 @@ impl Statement {
                 });
             }
         }
-        let mut gone = Vec::new();
-        for (group, Filled { name, fields, missed }) in self.filled.iter() {
-            if *missed > MAX_FILLED {
-                gone.push(group.clone());
-            } else if *missed > 0 {
-                let (name, tags) = (name.clone(), group.tags());
-                let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
-                let points = self.row_times(tick).map(row).collect();
-                batches.push(self.batch(Series { name, tags: tags.clone(), points }, tick));
-            }
-        }
-        for group in gone {
+        let gone = self.filled.iter().filter(|(_, filled)| filled.missed > MAX_FILLED);
+        for group in gone.map(|(group, _)| group.clone()).collect::<Vec<_>>() {
             self.filled.remove(&group);
         }
+        let missing = || self.filled.iter().filter(|(_, filled)| filled.missed > 0);
+        let (rows, _) = self.row_times(tick).size_hint();
+        let mut allowance = self.allowance;
+        allowance.spend(rows.saturating_mul(missing().count() * size_of::<BatchPoint>()))?;
+        for (group, Filled { name, fields, .. }) in missing() {
+            let (name, tags) = (name.clone(), group.tags());
+            let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
+            let points = self.row_times(tick).map(row).collect();
+            batches.push(self.batch(Series { name, tags: tags.clone(), points }, tick));
+        }
+        Ok(())
     }
 
     /// The times that the rows of an aggregating query at `tick` have.

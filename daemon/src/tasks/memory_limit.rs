@@ -1,0 +1,106 @@
+//! Measures the state of tasks, and stops the largest while all together exceed `[task] memory-limit`.
+//!
+//! Measuring visits every group, so it is rare. In between, only the memory of the process is watched.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Measurement;
+use member::Input;
+use model::{ByteSize, Str};
+use tokio::time::{Instant, sleep};
+
+use super::Tasks;
+use super::runner::StopReason;
+use crate::memory;
+use crate::workers::RunningTask;
+
+const WATCH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The longest time between two measurements.
+const MEASURE_INTERVAL: Duration = Duration::from_mins(1);
+
+/// A process above the limit measures its tasks whenever it has grown by the limit divided by this.
+const GROWTH_DIVISOR: usize = 16;
+
+/// The time for which workers may measure before they process points again.
+const TIME_SLICE: Duration = Duration::from_millis(10);
+
+impl Tasks {
+    /// Runs until the member stops.
+    pub(crate) async fn enforce_memory_limit(self: Arc<Self>) {
+        let limit = self.runner.common.memory_limit;
+        loop {
+            while self.stop_largest_above(limit).await {}
+            wait_for_growth(limit).await;
+        }
+    }
+
+    /// Returns true if it has stopped a task.
+    async fn stop_largest_above(&self, limit: usize) -> bool {
+        let _changing = self.changing.lock().await;
+        let sizes = self.measure(&self.runner.running()).await;
+        let total: usize = sizes.values().sum();
+        let largest = sizes.into_iter().max_by_key(|(_, bytes)| *bytes);
+        let Some((id, bytes)) = largest.filter(|_| total > limit) else { return false };
+        let error = format!(
+            "it was stopped because its state took {}, and all tasks together exceeded [task] memory-limit ({}): \
+             group by tags with fewer values, shorten its windows, delete idle groups with barrier(), or raise the limit",
+            ByteSize(bytes),
+            ByteSize(limit)
+        );
+        tracing::error!(service = "tasks", task = %id, error, "stopping the largest task");
+        self.runner.stop(&id, StopReason::TooLarge).await;
+        self.runner.member.tell(Input::TaskFailed(id.clone()));
+        self.update_run_state(&id, |state| (state.executing, state.error) = (false, error));
+        true
+    }
+
+    /// Estimates the bytes that the state of each of these tasks takes, if it runs here.
+    pub(super) async fn measure(&self, ids: &[String]) -> BTreeMap<Str, usize> {
+        let mut sizes = BTreeMap::new();
+        let mut open: BTreeMap<Str, Measurement> =
+            ids.iter().map(|id| (id.as_str().into(), Measurement::default())).collect();
+        while !open.is_empty() {
+            let ids: Vec<Str> = open.keys().cloned().collect();
+            // Each worker gets its own copy of the deadline, which is set at its first task.
+            let (before, deadline) = (Arc::new(open), std::cell::OnceCell::new());
+            let look = move |RunningTask { id, task, .. }: &RunningTask| {
+                let deadline = *deadline.get_or_init(|| Instant::now() + TIME_SLICE);
+                let mut measurement = before[id];
+                while !measurement.is_complete() && Instant::now() < deadline {
+                    task.measure(&mut measurement);
+                }
+                measurement
+            };
+            open = self.runner.look_at(&ids, look).await;
+            let complete = open.extract_if(.., |_, it| it.is_complete());
+            sizes.extend(complete.map(|(id, it)| (id, it.bytes)));
+        }
+        for (id, bytes) in &sizes {
+            self.update_run_state(id, |state| state.bytes = *bytes);
+        }
+        sizes
+    }
+
+    /// The size of each running task when it was last measured.
+    pub(crate) fn sizes(&self) -> Vec<(String, usize)> {
+        let tasks = &self.known.lock().tasks;
+        let running = tasks.iter().filter(|(_, (_, state))| state.executing);
+        running.map(|(id, (_, state))| (id.clone(), state.bytes)).collect()
+    }
+}
+
+/// Waits until the tasks may have outgrown the limit, or until the next measurement is due.
+async fn wait_for_growth(limit: usize) {
+    let (began, mut lowest) = (Instant::now(), memory::resident());
+    while began.elapsed() < MEASURE_INTERVAL {
+        sleep(WATCH_INTERVAL).await;
+        let resident = memory::resident();
+        if resident > limit.max(lowest + limit / GROWTH_DIVISOR) {
+            return;
+        }
+        lowest = lowest.min(resident);
+    }
+}
