@@ -489,6 +489,7 @@ impl Tasks {
         if started.is_err() {
             self.runner.member.tell(Input::TaskFailed(id.into()));
         }
+        self.problems.lock().remove(id);
         self.update_run_state(id, |state| {
             state.bytes = 0;
             state.executing = started.is_ok() && runs_here;
