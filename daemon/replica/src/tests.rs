@@ -68,6 +68,7 @@ fn spec(n: usize) -> Arc<TaskSpec> {
         disabled_handlers: BTreeSet::new(),
         zone: jiff::tz::TimeZone::UTC,
         seed: 1,
+        max_result_bytes: usize::MAX,
     };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
     Arc::new(TaskSpec { plan, settings, key: 1, member: id(n), patience: 10 * SECOND })

@@ -78,6 +78,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
         disabled_handlers: BTreeSet::new(),
         zone: jiff::tz::TimeZone::UTC,
         seed: 1,
+        max_result_bytes: usize::MAX,
     };
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
     let member = MemberId::from_uuid(uuid::Uuid::nil());
