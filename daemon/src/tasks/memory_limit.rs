@@ -66,11 +66,11 @@ impl Tasks {
             let ids: Vec<Str> = open.keys().cloned().collect();
             // Each worker gets its own copy of the deadline, which is set at its first task.
             let (before, deadline) = (Arc::new(open), std::cell::OnceCell::new());
-            let look = move |RunningTask { id, task, .. }: &RunningTask| {
+            let look = move |running: &RunningTask| {
                 let deadline = *deadline.get_or_init(|| Instant::now() + TIME_SLICE);
-                let mut measurement = before[id];
+                let mut measurement = before[&running.id];
                 while !measurement.is_complete() && Instant::now() < deadline {
-                    task.measure(&mut measurement);
+                    running.task().measure(&mut measurement);
                 }
                 measurement
             };

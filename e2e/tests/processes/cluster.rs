@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use e2e::program::need;
 use e2e::{Alert, Behaviour, Member, Receiver, host, until};
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use crate::member::EVERY;
 

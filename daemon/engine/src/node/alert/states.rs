@@ -50,6 +50,10 @@ impl Codec for Tracked {
         let (slot, has_level): (_, bool) = from.read()?;
         Ok(Self { slot, unchecked: (!has_level).then_some(Check::Level) })
     }
+
+    fn heap_bytes(&self) -> usize {
+        self.slot.heap_bytes()
+    }
 }
 
 impl Default for Tracked {
