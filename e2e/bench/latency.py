@@ -37,7 +37,7 @@ def write(members, rate, seconds):
             if pause > 0:
                 time.sleep(pause)
             begun.setdefault(k, time.monotonic())
-            c.request('POST', '/kapacitor/v1/write?db=d&rp=r', body=lines)
+            c.request('POST', '/subscription/write?db=d&rp=r', body=lines)
             r = c.getresponse()
             r.read()
             if r.status != 204:
