@@ -118,7 +118,9 @@ impl Replica {
 
     /// Starts a task that first looks for its state. It must get all writes after those in `log`.
     pub fn starting(spec: Arc<TaskSpec>, task: Task, now: Now, log: &WriteLog) -> Self {
-        let search = Search::new(now.elapsed, log.last_shared(&spec.settings.dbrps));
+        // A process that has just started has missed the writes that are still under way to the others.
+        let search =
+            Search::new(now.elapsed.max(BACKLOG_TIME), log.last_shared(&spec.settings.dbrps));
         Self::new(spec, State::empty(task, now.wall), Phase::Starting(search), now)
     }
 
