@@ -38,6 +38,8 @@ struct PeerContact {
     open: Option<Duration>,
     /// The start of the last comparison, if it failed.
     failed: Option<Duration>,
+    /// The end of the last comparison that succeeded.
+    answered: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -111,6 +113,12 @@ impl Contact {
         self.peers.values().any(|peer| peer.is_up)
     }
 
+    /// True if a peer answers, but is not yet known to be up again.
+    pub(crate) fn is_any_returning(&self, now: Duration) -> bool {
+        let answers = |peer: &PeerContact| peer.answered.is_some_and(|at| now <= at + VALID);
+        self.peers.values().any(|peer| !peer.is_up && peer.failed.is_none() && answers(peer))
+    }
+
     fn is_in_contact(&self) -> bool {
         self.peers.values().any(|peer| peer.failed.is_none())
     }
@@ -123,7 +131,7 @@ impl Contact {
 
     pub(crate) fn succeeded(&mut self, now: Duration, id: MemberId, began: Duration, log: u64) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
-        peer.failed = None;
+        (peer.failed, peer.answered) = (None, Some(now));
         self.compared = self.compared.max(began);
         // A peer that has restarted was the one that was away.
         let is_same_process = peer.read.is_some_and(|read| read.log == log);

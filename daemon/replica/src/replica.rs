@@ -235,6 +235,10 @@ impl Replica {
     /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
     pub fn handle_response(&mut self, now: Duration, response: Response, log: &WriteLog) {
         let own = self.standing(now, log);
+        let response = match response {
+            Response::Nobody if log.contact.is_any_returning(now) => Response::Unknown,
+            response => response,
+        };
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         if search.goes_on(now, &response, own, (self.spec.patience, self.lag.copy_after)) {
             return;
