@@ -15,7 +15,7 @@ use std::time::Duration;
 use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
 use member::{Confirmation, Input, Now};
 use model::{Point, Str, Time};
-use rpc::{Standing, StateRequest, TaskProgress};
+use rpc::{LogPosition, Standing, StateRequest, TaskProgress};
 
 pub use self::serve::StateOffer;
 use crate::lag::{Cause, Lag};
@@ -245,7 +245,10 @@ impl Replica {
         }
         let copied_at = search.asked_at;
         match response {
-            Response::Copied(state) => self.adopt(now, *state, copied_at),
+            Response::Copied(state) => {
+                self.adopt(now, *state, copied_at);
+                self.skip_given_up(copied_at, log);
+            }
             _ if self.is_behind() => {
                 self.sort_inbox();
                 self.run_from(now);
@@ -275,6 +278,18 @@ impl Replica {
         self.run_from(copied_at);
         // A write that was under way then may have reached neither this member nor the copy.
         self.writes_settled = copied_at.saturating_sub(GRACE);
+    }
+
+    /// Drops the writes that the source of a copy has gone on without. They are older than the copy.
+    fn skip_given_up(&mut self, copied_at: Duration, log: &WriteLog) {
+        let Some(&source) = self.state.includes.first() else { return };
+        let whole_log = [LogPosition { number: u64::MAX, ..source }];
+        self.inbox.retain(|Points { write, bytes, .. }| {
+            let is_overdue = write.is_shared && write.arrived + GRACE < copied_at;
+            let is_given_up = is_overdue && !log.is_before(write.fingerprint, &whole_log);
+            self.freed += if is_given_up { *bytes } else { 0 };
+            !is_given_up
+        });
     }
 
     /// Handles the outcome of an [`Output::Load`].

@@ -38,6 +38,8 @@ pub struct Logged {
     pub(crate) number: u64,
     pub(crate) fingerprint: u64,
     pub(crate) arrived: Duration,
+    /// It is meant for all members.
+    pub(crate) is_shared: bool,
 }
 
 /// A write that this member or another one has logged.
@@ -110,7 +112,7 @@ impl WriteLog {
     ) -> Option<Logged> {
         let is_shared = kind != WriteKind::Local;
         if !is_shared && !self.contact.has_peers() {
-            return Some(Logged { number: self.last.number, fingerprint, arrived: now });
+            return Some(Logged { number: self.last.number, fingerprint, arrived: now, is_shared });
         }
         self.expire(now);
         let index = self.index_of(dbrp);
@@ -129,7 +131,7 @@ impl WriteLog {
             writes.is_subscribed |= kind == WriteKind::Subscription;
             self.contact.note_write(now);
         }
-        let logged = Logged { number: self.last.number, fingerprint, arrived: now };
+        let logged = Logged { number: self.last.number, fingerprint, arrived: now, is_shared };
         self.own.push_back((logged, index, kind));
         Some(logged)
     }
