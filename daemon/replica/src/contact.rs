@@ -42,6 +42,12 @@ struct PeerContact {
     answered: Option<Duration>,
 }
 
+impl PeerContact {
+    fn answers(&self, now: Duration) -> bool {
+        self.failed.is_none() && self.answered.is_some_and(|at| now <= at + VALID)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
@@ -115,8 +121,11 @@ impl Contact {
 
     /// True if a peer answers, but is not yet known to be up again.
     pub(crate) fn is_any_returning(&self, now: Duration) -> bool {
-        let answers = |peer: &PeerContact| peer.answered.is_some_and(|at| now <= at + VALID);
-        self.peers.values().any(|peer| !peer.is_up && peer.failed.is_none() && answers(peer))
+        self.peers.values().any(|peer| !peer.is_up && peer.answers(now))
+    }
+
+    pub(crate) fn answers(&self, now: Duration, id: MemberId) -> bool {
+        self.peers.get(&id).is_some_and(|peer| peer.answers(now))
     }
 
     fn is_in_contact(&self) -> bool {

@@ -241,6 +241,9 @@ impl Replica {
         };
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         if search.goes_on(now, &response, own, (self.spec.patience, self.lag.copy_after)) {
+            if matches!(response, Response::Failed(member) if log.contact.answers(now, member)) {
+                search.note_answer();
+            }
             return;
         }
         let copied_at = search.asked_at;
@@ -310,6 +313,10 @@ impl Replica {
 
     /// Begins to stop. Go on until [`Replica::is_finished`].
     pub fn stop(&mut self, how: Stop) {
+        if self.is_behind() {
+            // Nothing will confirm the events from the time when its member was cut off.
+            self.confirm(Confirmation::Replaced);
+        }
         if self.is_quiet() && how != Stop::Restart {
             // The points would meet a state that is wrong or missing.
             self.done = 0;

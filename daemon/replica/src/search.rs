@@ -112,6 +112,11 @@ impl Search {
         true
     }
 
+    /// A member has answered something else. A call that began during an outage fails only after it.
+    pub(crate) fn note_answer(&mut self) {
+        self.failing_since = None;
+    }
+
     fn next_round(&mut self, now: Duration, patience: Duration) -> bool {
         self.pause = (2 * self.pause).clamp(PAUSES.0, PAUSES.1);
         (self.next, self.has_hope) = (Some(now + self.pause), false);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{DeadmanTexts, Definition, Effect, Functions, NoSideloads, Plan, Settings};
-use member::Now;
+use member::{Confirmation, Input, Now};
 use model::line::{self, Interner, Precision};
 use model::{MemberId, Time};
 use rpc::{StateReply, WriteKind};
@@ -30,6 +30,8 @@ struct Host {
     replica: Replica,
     is_paused: bool,
     is_dead: bool,
+    /// Its calls for a state get no response.
+    holds_asks: bool,
     copies: usize,
 }
 
@@ -85,7 +87,7 @@ impl Cluster {
             let (log, spec) = (WriteLog::new(n as u64), spec(n));
             let replica =
                 Replica::starting(spec.clone(), spec.start().expect("valid"), at(SECOND), &log);
-            Host { log, replica, is_paused: false, is_dead: false, copies: 0 }
+            Host { log, replica, is_paused: false, is_dead: false, holds_asks: false, copies: 0 }
         };
         let hosts: Vec<Host> = (0..hosts).map(host).collect();
         let all: Vec<usize> = (0..hosts.len()).collect();
@@ -164,6 +166,7 @@ impl Cluster {
                     }
                     Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
                     Output::Copied => self.hosts[n].copies += 1,
+                    Output::Ask(_) if self.hosts[n].holds_asks => {}
                     Output::Ask(ask) => {
                         let response = self.ask(n, &ask);
                         let Host { replica, log, .. } = &mut self.hosts[n];
@@ -291,6 +294,35 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
         cluster.write(within, &[0]);
         assert!(cluster.raised.contains(&(0, "skip".to_owned())), "it has seen the gap");
     }
+}
+
+#[test]
+fn one_call_that_hangs_does_not_end_the_search_if_its_member_answers_again() {
+    let mut cluster = Cluster::start(2);
+    cluster.write(1, &[1]);
+    cluster.hosts[0].holds_asks = true;
+    cluster.write(12, &[0, 1]);
+    let Host { replica, log, holds_asks, .. } = &mut cluster.hosts[0];
+    *holds_asks = false;
+    replica.handle_response(cluster.now, Response::Failed(id(1)), log);
+    cluster.write(2, &[0, 1]);
+    assert_eq!((cluster.sums(), cluster.raised), (vec![18; 2], vec![]));
+}
+
+#[test]
+fn a_task_that_stops_while_it_is_behind_withdraws_what_it_raised_while_cut_off() {
+    let mut cluster = Cluster::start(2);
+    (cluster.hosts[1].is_paused, cluster.hosts[0].holds_asks) = (true, true);
+    cluster.run(10 * SECOND);
+    cluster.hosts[1].is_paused = false;
+    cluster.run(SECOND);
+    let replica = &mut cluster.hosts[0].replica;
+    replica.stop(Stop::Suspend);
+    let told = replica.poll_output();
+    assert!(
+        matches!(told, Some(Output::Tell(Input::TaskConfirmed(_, Confirmation::Replaced)))),
+        "{told:?}"
+    );
 }
 
 #[test]
