@@ -5,7 +5,7 @@ use std::path::Path;
 use rustix::process::{Resource, getrlimit};
 
 /// With less memory than this, a member needs more than half of it for its threads and buffers.
-const SMALL_BYTES: usize = 256 << 20;
+const SMALL_BYTES: usize = 512 << 20;
 
 /// The default of `[task] memory-limit`, in bytes.
 pub(crate) fn for_tasks() -> usize {

@@ -27,6 +27,7 @@ const WAITING: usize = 100;
 pub struct Events {
     taken: Arc<Mutex<BTreeSet<u64>>>,
     next: Arc<AtomicU64>,
+    is_subscription: bool,
 }
 
 /// A running load; it ends with [`Load::stop`] or when it is dropped.
@@ -48,6 +49,11 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Events {
+    /// Events that are written to the path of subscriptions, so that members compare them.
+    pub fn of_subscription() -> Self {
+        Self { is_subscription: true, ..Self::default() }
+    }
+
     /// Writes `count` events of measurements `m0`, `m1`, … to all of `members`, in one request each. Returns their
     /// numbers.
     pub fn write(&self, members: &[SocketAddr], count: u64, topics: u64) -> Range<u64> {
@@ -71,8 +77,9 @@ impl Events {
 
     /// Sends one write. Returns true if it was accepted.
     fn deliver(&self, member: SocketAddr, lines: &str, numbers: Range<u64>) -> bool {
-        let path = "/kapacitor/v1/write?db=telegraf&rp=autogen";
-        let answer = http::request(member, "POST", path, &[], lines.as_bytes());
+        let prefix = if self.is_subscription { "/subscription" } else { "/kapacitor/v1" };
+        let path = format!("{prefix}/write?db=telegraf&rp=autogen");
+        let answer = http::request(member, "POST", &path, &[], lines.as_bytes());
         let taken = answer.is_ok_and(|answer| answer.status == 204);
         if taken {
             lock(&self.taken).extend(numbers);

@@ -1,6 +1,6 @@
 //! A task on one member, from its start to its stop. `REPLICA.md` explains the rules.
 //!
-//! Layer 6. It uses no sockets, files, clocks or threads, so the daemon and the simulator run the same code.
+//! Layer 6. It uses no sockets, files, clocks or threads, so tests run the same code as the daemon.
 //!
 //! Invariant: a task that may have missed points computes nothing until it has copied the state of a member that has
 //! not, or has found that there is none.

@@ -1,4 +1,4 @@
-//! A few replicas of one task, with calls that take no time. The simulator has the network, and the other faults.
+//! A few replicas of one task, with calls that take no time. `e2e/comparison` has a real network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

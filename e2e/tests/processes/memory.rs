@@ -12,10 +12,10 @@ use crate::state::SOON;
 const LINES: usize = 1_000;
 
 /// The process may use this much memory, and its tasks half of it.
-const PROCESS_KIB: usize = 300 << 10;
+const PROCESS_KIB: usize = 512 << 10;
 
 /// Their points would take twice the memory of the process.
-const MAX_WRITES: usize = 300;
+const MAX_WRITES: usize = 500;
 
 const GROWS: &str = "stream|from().groupBy('request')|window().period(1h).every(1h)|count('v')";
 const COUNTS: &str = "stream|from()|cumulativeSum('v').as('n')|httpOut('n')";
@@ -56,7 +56,7 @@ fn a_task_with_unbounded_groups_is_stopped_and_the_others_lose_nothing() {
     let shown = member.cli(&["show", "grows"]).out;
     assert!(shown.contains("Error: it was stopped because its state took "), "{shown}");
     assert!(
-        shown.contains("memory-limit (150 MiB)") && shown.contains("Executing: false"),
+        shown.contains("memory-limit (256 MiB)") && shown.contains("Executing: false"),
         "{shown}"
     );
     until(SOON, "a problem names the task", || {

@@ -324,9 +324,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
 fn a_member_that_keeps_missing_writes_is_reported_with_the_database() {
     let Some(mut members) = prepare(2) else { return };
     start(&mut members);
-    for member in &members {
-        member.define("cpu", &format!("{CPU}|httpOut('last')"));
-    }
+    members[0].define("cpu", &format!("{CPU}|httpOut('last')"));
     members[1].write_as_subscription("cpu value=0 0").expect("accepted");
     let mut times = 1..;
     reported(&members, &MISSED_WRITES, || {

@@ -143,7 +143,7 @@ pub(crate) struct Writer {
 
 impl Writer {
     pub(crate) fn start(members: &[Member], topics: u64) -> Self {
-        let writer = Self { events: Events::default(), targets: Arc::default() };
+        let writer = Self { events: Events::of_subscription(), targets: Arc::default() };
         writer.write_to(members);
         let (events, targets) = (writer.events.clone(), Arc::downgrade(&writer.targets));
         std::thread::spawn(move || {

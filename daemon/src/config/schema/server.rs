@@ -108,7 +108,7 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Memory that the state of all tasks may take together, in MiB. Above it, the largest task
         /// is stopped and reported. If it is too high, one task can exhaust the member's memory. 0:
         /// half of what the cgroup, the limits of the process and the host allow,
-        /// or a quarter if that is less than 256 MiB.
+        /// or a quarter if that is less than 512 MiB.
         "memory-limit" = Int(0), Between(0, 1 << 24);
     }),
     ConfigSection::table("storage", "The database.").with(keys! {
