@@ -58,6 +58,8 @@ pub(crate) struct Contact {
     requested_until: Duration,
     /// The start of the latest comparison that succeeded. While there is nothing to compare, the last tick.
     compared: Duration,
+    /// Whatever arrives from then on waits for a comparison that begins later.
+    held_from: Duration,
     cut_off_since: Option<Duration>,
     /// The end of the last stall.
     pub(crate) stalled: Option<Duration>,
@@ -85,6 +87,12 @@ impl Contact {
 
     pub(crate) fn note_write(&mut self, now: Duration) {
         self.writing_until = now + AFTER_WRITE;
+    }
+
+    pub(crate) fn hold_from(&mut self, now: Duration) {
+        if self.held_from <= self.compared {
+            self.held_from = now;
+        }
     }
 
     pub(crate) fn request(&mut self, now: Duration) {
@@ -185,6 +193,10 @@ impl Contact {
         }
         // The network may return at any moment, so only what came before the last failed comparisons is clear.
         let tried = self.peers.values().map(|peer| peer.failed).min().flatten();
-        (self.compared + VALID).max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
+        let mut valid_until = self.compared + VALID;
+        if self.compared < self.held_from {
+            valid_until = valid_until.min(self.held_from);
+        }
+        valid_until.max(tried.filter(|_| self.is_cut_off()).unwrap_or_default())
     }
 }

@@ -326,6 +326,20 @@ fn a_task_that_stops_while_it_is_behind_withdraws_what_it_raised_while_cut_off()
 }
 
 #[test]
+fn the_first_write_of_a_subscription_waits_for_those_that_only_the_others_got() {
+    for gap in [STEP, 3 * SECOND] {
+        let mut cluster = Cluster::start(2);
+        cluster.run(STEP);
+        cluster.deliver(1, 4, WriteKind::Subscription);
+        cluster.run(gap);
+        (0..2).for_each(|n| cluster.deliver(n, 5, WriteKind::Subscription));
+        cluster.run(3 * SECOND / 2);
+        assert_eq!((cluster.sums(), cluster.copies()), (vec![5; 2], vec![1, 0]), "{gap:?}");
+        assert!(!cluster.raised.iter().any(|(_, id)| id == "skip"), "{gap:?}");
+    }
+}
+
+#[test]
 fn writes_for_one_member_are_not_compared() {
     for kind in [WriteKind::Local, WriteKind::Subscription] {
         let mut cluster = Cluster::start(2);

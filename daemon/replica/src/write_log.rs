@@ -50,6 +50,8 @@ struct Known {
     arrived: Option<Duration>,
     /// When it arrived at the first other member, if it is overdue or missed here.
     overdue_since: Option<Duration>,
+    /// Another member got it by a subscription.
+    is_subscribed_elsewhere: bool,
     /// Its places in the logs of other members.
     places: SmallVec<[LogPosition; 2]>,
 }
@@ -128,12 +130,25 @@ impl WriteLog {
         }
         if is_shared {
             (writes.is_shared, writes.last_shared) = (true, self.last.number);
-            writes.is_subscribed |= kind == WriteKind::Subscription;
             self.contact.note_write(now);
+        }
+        if kind == WriteKind::Subscription && !std::mem::replace(&mut writes.is_subscribed, true) {
+            self.begin_subscription(now, index);
         }
         let logged = Logged { number: self.last.number, fingerprint, arrived: now, is_shared };
         self.own.push_back((logged, index, kind));
         Some(logged)
+    }
+
+    /// The other members have probably got the writes before the first one here. So that one waits for a comparison.
+    fn begin_subscription(&mut self, now: Duration, dbrp: usize) {
+        self.contact.hold_from(now);
+        let is_expected = |it: &Known| it.dbrp == dbrp && it.is_subscribed_elsewhere;
+        let earlier =
+            self.expiry.iter().filter(|(_, it)| self.known.get(it).is_some_and(is_expected));
+        for (since, fingerprint) in earlier.copied().collect::<Vec<_>>() {
+            self.set_overdue(now, fingerprint, since);
+        }
     }
 
     /// Notes that this member lacks points that other members have produced for themselves.
@@ -164,7 +179,8 @@ impl WriteLog {
     fn remember(&mut self, now: Duration, dbrp: usize, fingerprint: u64) -> &mut Known {
         self.known.entry(fingerprint).or_insert_with(|| {
             self.expiry.push_back((now, fingerprint));
-            Known { dbrp, arrived: None, overdue_since: None, places: SmallVec::new() }
+            let (arrived, overdue_since, is_subscribed_elsewhere, places) = Default::default();
+            Known { dbrp, arrived, overdue_since, is_subscribed_elsewhere, places }
         })
     }
 
@@ -271,7 +287,9 @@ impl WriteLog {
             page.dbrps.iter().map(|it| (self.index_of(it), subscribes(it))).collect();
         for (write, number) in page.writes.iter().rev().zip((read + 1..=page.last.number).rev()) {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
-            self.remember(now, index, write.fingerprint).places.push(LogPosition { log, number });
+            let known = self.remember(now, index, write.fingerprint);
+            known.places.push(LogPosition { log, number });
+            known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
             let writes = &mut self.writes[index];
             let is_expected = match write.kind {
                 WriteKind::Local => false,
