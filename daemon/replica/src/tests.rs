@@ -103,7 +103,9 @@ impl Cluster {
     fn write(&mut self, count: u64, to: &[usize]) {
         for _ in 0..count {
             self.written += 1;
-            to.iter().for_each(|n| self.deliver(*n, self.written, WriteKind::Cluster));
+            for n in to {
+                self.deliver(*n, self.written, WriteKind::Cluster);
+            }
             self.run(SECOND);
         }
     }
@@ -162,7 +164,7 @@ impl Cluster {
                 is_busy = true;
                 match output {
                     Output::Effect(Effect::Raise { body, .. }) => {
-                        self.raised.push((n, body.id.to_string()))
+                        self.raised.push((n, body.id.to_string()));
                     }
                     Output::Load => self.hosts[n].replica.handle_loaded(self.now, None),
                     Output::Copied => self.hosts[n].copies += 1,
@@ -235,7 +237,7 @@ fn a_member_that_misses_writes_raises_nothing_and_ends_with_the_state_of_the_oth
 #[test]
 fn a_paused_member_does_not_compute_on_its_backlog() {
     for (hosts, seconds) in [(2, 2), (2, 20), (3, 3)] {
-        let (mut cluster, all) = (Cluster::start(hosts), Vec::from_iter(0..hosts));
+        let (mut cluster, all) = (Cluster::start(hosts), (0..hosts).collect::<Vec<_>>());
         cluster.hosts[0].is_paused = true;
         cluster.write(seconds, &all[1..]);
         cluster.hosts[0].is_paused = false;
@@ -266,7 +268,9 @@ fn a_write_counts_once_however_often_and_late_it_comes() {
 fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
     let mut cluster = Cluster::start(3);
     for (number, to) in [(4, [1, 2]), (5, [1, 2]), (6, [0, 1]), (7, [0, 2]), (8, [0, 2])] {
-        to.into_iter().for_each(|n| cluster.deliver(n, number, WriteKind::Cluster));
+        for n in to {
+            cluster.deliver(n, number, WriteKind::Cluster);
+        }
     }
     cluster.written = 8;
     cluster.write(5, &[0, 1, 2]);
@@ -278,7 +282,9 @@ fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
     let mut cluster = Cluster::start(3);
     (cluster.now, cluster.written) = (cluster.now + 3 * SECOND, 6);
     for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
-        backlog.into_iter().for_each(|number| cluster.deliver(n, number, WriteKind::Cluster));
+        for number in backlog {
+            cluster.deliver(n, number, WriteKind::Cluster);
+        }
     }
     cluster.write(3, &[0, 1, 2]);
     assert_eq!((cluster.sums(), cluster.copies()), (vec![9; 3], vec![0, 1, 1]));
