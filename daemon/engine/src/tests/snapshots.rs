@@ -151,8 +151,9 @@ fn the_latest_query_that_a_planned_restart_missed_is_made_up() {
 
 #[test]
 fn after_a_copy_the_next_point_corrects_a_level_that_this_member_sent() {
+    type Lines = &'static [&'static str];
     // Points of the copied task; points that only this member saw; points after the copy; the levels that these send.
-    let cases: [(&[&str], &[&str], &[&str], &str); 6] = [
+    let cases: [(Lines, Lines, Lines, &str); 6] = [
         (&["m v=1 1"], &["m v=9 2"], &["m v=1 3", "m v=1 4"], "OK"),
         (&["m v=9 1"], &["m v=1 2"], &["m v=9 3", "m v=9 4"], "CRITICAL"),
         (&["m v=1 1"], &["m v=9 2", "m v=1 3"], &["m v=1 4"], ""),

@@ -29,7 +29,9 @@ fn take_sent(world: &mut World) -> Vec<(usize, i64)> {
 fn apart() -> World {
     let mut world = World::cluster(2);
     world.put_handler(0, "cpu", "h", "post");
-    [0, 1].into_iter().for_each(|n| raise(&mut world, n, 1, Level::Warning));
+    for n in [0, 1] {
+        raise(&mut world, n, 1, Level::Warning);
+    }
     world.run(SECOND);
     world.cut.extend([(0, 1), (1, 0)]);
     world.input(0, Input::CutOff(true));
