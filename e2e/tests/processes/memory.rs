@@ -42,8 +42,11 @@ fn a_task_with_unbounded_groups_is_stopped_and_the_others_lose_nothing() {
 
     write_new_groups(&member, 0);
     assert_eq!(member.json("/tasks/grows").expect("served")["executing"], true);
-    let shown = member.cli(&["show", "grows"]).out;
-    assert!(shown.lines().any(|it| it.starts_with("Memory: 2") && it.ends_with(" MiB")), "{shown}");
+    until(SOON, "the task has all points of the write", || {
+        let shown = member.cli(&["show", "grows"]).out;
+        let is_size = |line: &str| line.starts_with("Memory: 2") && line.ends_with(" MiB");
+        if shown.lines().any(is_size) { Ok(()) } else { Err(shown) }
+    });
     assert!((2e6..3e6).contains(&member.metric(SIZE).expect("a metric")));
     let page = member.ask("GET", "/ui/task?id=grows", &[]).expect("served").text();
     assert!(page.contains(" MiB of memory"), "{page}");
