@@ -175,7 +175,9 @@ impl Shared<'_> {
                     }
                     Some(AgentInput::Snapshot(answer)) => self.ask_for_snapshot(&mut writer, answer).await?,
                     Some(AgentInput::Task(ToAgent::Suspend)) => break true,
-                    Some(AgentInput::Task(ToAgent::End)) | None => break false,
+                    Some(AgentInput::Task(ToAgent::End)) => break false,
+                    // The task has dropped this agent, and with it this session. Its snapshot would replace a newer one.
+                    None => std::future::pending().await,
                 },
             }
             if input.is_empty() {
