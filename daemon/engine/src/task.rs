@@ -104,6 +104,26 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// The settings of a task without any configuration, as in a rule test. Equal points then give equal results.
+    pub fn new(task_id: Str, dbrps: Vec<(Str, Str)>) -> Self {
+        Self {
+            task_id,
+            dbrps,
+            server: Arc::default(),
+            align_windows: false,
+            sections: Arc::default(),
+            influxdbs: BTreeSet::new(),
+            deadman: DeadmanTexts::default(),
+            sideloads: Arc::new(NoSideloads),
+            inhibitors: alert::Inhibitors::default(),
+            replay: None,
+            disabled_handlers: BTreeSet::new(),
+            zone: TimeZone::UTC,
+            seed: 1,
+            max_result_bytes: usize::MAX,
+        }
+    }
+
     /// Checks that this `[[influxdb]]` is enabled. `if_none` is the error if there is none at all.
     pub(crate) fn check_influxdb(&self, name: &str, if_none: &str) -> Result<(), String> {
         ensure(!self.influxdbs.is_empty(), if_none)?;

@@ -30,9 +30,8 @@ use model::{Fields, Point, Str, Tags, Time, Value};
 use tick::{TaskType, Var};
 
 use crate::{
-    Answer, DeadmanTexts, Definition, Destination, Effect, Functions, Index, NoSideloads,
-    NodeRequest, Plan, Resource, Settings, SnapshotOrigin, SnapshotTimes, Task, TaskKey, ToAgent,
-    Token, World,
+    Answer, DeadmanTexts, Definition, Destination, Effect, Functions, Index, NodeRequest, Plan,
+    Resource, Settings, SnapshotOrigin, SnapshotTimes, Task, TaskKey, ToAgent, Token, World,
 };
 
 /// A world without topic states or outages.
@@ -57,23 +56,12 @@ impl World for Topics {
 
 fn settings() -> Settings {
     Settings {
-        task_id: "t".into(),
-        dbrps: vec![("d".into(), "r".into())],
-        server: Arc::default(),
-        align_windows: false,
-        sections: Arc::default(),
         influxdbs: ["".into(), "far".into()].into(),
         deadman: DeadmanTexts {
             id: "{{ .Group }}:NODE_NAME".into(),
             message: "{{ .ID }} {{ .Level }} after INTERVAL".into(),
         },
-        sideloads: Arc::new(NoSideloads),
-        inhibitors: alert::Inhibitors::default(),
-        replay: None,
-        disabled_handlers: std::collections::BTreeSet::new(),
-        zone: jiff::tz::TimeZone::UTC,
-        seed: 1,
-        max_result_bytes: usize::MAX,
+        ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     }
 }
 

@@ -1,6 +1,5 @@
 //! Tasks on the same worker must not block each other.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use engine::Settings;
@@ -64,22 +63,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
     let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
     let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
-    let settings = Settings {
-        task_id: id.into(),
-        dbrps: Vec::new(),
-        server: Arc::default(),
-        align_windows: false,
-        sections: Arc::default(),
-        influxdbs: BTreeSet::new(),
-        deadman: engine::DeadmanTexts { id: "".into(), message: "".into() },
-        sideloads: Arc::new(engine::NoSideloads),
-        inhibitors: alert::Inhibitors::default(),
-        replay: None,
-        disabled_handlers: BTreeSet::new(),
-        zone: jiff::tz::TimeZone::UTC,
-        seed: 1,
-        max_result_bytes: usize::MAX,
-    };
+    let settings = Settings::new(id.into(), Vec::new());
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
     let member = MemberId::from_uuid(uuid::Uuid::nil());
     let spec = Arc::new(TaskSpec { plan, settings, key: 0, member, patience: Duration::ZERO });

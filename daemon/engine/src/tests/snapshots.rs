@@ -18,7 +18,7 @@ fn at(bench: &mut Bench, second: i64, hosts: &[&str]) {
     for host in hosts {
         bench.write(&[&format!("m,k={host} v=1 {}", bench.clock.0)]);
     }
-    bench.task.handle_timeout(bench.clock, &Nowhere);
+    bench.task.handle_timeout(bench.clock, &bench.topics);
     bench.drain();
 }
 
@@ -49,6 +49,26 @@ fn a_deadman_notices_a_host_that_died_during_a_restart_and_blames_no_other() {
             at(&mut bench, second, &["a"]);
         }
         assert_eq!(bench.text(), "raise x k=b:from1 CRITICAL\n");
+    }
+}
+
+#[test]
+fn a_deadman_ends_its_alert_about_no_data_even_if_another_state_raised_it() {
+    for is_replaced in [false, true] {
+        let script = "stream|from().groupBy('k')|deadman(0.0, 100s).topic('x')";
+        let (mut bench, mut other) = (start(script), start(script));
+        for second in [0, 100, 200] {
+            at(&mut bench, second, &[]);
+            at(&mut other, second, &["a"]);
+        }
+        if is_replaced {
+            bench.restore(&other.snapshot(), SnapshotOrigin::Peer);
+        }
+        for second in [300, 400, 500] {
+            at(&mut bench, second, &["a"]);
+        }
+        let expected = "raise x nil:from1 CRITICAL\nraise x nil:from1 OK\n";
+        assert_eq!(bench.text(), expected, "{is_replaced}");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::{DeadmanTexts, Definition, Functions, NoSideloads, NodeRequest};
+use engine::{DeadmanTexts, Definition, Functions, NodeRequest};
 use tick::TaskType;
 
 use super::*;
@@ -56,20 +56,9 @@ fn at(seconds: i64) -> Time {
 
 fn start(task_type: TaskType, script: &str) -> Player {
     let settings = Settings {
-        task_id: "t".into(),
-        dbrps: vec![("d".into(), "r".into())],
-        server: Arc::default(),
-        align_windows: false,
-        sections: Arc::default(),
         influxdbs: BTreeSet::from(["".into()]),
         deadman: DeadmanTexts { id: "{{ .Group }}".into(), message: "".into() },
-        sideloads: Arc::new(NoSideloads),
-        inhibitors: alert::Inhibitors::default(),
-        replay: None,
-        disabled_handlers: BTreeSet::new(),
-        zone: jiff::tz::TimeZone::UTC,
-        seed: 1,
-        max_result_bytes: usize::MAX,
+        ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     };
     let (vars, functions) = (&BTreeMap::new(), &Functions::new());
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use alert::handler::{Options, Sections};
 use alert::{HandlerSpec, Inhibitors};
 use client::task::DbRp;
-use engine::{DeadmanTexts, Definition, Filter, Functions, NoSideloads, Plan, Settings};
-use jiff::tz::TimeZone;
+use engine::{Definition, Filter, Functions, Plan, Settings};
 use model::{Duration, Str, Time};
 use replay::{Player, Receivers};
 use serde_yaml::Value as Yaml;
@@ -59,20 +58,9 @@ impl Script {
         }
         let named = |property| named(&program, property, plan.vars());
         let settings = Settings {
-            task_id: task.into(),
-            dbrps,
-            server: Arc::default(),
-            align_windows: false,
             sections: Arc::new(sections(&named("endpoint"), &named("cluster"))),
             influxdbs: named("cluster").into_iter().chain(["".into()]).collect(),
-            deadman: DeadmanTexts::default(),
-            sideloads: Arc::new(NoSideloads),
-            inhibitors: Inhibitors::default(),
-            replay: None,
-            disabled_handlers: <_>::default(),
-            zone: TimeZone::UTC,
-            seed: 1,
-            max_result_bytes: usize::MAX,
+            ..Settings::new(task.into(), dbrps)
         };
         let script = Self { plan, settings };
         script.start(&[], Time(0)).map(|_| script)

@@ -6,7 +6,7 @@ use alert::{
     Body, Data, HandlerSpec, Inhibitors, Level, Position, Positions, Series, SeriesRow, ServerInfo,
     Source,
 };
-use model::{Batch, Duration, Group, Str};
+use model::{Batch, Duration, Group, Str, Tags};
 
 use super::forward::Additions;
 use super::history::{History, Rules};
@@ -31,6 +31,8 @@ const MAX_HISTORY: i64 = 100_000;
 pub(super) struct AlertNode {
     states: States,
     outage: Option<OutageWatch>,
+    /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
+    checks_no_data: bool,
     evaluator: Evaluator,
 }
 
@@ -103,7 +105,7 @@ impl AlertNode {
             triggered: [0; 4],
             inhibited: 0,
         };
-        Ok(Self { states: States::default(), outage, evaluator })
+        Ok(Self { states: States::default(), checks_no_data: outage.is_some(), outage, evaluator })
     }
 }
 
@@ -142,19 +144,24 @@ impl RunningNode for AlertNode {
 
     fn recheck_levels(&mut self) {
         self.outage.iter_mut().for_each(|outage| outage.alert.recheck_levels());
+        self.checks_no_data = self.outage.is_some();
         for tracked in self.states.iter_mut() {
             tracked.unchecked.get_or_insert(Check::Sent);
         }
     }
 
     fn point(&mut self, grouped: &GroupedPoint, out: &mut Out<'_>) {
-        let Self { states, outage, evaluator } = self;
+        let Self { states, outage, checks_no_data, evaluator } = self;
         if outage.as_mut().is_some_and(|outage| !outage.admits(grouped, out)) {
             // Another member may have evaluated this count, so restore the level from the topics later.
             states.remove(&grouped.group);
             return;
         }
         let point = grouped.view();
+        if *checks_no_data && !point.tags.is_empty() {
+            *checks_no_data = false;
+            evaluator.end_no_data(point, out);
+        }
         let slot = states.of(point, evaluator, out);
         let Some(level) = evaluator.level(point, slot, point, out) else { return };
         match evaluator.advance(slot, level, Subject { point, batch: None }, out) {
@@ -292,6 +299,25 @@ impl Evaluator {
         }
         slot.get_or_insert_with(|| self.new_state(point)).history.set_published(sent.level);
         None
+    }
+
+    /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of
+    /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
+    fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
+        let (tags, group) = (&Tags::empty(), &Group::none());
+        let point = PointView { tags, group, ..count };
+        let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
+        let id = self.id(point);
+        let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
+            sent.origin.source == self.source
+                && sent.origin.tags.is_empty()
+                && self.positions.last(&id).is_none_or(|own| own.time <= sent.time)
+        });
+        if is_orphan {
+            let mut slot = None;
+            self.read_topics(&mut slot, point, out);
+            self.advance(&mut slot, Level::Ok, Subject { point, batch: None }, out);
+        }
     }
 
     fn new_state(&self, point: PointView<'_>) -> Box<AlertState> {
