@@ -54,8 +54,9 @@ impl Deliverer {
         fault::point("attempt");
         self.runtime.spawn(async move {
             let (kind, options) = (handler.action().kind, &handler.action().options);
+            let due = clock::elapsed();
             if attempt.number > 1
-                && let Err(why) = services.write_log.allow_delivery(clock::elapsed()).await
+                && let Err(why) = services.write_log.clearance(|log| log.clear_retry(due)).await
             {
                 return member
                     .tell(Input::Attempted { token: attempt.token, outcome: retryable(why) });

@@ -42,6 +42,7 @@ impl MemberNotices {
                     let _ = changes.send(Some((cluster, state, key)));
                 }
                 Notice::SaveSpecs(specs) => self.save(&specs),
+                Notice::LevelsChanged(task) => self.app.tasks.runner.recheck_levels(&task),
                 Notice::NeedCluster => {
                     self.app.member.tell(member::Input::NextCluster(new_cluster()));
                 }

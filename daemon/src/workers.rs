@@ -60,6 +60,8 @@ pub(crate) enum Job {
     Points { key: TaskKey, points: Points },
     /// The feed of a task has dropped points.
     Dropped { key: TaskKey },
+    /// See [`member::Output::LevelsChanged`].
+    LevelsChanged { key: TaskKey },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// Read from the tasks, optionally after one task has processed its queued points.
@@ -279,7 +281,7 @@ impl Loop {
                     running.replica.finish_write(clock::both(), &*self.host);
                     self.settle(key);
                 }
-                let Some(running) = self.tasks.get(&key) else {
+                let Some(running) = self.tasks.get_mut(&key) else {
                     return served(Err(StateReply::Absent));
                 };
                 let offer = running.replica.serve(
@@ -288,7 +290,7 @@ impl Loop {
                     last,
                     &self.host.log().read(),
                 );
-                served(offer.map(|offer| (offer, running)));
+                served(offer.map(|offer| (offer, &*running)));
             }
             Job::Points { key, points } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
@@ -301,6 +303,11 @@ impl Loop {
             Job::Dropped { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.handle_dropped(clock::elapsed());
+                }
+            }
+            Job::LevelsChanged { key } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.handle_levels_changed();
                 }
             }
             Job::Answer {

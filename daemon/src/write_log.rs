@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use replica::{COMPARE_INTERVAL, WriteLog};
+use replica::{COMPARE_INTERVAL, Clearance, WriteLog};
 use tokio::sync::watch;
 
 use crate::clock;
@@ -13,14 +12,13 @@ use crate::clock;
 /// Hold its locks only briefly: every write needs them.
 pub(crate) struct SharedLog {
     log: RwLock<WriteLog>,
-    /// The last time at which this member was known to be cut off. It is signalled after each comparison.
-    cut_off_at: watch::Sender<Option<Duration>>,
+    compared: watch::Sender<()>,
 }
 
 impl Default for SharedLog {
     fn default() -> Self {
         let id = getrandom::u64().expect("the system provides random bytes");
-        Self { log: RwLock::new(WriteLog::new(id)), cut_off_at: watch::Sender::new(None) }
+        Self { log: RwLock::new(WriteLog::new(id)), compared: watch::Sender::new(()) }
     }
 }
 
@@ -51,23 +49,26 @@ impl SharedLog {
 
     /// Call this after each comparison.
     pub(crate) fn compared(&self) {
-        let now = self.read().is_cut_off().then(clock::elapsed);
-        self.cut_off_at.send_modify(|at| *at = now.or(*at));
+        self.compared.send_replace(());
     }
 
-    /// Decides if a delivery that began at this time may go on, now that the receiver may be reachable. If this member
-    /// was cut off meanwhile, its network may just have returned, and the alert may be outdated or false. So the
-    /// delivery goes on only if the other members still do not answer.
-    pub(crate) async fn allow_delivery(&self, began: Duration) -> Result<(), &'static str> {
-        let (mut cut_off_at, now) = (self.cut_off_at.subscribe(), clock::elapsed());
-        if *cut_off_at.borrow() < Some(began) && !self.read().is_cut_off() {
-            return Ok(());
-        }
-        while self.read().is_cut_off() {
-            if self.read().was_cut_off_after(now) || cut_off_at.changed().await.is_err() {
-                return Ok(());
+    /// Waits until `clear` lets a delivery go on, or returns the reason why its attempt fails.
+    pub(crate) async fn clearance(
+        &self,
+        clear: impl Fn(&mut WriteLog) -> Clearance,
+    ) -> Result<(), &'static str> {
+        let mut compared = self.compared.subscribe();
+        loop {
+            let clearance = clear(&mut self.write());
+            match clearance {
+                Clearance::Send => return Ok(()),
+                Clearance::Wait => compared.changed().await.expect("`self` holds the sender"),
+                Clearance::Abort => {
+                    return Err(
+                        "this member was cut off from the others, and syncs with them first",
+                    );
+                }
             }
         }
-        Err("this member was cut off from the others, and syncs with them first")
     }
 }

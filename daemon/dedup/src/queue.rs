@@ -72,6 +72,8 @@ pub(crate) struct Sending {
     pub(crate) report_at: Duration,
     /// True once the handler was asked not to retry.
     pub(crate) is_stopping: bool,
+    /// True if this member remains the worker when the delivery has stopped.
+    pub(crate) keeps_turn: bool,
 }
 
 impl Queue {

@@ -215,7 +215,7 @@ impl Dedup {
             self.counters.secondary_handled += u64::from(!is_first);
             self.advance(id, sending.position);
             self.report(id, &order);
-        } else if !is_final && queue.worker == Some(me) && !self.leaving {
+        } else if !is_final && queue.worker == Some(me) && !self.leaving && !sending.keeps_turn {
             // Pass the queue on, so that every member gets a turn while the receiver is unreachable.
             self.counters.handed_on += 1;
             let order = queue.order(cluster);
@@ -271,10 +271,13 @@ impl Dedup {
         }
     }
 
-    /// Stops retrying the events that are being sent, so that each waits for this member's turn again.
+    /// Stops retrying the events that are being sent, so that each waits for this member's turn again. No queue is
+    /// passed on, because the next member may lack its events.
     pub fn stop_all(&mut self) {
         for id in self.queues_where(|queue| queue.sending.is_some()) {
             self.stop(id);
+            let sending = self.queues.get_mut(&id).and_then(|queue| queue.sending.as_mut());
+            sending.expect("the queue is sending").keeps_turn = true;
         }
     }
 
@@ -418,7 +421,9 @@ impl Dedup {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let Waiting { event, since } = next.waiting;
         let (position, report_at) = (event.body.position, self.now + REPORT_AFTER);
-        queue.sending = Some(Sending { position, since: self.now, report_at, is_stopping: false });
+        let (is_stopping, keeps_turn) = (false, false);
+        queue.sending =
+            Some(Sending { position, since: self.now, report_at, is_stopping, keeps_turn });
         queue.worker = Some(self.config.me);
         // Time spent in a silence does not count towards the delivery timeout.
         let (handler, since) = (handler_name(queue), since.max(next.not_before));

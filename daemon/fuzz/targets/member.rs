@@ -19,7 +19,7 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
             world.run(Duration::from_millis(100));
         }
     }
-    let event = EventName { topic: "t".into(), id: "after all".into(), at: 1, occurrence: 0 };
+    let event = EventName::critical("t", "after all", 1);
     world.raise(&[0, 1], &event);
     world.run(Duration::from_mins(1));
     assert!(world.history.event(&event).is_settled(&"h".into()), "it goes on delivering");

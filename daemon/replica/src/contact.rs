@@ -15,8 +15,6 @@ pub const COMPARE_INTERVAL: Duration = Duration::from_millis(250);
 const VALID: Duration = Duration::from_secs(1);
 /// A member is cut off after its comparisons have failed for this long, or at once if all others are down.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
-/// After being cut off for this long, a member cannot tell from the writes alone what its tasks have missed.
-const LONG_ABSENCE: Duration = Duration::from_secs(5);
 /// A member goes on comparing for this long after its last write, because the next one may be the one it misses.
 const AFTER_WRITE: Duration = Duration::from_mins(1);
 /// It compares for this long after it was asked to.
@@ -27,6 +25,20 @@ const ON_REQUEST: Duration = Duration::from_secs(2);
 pub struct Peer {
     pub id: MemberId,
     pub is_up: bool,
+}
+
+/// Says if a delivery may go on.
+///
+/// The network of a member that is cut off may return at any moment, and its pending alerts may be false. So the member
+/// sends one only if the others still do not answer. Once it has reached a receiver in that way, it evidently has a
+/// network, and only its retries wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Clearance {
+    Send,
+    /// Ask again after the next comparison.
+    Wait,
+    /// Contact has returned, so the attempt fails.
+    Abort,
 }
 
 #[derive(Debug, Default)]
@@ -48,6 +60,13 @@ impl PeerContact {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CutOff {
+    MayBeOffline,
+    /// The member has reached a receiver, and still none of the others.
+    HasNetwork,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Contact {
     peers: BTreeMap<MemberId, PeerContact>,
@@ -60,10 +79,12 @@ pub(crate) struct Contact {
     compared: Duration,
     /// Whatever arrives from then on waits for a comparison that begins later.
     held_from: Duration,
-    cut_off_since: Option<Duration>,
+    cut_off: Option<CutOff>,
     /// The end of the last stall.
     pub(crate) stalled: Option<Duration>,
-    /// The end of the last long absence.
+    /// The last time at which the member ceased to be cut off.
+    reconnected: Option<Duration>,
+    /// The same, unless it was its only peer that was away, for a restart.
     pub(crate) returned: Option<Duration>,
 }
 
@@ -77,7 +98,7 @@ impl Contact {
             self.peers.entry(peer.id).or_default().is_up = peer.is_up;
         }
         if self.peers.is_empty() {
-            self.cut_off_since = None;
+            self.cut_off = None;
         }
     }
 
@@ -127,13 +148,9 @@ impl Contact {
         self.peers.values().any(|peer| peer.is_up)
     }
 
-    /// True if a peer answers, but is not yet known to be up again.
-    pub(crate) fn is_any_returning(&self, now: Duration) -> bool {
-        self.peers.values().any(|peer| !peer.is_up && peer.answers(now))
-    }
-
-    pub(crate) fn answers(&self, now: Duration, id: MemberId) -> bool {
-        self.peers.get(&id).is_some_and(|peer| peer.answers(now))
+    /// The peers that answer comparisons. Gossip may take longer to find that they are up.
+    pub(crate) fn answering(&self, now: Duration) -> Vec<MemberId> {
+        self.peers.iter().filter(|(_, peer)| peer.answers(now)).map(|(id, _)| *id).collect()
     }
 
     fn is_in_contact(&self) -> bool {
@@ -150,9 +167,12 @@ impl Contact {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         (peer.failed, peer.answered) = (None, Some(now));
         self.compared = self.compared.max(began);
-        // A peer that has restarted was the one that was away.
-        let is_same_process = peer.read.is_some_and(|read| read.log == log);
-        if self.cut_off_since.take().is_some_and(|at| is_same_process && at + LONG_ABSENCE <= now) {
+        if self.cut_off.take().is_none() {
+            return;
+        }
+        self.reconnected = Some(now);
+        let has_restarted = peer.read.is_some_and(|read| read.log != log);
+        if !has_restarted || self.peers.len() > 1 {
             self.returned = Some(now);
         }
     }
@@ -163,7 +183,7 @@ impl Contact {
         }
         let tried_since = self.compared.max(self.stalled.unwrap_or_default());
         if !self.is_in_contact() && (!self.is_any_up() || tried_since + CUT_OFF_AFTER <= now) {
-            self.cut_off_since.get_or_insert(now);
+            self.cut_off.get_or_insert(CutOff::MayBeOffline);
         }
     }
 
@@ -183,7 +203,31 @@ impl Contact {
     }
 
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.cut_off_since.is_some()
+        self.cut_off.is_some()
+    }
+
+    pub(crate) fn may_be_offline(&self) -> bool {
+        self.cut_off == Some(CutOff::MayBeOffline)
+    }
+
+    /// Clears a delivery that began at `began` if the others did not answer after `ready`.
+    pub(crate) fn clear(&self, began: Duration, ready: Duration) -> Clearance {
+        if self.reconnected > Some(began) {
+            Clearance::Abort
+        } else if self.is_cut_off() && self.cleared_until() <= ready {
+            Clearance::Wait
+        } else {
+            Clearance::Send
+        }
+    }
+
+    pub(crate) fn clear_connection(&mut self, began: Duration, connected: Duration) -> Clearance {
+        let ready = if self.may_be_offline() { connected } else { Duration::ZERO };
+        let clearance = self.clear(began, ready);
+        if clearance == Clearance::Send && self.is_cut_off() {
+            self.cut_off = Some(CutOff::HasNetwork);
+        }
+        clearance
     }
 
     /// Tasks may handle the points and timeouts from before this time.

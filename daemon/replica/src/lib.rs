@@ -1,6 +1,6 @@
 //! A task on one member, from its start to its stop. `REPLICA.md` explains the rules.
 //!
-//! Layer 6. It uses no sockets, files, clocks or threads, so tests run the same code as the daemon.
+//! Layer 6. It uses no sockets, files, clocks or threads, so the simulator runs the same code as the daemon.
 //!
 //! Invariant: a task that may have missed points computes nothing until it has copied the state of a member that has
 //! not, or has found that there is none.
@@ -18,7 +18,7 @@ mod write_log;
 #[cfg(test)]
 mod tests;
 
-pub use contact::{COMPARE_INTERVAL, Peer};
+pub use contact::{COMPARE_INTERVAL, Clearance, Peer};
 pub use lag::{Cause, Lag};
 pub use replica::{Output, Points, Replica, StateOffer, Stop};
 pub use search::{Ask, Response};

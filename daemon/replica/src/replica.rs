@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
 use member::{Confirmation, Input, Now};
-use model::{Point, Str, Time};
+use model::{MemberId, Point, Str, Time};
 use rpc::{LogPosition, Standing, StateRequest, TaskProgress};
 
 pub use self::serve::StateOffer;
@@ -95,14 +95,16 @@ pub struct Replica {
     sorted_until: u64,
     /// Whatever went wrong until this time no longer matters, or cannot be repaired.
     settled: Duration,
-    /// The same for missed writes.
-    writes_settled: Duration,
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Duration,
+    /// It has gone on without the state of this member, which did not answer or was not known to be better.
+    better_source: Option<MemberId>,
     /// When its queue last overflowed.
     dropped: Option<Duration>,
     /// It has run while its member was cut off, and has not compared its writes since.
     is_unconfirmed: bool,
+    /// The topics may have levels that the state does not know. This takes time, so it is left to the next step.
+    rechecks_levels: bool,
     reported: TaskProgress,
     lag: Lag,
     freed: usize,
@@ -135,10 +137,11 @@ impl Replica {
             last_write: 0,
             sorted_until: 0,
             settled: now.elapsed,
-            writes_settled: now.elapsed,
             cleared_until: Duration::ZERO,
+            better_source: None,
             dropped: None,
             is_unconfirmed: false,
+            rechecks_levels: false,
             reported: TaskProgress::READY,
             lag: Lag::default(),
             freed: 0,
@@ -214,6 +217,8 @@ impl Replica {
     /// Notes that points for this task were dropped.
     pub fn handle_dropped(&mut self, now: Duration) {
         self.dropped = Some(now);
+        // Until then, a copy may lack them, too.
+        self.lag.copy_after = self.lag.copy_after.max(now + GRACE);
     }
 
     /// Queues the result of a request of a node.
@@ -226,6 +231,11 @@ impl Replica {
         self.state.task.handle_clock_step(step);
     }
 
+    /// See [`member::Output::LevelsChanged`].
+    pub fn handle_levels_changed(&mut self) {
+        self.rechecks_levels = true;
+    }
+
     /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].
     pub fn handle_agent(&mut self, now: Time, node: &str, said: Vec<FromAgent>, world: &dyn World) {
         self.state.task.handle_agent(now, node, said, world);
@@ -235,18 +245,14 @@ impl Replica {
     /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
     pub fn handle_response(&mut self, now: Duration, response: Response, log: &WriteLog) {
         let own = self.standing(now, log);
-        let response = match response {
-            Response::Nobody if log.contact.is_any_returning(now) => Response::Unknown,
-            response => response,
-        };
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
-        if search.goes_on(now, &response, own, (self.spec.patience, self.lag.copy_after)) {
-            if matches!(response, Response::Failed(member) if log.contact.answers(now, member)) {
-                search.note_answer();
-            }
+        let limits = (self.spec.patience, self.lag.copy_after);
+        if search.goes_on(now, &response, own, &log.contact.answering(now), limits) {
             return;
         }
         let copied_at = search.asked_at;
+        self.better_source =
+            search.unanswered().filter(|_| !matches!(response, Response::Copied(_)));
         match response {
             Response::Copied(state) => {
                 self.adopt(now, *state, copied_at);
@@ -279,8 +285,6 @@ impl Replica {
         self.outputs.push_back(Output::Copied);
         self.confirm(Confirmation::Replaced);
         self.run_from(copied_at);
-        // A write that was under way then may have reached neither this member nor the copy.
-        self.writes_settled = copied_at.saturating_sub(GRACE);
     }
 
     /// Drops the writes that the source of a copy has gone on without. They are older than the copy.
@@ -288,7 +292,7 @@ impl Replica {
         let Some(&source) = self.state.includes.first() else { return };
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.retain(|Points { write, bytes, .. }| {
-            let is_overdue = write.is_shared && write.arrived + GRACE < copied_at;
+            let is_overdue = write.is_shared && log.first_seen(*write) + GRACE < copied_at;
             let is_given_up = is_overdue && !log.is_before(write.fingerprint, &whole_log);
             self.freed += if is_given_up { *bytes } else { 0 };
             !is_given_up
@@ -306,23 +310,27 @@ impl Replica {
     }
 
     fn run_from(&mut self, settled: Duration) {
-        (self.phase, self.settled, self.writes_settled) = (Phase::Running, settled, settled);
-        self.state.task.recheck_levels();
+        (self.phase, self.settled) = (Phase::Running, settled);
+        self.rechecks_levels = true;
         self.report_progress();
     }
 
     /// Begins to stop. Go on until [`Replica::is_finished`].
     pub fn stop(&mut self, how: Stop) {
-        if self.is_behind() {
-            // Nothing will confirm the events from the time when its member was cut off.
-            self.confirm(Confirmation::Replaced);
+        if self.is_quiet() {
+            self.give_up(how);
         }
-        if self.is_quiet() && how != Stop::Restart {
-            // The points would meet a state that is wrong or missing.
+        self.phase = Phase::Stopping { how, has_state: self.has_state() };
+    }
+
+    /// A task that stops gets no better state. So nothing will confirm the events from the time when its member was
+    /// cut off, and its points would meet a state that is wrong or missing.
+    fn give_up(&mut self, how: Stop) {
+        self.confirm(Confirmation::Replaced);
+        if how != Stop::Restart {
             self.done = 0;
             self.freed += self.inbox.drain(..).map(|points| points.bytes).sum::<usize>();
         }
-        self.phase = Phase::Stopping { how, has_state: self.has_state() };
     }
 
     /// Returns the points that a task has left when it stopped.
@@ -336,18 +344,22 @@ impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Duration, log: &WriteLog) {
         self.cleared_until = Duration::MAX;
-        if matches!(self.phase, Phase::Running) && self.is_compared(log) {
-            match self.cause(now, log) {
-                Some(cause) => self.fall_behind(now, cause, log),
-                None => self.wait_for_comparison(log),
+        if !self.is_quiet() && self.is_compared(log) {
+            match (self.cause(now, log), &self.phase) {
+                (Some(_), Phase::Stopping { how, .. }) => self.give_up(*how),
+                (Some(cause), _) => self.fall_behind(now, cause, log),
+                (None, _) => self.wait_for_comparison(log),
             }
         }
         if self.is_quiet() {
             self.cleared_until = Duration::ZERO;
-            return self.ask(now);
+            return self.ask(now, log);
         }
-        if self.is_unconfirmed && !log.is_cut_off() {
+        if !log.is_cut_off() {
             self.confirm(Confirmation::Confirmed);
+        } else if matches!(self.phase, Phase::Running) && !self.is_unconfirmed {
+            self.is_unconfirmed = true;
+            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
         }
         while let Some(next) = self.inbox.front().filter(|_| self.done == 0)
             && log.is_before(next.write.fingerprint, &self.state.includes)
@@ -373,7 +385,8 @@ impl Replica {
     ) -> impl Iterator<Item = (&'a Str, impl Iterator<Item = (Duration, u64)>)> {
         let lacks =
             move |(_, write): &(Duration, u64)| !log.is_before(*write, &self.state.includes);
-        let overdue = log.overdue(self.dbrps(), self.writes_settled);
+        // The writes that were still under way when the task settled count: other members will handle them.
+        let overdue = log.overdue(self.dbrps(), self.settled.saturating_sub(GRACE));
         overdue.map(move |((database, _), writes)| (database, writes.filter(lacks)))
     }
 
@@ -386,8 +399,11 @@ impl Replica {
                 .find(|(_, since)| *since + GRACE < now)
                 .map(|(db, _)| Cause::MissedWrite(db.clone()))
         };
+        let is_back = |member| log.contact.answering(now).contains(&member);
+        let has_returned =
+            is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
         (is_recent(log.contact.stalled).then_some(Cause::Stall))
-            .or_else(|| is_recent(log.contact.returned).then_some(Cause::CutOff))
+            .or_else(|| has_returned.then_some(Cause::CutOff))
             .or_else(|| is_recent(self.dropped).then_some(Cause::DroppedPoints))
             .or_else(missed)
     }
@@ -405,10 +421,6 @@ impl Replica {
     fn wait_for_comparison(&mut self, log: &WriteLog) {
         let overdue = self.lacking(log).filter_map(|(_, mut all)| Some(all.next()?.0));
         self.cleared_until = overdue.fold(log.contact.cleared_until(), Duration::min);
-        if log.is_cut_off() && !self.is_unconfirmed {
-            self.is_unconfirmed = true;
-            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
-        }
     }
 
     fn confirm(&mut self, confirmation: Confirmation) {
@@ -417,14 +429,18 @@ impl Replica {
         }
     }
 
-    fn ask(&mut self, now: Duration) {
+    fn ask(&mut self, now: Duration, log: &WriteLog) {
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let Some(asked) = search.ask(now) else { return };
+        let needs = (self.lag.copy_after <= now).then_some(search.needs);
+        let own = self.standing(now, log);
+        let is_whole = self.is_behind() && own.missed == 0 && !own.has_stalled;
         let request = StateRequest {
             task: self.spec.settings.task_id.clone(),
             key: self.spec.key,
-            needs: (self.lag.copy_after <= now).then_some(search.needs),
+            needs,
             read: None,
+            since: is_whole.then_some(own.since),
         };
         self.outputs.push_back(Output::Ask(Ask { request, asked }));
     }
@@ -438,12 +454,16 @@ impl Replica {
             is_starting,
             missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
             has_stalled: self.is_behind() && is_recent(log.contact.stalled),
+            since: if self.has_state() { self.state.gap.1 } else { Time(0) },
             member: self.spec.member,
         }
     }
 
     /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
     pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        if std::mem::take(&mut self.rechecks_levels) {
+            self.state.task.recheck_levels();
+        }
         let has_stepped = self.answer(now, world)
             || self.time_out(now, world)
             || (self.state.task.wants_points() && self.take_points(now, limit, world));
@@ -476,7 +496,9 @@ impl Replica {
     }
 
     fn next_timeout(&self, now: Now) -> Option<Duration> {
-        let at = now.at(self.state.task.poll_timeout()?);
+        // A task that is stopping may have dropped its points.
+        let is_running = matches!(self.phase, Phase::Running);
+        let at = now.at(self.state.task.poll_timeout().filter(|_| is_running)?);
         let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
         (is_first && at.min(now.elapsed) < self.cleared_until).then_some(at)
     }

@@ -56,8 +56,8 @@ pub(crate) struct Search {
     pause: Duration,
     /// Since then, members have kept this one waiting for their state.
     waiting_since: Option<Duration>,
-    /// Since then, none of them has answered.
-    failing_since: Option<Duration>,
+    /// Since then, none of them has answered. This is the first one that did not.
+    failing_since: Option<(Duration, MemberId)>,
 }
 
 impl Search {
@@ -74,13 +74,14 @@ impl Search {
         Some(self.asked.clone())
     }
 
-    /// Returns false if the search is over, and the task should go on with what it has. It waits for members that do
-    /// not answer for `patience`, and takes no copy before `copy_after`.
+    /// Returns false if the search is over, and the task should go on with what it has. It waits for `patience` for
+    /// members that are not `answering` comparisons, and takes no copy before `copy_after`.
     pub(crate) fn goes_on(
         &mut self,
         now: Duration,
         response: &Response,
         own: Standing,
+        answering: &[MemberId],
         (patience, copy_after): (Duration, Duration),
     ) -> bool {
         let member = match *response {
@@ -90,9 +91,14 @@ impl Search {
                 (self.has_hope, self.failing_since) = (true, None);
                 theirs.member
             }
+            // A call that began during an outage fails only after it.
+            Response::Failed(member) if answering.contains(&member) => {
+                (self.has_hope, self.failing_since) = (true, None);
+                member
+            }
             Response::Failed(member) => {
                 self.has_hope = true;
-                self.failing_since.get_or_insert(self.asked_at);
+                self.failing_since.get_or_insert((self.asked_at, member));
                 member
             }
             Response::Running if self.asked_at < copy_after => {
@@ -104,7 +110,10 @@ impl Search {
                 return self.next_round(now, patience);
             }
             Response::Unknown => return self.next_round(now, patience),
-            Response::Nobody => return self.has_hope && self.next_round(now, patience),
+            Response::Nobody => {
+                let is_any_left = answering.iter().any(|member| !self.asked.contains(member));
+                return (self.has_hope || is_any_left) && self.next_round(now, patience);
+            }
             Response::Copied(_) => return false,
         };
         self.asked.push(member);
@@ -112,9 +121,9 @@ impl Search {
         true
     }
 
-    /// A member has answered something else. A call that began during an outage fails only after it.
-    pub(crate) fn note_answer(&mut self) {
-        self.failing_since = None;
+    /// A member that runs the task, and has not answered.
+    pub(crate) fn unanswered(&self) -> Option<MemberId> {
+        self.failing_since.map(|(_, member)| member)
     }
 
     fn next_round(&mut self, now: Duration, patience: Duration) -> bool {
@@ -122,6 +131,6 @@ impl Search {
         (self.next, self.has_hope) = (Some(now + self.pause), false);
         self.asked.clear();
         now < *self.waiting_since.get_or_insert(now) + MAX_WAIT
-            && self.failing_since.is_none_or(|since| now < since + patience)
+            && self.failing_since.is_none_or(|(since, _)| now < since + patience)
     }
 }

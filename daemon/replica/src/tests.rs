@@ -1,10 +1,10 @@
-//! A few replicas of one task, with calls that take no time. `e2e/comparison` has a real network.
+//! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{DeadmanTexts, Definition, Effect, Functions, NoSideloads, Plan, Settings};
+use engine::{Definition, Effect, Functions, Plan, Settings};
 use member::{Confirmation, Input, Now};
 use model::line::{self, Interner, Precision};
 use model::{MemberId, Time};
@@ -30,6 +30,8 @@ struct Host {
     replica: Replica,
     is_paused: bool,
     is_dead: bool,
+    /// It answers, but the others do not know yet that it is up.
+    is_returning: bool,
     /// Its calls for a state get no response.
     holds_asks: bool,
     copies: usize,
@@ -38,6 +40,8 @@ struct Host {
 struct Cluster {
     now: Duration,
     hosts: Vec<Host>,
+    /// The pairs of hosts that cannot reach each other, the lower number first.
+    cut: Vec<(usize, usize)>,
     written: u64,
     /// The host and the id of each event.
     raised: Vec<(usize, String)>,
@@ -56,22 +60,7 @@ fn spec(n: usize) -> Arc<TaskSpec> {
     let (task_type, vars, functions) =
         (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
-    let settings = Settings {
-        task_id: "t".into(),
-        dbrps: vec![dbrp()],
-        server: Arc::default(),
-        align_windows: true,
-        sections: Arc::default(),
-        influxdbs: BTreeSet::new(),
-        deadman: DeadmanTexts { id: "".into(), message: "".into() },
-        sideloads: Arc::new(NoSideloads),
-        inhibitors: alert::Inhibitors::default(),
-        replay: None,
-        disabled_handlers: BTreeSet::new(),
-        zone: jiff::tz::TimeZone::UTC,
-        seed: 1,
-        max_result_bytes: usize::MAX,
-    };
+    let settings = Settings { align_windows: true, ..Settings::new("t".into(), vec![dbrp()]) };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
     Arc::new(TaskSpec { plan, settings, key: 1, member: id(n), patience: 10 * SECOND })
 }
@@ -83,20 +72,24 @@ fn at(elapsed: Duration) -> Now {
 impl Cluster {
     /// All hosts start the task together, and get three writes.
     fn start(hosts: usize) -> Self {
+        let mut cluster = Self::starting(hosts, SECOND);
+        cluster.run(SECOND / 2);
+        cluster.hosts.iter_mut().for_each(|host| host.copies = 0);
+        cluster.write(3, &(0..hosts).collect::<Vec<_>>());
+        cluster
+    }
+
+    /// The task is about to start on hosts that have been up for this long.
+    fn starting(hosts: usize, now: Duration) -> Self {
         let host = |n: usize| {
             let (log, spec) = (WriteLog::new(n as u64), spec(n));
             let replica =
-                Replica::starting(spec.clone(), spec.start().expect("valid"), at(SECOND), &log);
-            Host { log, replica, is_paused: false, is_dead: false, holds_asks: false, copies: 0 }
+                Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
+            let (is_paused, is_dead, is_returning, holds_asks, copies) = Default::default();
+            Host { log, replica, is_paused, is_dead, is_returning, holds_asks, copies }
         };
-        let hosts: Vec<Host> = (0..hosts).map(host).collect();
-        let all: Vec<usize> = (0..hosts.len()).collect();
-        let mut cluster =
-            Self { now: SECOND, hosts, written: 0, raised: Vec::new(), comparisons: 0 };
-        cluster.run(SECOND / 2);
-        cluster.hosts.iter_mut().for_each(|host| host.copies = 0);
-        cluster.write(3, &all);
-        cluster
+        let hosts = (0..hosts).map(host).collect();
+        Self { now, hosts, cut: Vec::new(), written: 0, raised: Vec::new(), comparisons: 0 }
     }
 
     /// Makes this many writes, one per second, that reach these hosts.
@@ -126,6 +119,14 @@ impl Cluster {
         !self.hosts[n].is_paused && !self.hosts[n].is_dead
     }
 
+    fn reaches(&self, from: usize, to: usize) -> bool {
+        self.answers(to) && !self.cut.contains(&(from.min(to), from.max(to)))
+    }
+
+    fn is_up(&self, n: usize) -> bool {
+        !self.hosts[n].is_dead && !self.hosts[n].is_returning
+    }
+
     fn run(&mut self, time: Duration) {
         for _ in 0..time.as_millis() / STEP.as_millis() {
             for n in (0..self.hosts.len()).filter(|n| self.answers(*n)).collect::<Vec<_>>() {
@@ -143,12 +144,12 @@ impl Cluster {
     }
 
     fn compare(&mut self, n: usize) {
-        let peer = |other: usize| Peer { id: id(other), is_up: !self.hosts[other].is_dead };
+        let peer = |other: usize| Peer { id: id(other), is_up: self.is_up(other) };
         let (now, peers): (_, Vec<Peer>) = (self.now, self.others(n).map(peer).collect());
         self.hosts[n].log.set_peers(now, &peers);
         for (member, request) in self.hosts[n].log.tick(now) {
             let other = self.others(n).find(|other| id(*other) == member).expect("a peer");
-            let page = self.answers(other).then(|| self.hosts[other].log.serve(now, request));
+            let page = self.reaches(n, other).then(|| self.hosts[other].log.serve(now, request));
             self.hosts[n].log.handle_page(now, member, page, |_| false);
             self.comparisons += 1;
         }
@@ -181,12 +182,14 @@ impl Cluster {
     }
 
     fn ask(&mut self, n: usize, Ask { request, asked }: &Ask) -> Response {
-        let is_next = |other: &usize| !self.hosts[*other].is_dead && !asked.contains(&id(*other));
+        let is_next = |other: &usize| self.is_up(*other) && !asked.contains(&id(*other));
         let Some(other) = self.others(n).find(is_next) else { return Response::Nobody };
-        let (now, Host { replica, log, is_paused, .. }) = (at(self.now), &self.hosts[other]);
+        if !self.reaches(n, other) {
+            return Response::Failed(id(other));
+        }
+        let (now, Host { replica, log, .. }) = (at(self.now), &mut self.hosts[other]);
         let served = replica.serve(now, (id(n), request), log.last(), log);
         match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new())) {
-            _ if *is_paused => Response::Failed(id(other)),
             StateReply::Absent => Response::Absent(id(other)),
             StateReply::Quiet(standing) => Response::Quiet(standing),
             StateReply::Running => Response::Running,
@@ -303,6 +306,36 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
 }
 
 #[test]
+fn a_task_that_has_given_up_on_a_member_copies_its_state_when_it_answers_again() {
+    let mut cluster = Cluster::start(3);
+    cluster.hosts[2].replica.stop(Stop::Remove);
+    cluster.write(1, &[1]);
+    cluster.cut = vec![(0, 1)];
+    cluster.write(15, &[0, 1]);
+    assert_eq!(cluster.sums()[..2], [18, 19]);
+    cluster.cut.clear();
+    cluster.write(2, &[0, 1]);
+    assert_eq!(cluster.sums()[..2], [21, 21]);
+}
+
+#[test]
+fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
+    for hosts in [2, 3] {
+        let (mut cluster, all) = (Cluster::start(hosts), (0..hosts).collect::<Vec<_>>());
+        cluster.cut = (1..hosts).map(|n| (0, n)).collect();
+        cluster.write(5, &all);
+        for n in 1..hosts {
+            let task = spec(n).start().expect("valid");
+            cluster.hosts[n].replica = Replica::running(spec(n), task, None, at(cluster.now));
+        }
+        cluster.write(5, &all);
+        cluster.cut.clear();
+        cluster.write(3, &all);
+        assert_eq!((cluster.sums(), cluster.copies()[0]), (vec![16; hosts], 0));
+    }
+}
+
+#[test]
 fn one_call_that_hangs_does_not_end_the_search_if_its_member_answers_again() {
     let mut cluster = Cluster::start(2);
     cluster.write(1, &[1]);
@@ -313,6 +346,72 @@ fn one_call_that_hangs_does_not_end_the_search_if_its_member_answers_again() {
     replica.handle_response(cluster.now, Response::Failed(id(1)), log);
     cluster.write(2, &[0, 1]);
     assert_eq!((cluster.sums(), cluster.raised), (vec![18; 2], vec![]));
+}
+
+#[test]
+fn the_search_waits_for_a_member_that_answers_but_is_not_yet_known_to_be_up() {
+    let mut cluster = Cluster::start(2);
+    cluster.hosts[1].is_returning = true;
+    cluster.write(1, &[1]);
+    cluster.write(3, &[0, 1]);
+    cluster.hosts[1].is_returning = false;
+    cluster.write(1, &[0, 1]);
+    assert_eq!((cluster.sums(), cluster.raised), (vec![8; 2], vec![]));
+}
+
+#[test]
+fn members_end_with_the_same_state_if_only_one_got_a_write_while_the_task_was_starting() {
+    for (uptime, only) in [(Duration::ZERO, 0), (Duration::ZERO, 1), (SECOND, 0), (SECOND, 1)] {
+        let mut cluster = Cluster::starting(2, uptime + STEP);
+        cluster.deliver(only, 1, WriteKind::Cluster);
+        cluster.run(STEP);
+        cluster.written = 1;
+        cluster.write(4, &[0, 1]);
+        assert_eq!(cluster.sums(), [5; 2], "{uptime:?}, host {only}");
+    }
+}
+
+#[test]
+fn a_copy_does_not_get_the_old_writes_that_its_source_has_gone_on_without() {
+    let mut cluster = Cluster::start(2);
+    cluster.hosts.iter_mut().for_each(|host| host.holds_asks = true);
+    for to in [0, 0, 1, 1, 0] {
+        cluster.write(1, &[to]);
+    }
+    cluster.write(3, &[0, 1]);
+    for Host { replica, log, holds_asks, .. } in &mut cluster.hosts {
+        *holds_asks = false;
+        replica.handle_response(cluster.now, Response::Unknown, log);
+    }
+    cluster.write(3, &[0, 1]);
+    assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 2], vec![0, 1]));
+}
+
+#[test]
+fn a_member_that_is_cut_off_checks_its_connections_until_it_has_reached_a_receiver() {
+    use Clearance::{Abort, Send, Wait};
+    let mut cluster = Cluster::start(2);
+    let ask = |cluster: &mut Cluster, at| {
+        let log = &mut cluster.hosts[0].log;
+        (log.clear_retry(at), log.clear_connection(at, at), log.may_be_offline())
+    };
+    let connect = |cluster: &mut Cluster| (cluster.now, ask(cluster, cluster.now));
+    assert_eq!(connect(&mut cluster).1, (Send, Send, false));
+    cluster.hosts[1].is_dead = true;
+    cluster.run(SECOND);
+    let (first, answers) = connect(&mut cluster);
+    assert_eq!(answers, (Wait, Wait, true));
+    cluster.run(SECOND);
+    assert_eq!(ask(&mut cluster, first), (Send, Send, false), "the other one is still silent");
+    let (second, answers) = connect(&mut cluster);
+    assert_eq!(answers, (Wait, Send, false));
+    cluster.run(STEP);
+    cluster.hosts[1].is_dead = false;
+    cluster.run(SECOND);
+    assert_eq!(ask(&mut cluster, second), (Abort, Abort, false));
+    cluster.hosts[1].is_dead = true;
+    cluster.run(SECOND);
+    assert_eq!(connect(&mut cluster).1, (Wait, Wait, true), "this time it may be offline");
 }
 
 #[test]
@@ -329,6 +428,34 @@ fn a_task_that_stops_while_it_is_behind_withdraws_what_it_raised_while_cut_off()
         matches!(told, Some(Output::Tell(Input::TaskConfirmed(_, Confirmation::Replaced)))),
         "{told:?}"
     );
+}
+
+#[test]
+fn a_task_that_stops_right_after_a_stall_does_not_compute_on_its_backlog() {
+    let mut cluster = Cluster::start(2);
+    cluster.hosts[0].is_paused = true;
+    cluster.write(3, &[1]);
+    cluster.hosts[0].is_paused = false;
+    for number in [6, 4, 5] {
+        cluster.deliver(0, number, WriteKind::Cluster);
+    }
+    cluster.hosts[0].replica.stop(Stop::Suspend);
+    cluster.run(SECOND);
+    assert_eq!(cluster.raised, []);
+    assert!(cluster.hosts[0].replica.is_finished());
+}
+
+#[test]
+fn a_write_that_this_member_has_forgotten_is_not_missed() {
+    let mut cluster = Cluster::start(2);
+    cluster.write(1, &[0]);
+    cluster.write(25, &[0, 1]);
+    cluster.deliver(1, 4, WriteKind::Cluster);
+    cluster.write(40, &[0, 1]);
+    // As after a removal, it reads the other log from the beginning.
+    cluster.hosts[0].log.set_peers(cluster.now, &[]);
+    cluster.write(3, &[0, 1]);
+    assert_eq!(cluster.copies(), [0, 1]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::contact::{Contact, Peer};
+use crate::contact::{Clearance, Contact, Peer};
 
 /// A write reaches all healthy members within this time.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
@@ -46,6 +46,8 @@ pub struct Logged {
 #[derive(Debug)]
 struct Known {
     dbrp: usize,
+    /// When it arrived at the first member.
+    first_seen: Duration,
     /// When it arrived here, if it has.
     arrived: Option<Duration>,
     /// When it arrived at the first other member, if it is overdue or missed here.
@@ -180,7 +182,7 @@ impl WriteLog {
         self.known.entry(fingerprint).or_insert_with(|| {
             self.expiry.push_back((now, fingerprint));
             let (arrived, overdue_since, is_subscribed_elsewhere, places) = Default::default();
-            Known { dbrp, arrived, overdue_since, is_subscribed_elsewhere, places }
+            Known { dbrp, first_seen: now, arrived, overdue_since, is_subscribed_elsewhere, places }
         })
     }
 
@@ -287,7 +289,10 @@ impl WriteLog {
             page.dbrps.iter().map(|it| (self.index_of(it), subscribes(it))).collect();
         for (write, number) in page.writes.iter().rev().zip((read + 1..=page.last.number).rev()) {
             let Some(&(index, subscribes)) = dbrps.get(write.dbrp as usize) else { continue };
+            let age = Duration::from_millis(write.age_ms.into());
+            let since = now.saturating_sub(age);
             let known = self.remember(now, index, write.fingerprint);
+            known.first_seen = known.first_seen.min(since);
             known.places.push(LogPosition { log, number });
             known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
             let writes = &mut self.writes[index];
@@ -298,8 +303,10 @@ impl WriteLog {
             };
             if is_expected {
                 writes.is_shared = true;
-                let since = now.saturating_sub(Duration::from_millis(write.age_ms.into()));
-                self.set_overdue(now, write.fingerprint, since);
+                // If an older write came late there, this member may have got it and forgotten it since.
+                if age <= RETENTION / 2 {
+                    self.set_overdue(now, write.fingerprint, since);
+                }
             }
         }
         self.contact.set_read(from, LogPosition { log, number: read.max(page.last.number) });
@@ -320,14 +327,30 @@ impl WriteLog {
         self.contact.is_silent(member)
     }
 
+    /// True if some other member answers comparisons, even if gossip has it down.
+    pub fn has_contact(&self, now: Duration) -> bool {
+        !self.contact.answering(now).is_empty()
+    }
+
     /// True while no other member answers.
     pub fn is_cut_off(&self) -> bool {
         self.contact.is_cut_off()
     }
 
-    /// True if this member is cut off, and was still so after this time.
-    pub fn was_cut_off_after(&self, time: Duration) -> bool {
-        self.is_cut_off() && time < self.contact.cleared_until()
+    /// True if this member is cut off, and has not reached a receiver since. Deliveries then need new connections,
+    /// because a request on an open one would go through unchecked when the network returns.
+    pub fn may_be_offline(&self) -> bool {
+        self.contact.may_be_offline()
+    }
+
+    /// Decides if a delivery that has failed before may be tried again. It has been due since that time.
+    pub fn clear_retry(&self, due: Duration) -> Clearance {
+        self.contact.clear(due, due)
+    }
+
+    /// Decides if a new connection to a receiver may be used. It was opened between these two times.
+    pub fn clear_connection(&mut self, began: Duration, connected: Duration) -> Clearance {
+        self.contact.clear_connection(began, connected)
     }
 
     /// True if tasks may have to wait or may be behind, so that each needs a [`crate::Replica::check`].
@@ -354,14 +377,19 @@ impl WriteLog {
         LogPosition { number, ..self.last }
     }
 
-    /// For each database, the writes that have become overdue after `settled`, oldest first.
+    /// For each database, the writes that have become overdue since `settled`, oldest first.
     pub(crate) fn overdue<'a>(
         &'a self,
         dbrps: &'a [Dbrp],
         settled: Duration,
     ) -> impl Iterator<Item = (&'a Dbrp, impl Iterator<Item = (Duration, u64)>)> {
         let all = self.writes_to(dbrps).filter(|writes| !writes.overdue.is_empty());
-        all.map(move |it| (&it.dbrp, it.overdue.range((settled, u64::MAX)..).copied()))
+        all.map(move |it| (&it.dbrp, it.overdue.range((settled, 0)..).copied()))
+    }
+
+    /// When a write of this member arrived at the first member.
+    pub(crate) fn first_seen(&self, write: Logged) -> Duration {
+        self.known.get(&write.fingerprint).map_or(write.arrived, |known| known.first_seen)
     }
 
     /// True if another member had logged the write by one of these positions.

@@ -1,7 +1,7 @@
 //! The tasks that run on a member, and their state for a member that takes one over.
 
 use bytes::Bytes;
-use model::{BootGeneration, MemberId, Str};
+use model::{BootGeneration, MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::compare::{LogPage, LogPosition};
@@ -62,12 +62,14 @@ pub struct StateRequest {
     pub needs: Option<LogPosition>,
     /// How far the caller has read the callee's log.
     pub read: Option<LogPosition>,
+    /// Set if the caller lacks no write that it knows of: see [`Standing::since`]. It does not want a younger state.
+    pub since: Option<Time>,
 }
 
 /// The response to a [`StateRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StateReply {
-    /// The task does not run there.
+    /// The task does not run there, or its state is too young.
     Absent,
     /// The task is starting or behind there.
     Quiet(Standing),
@@ -83,6 +85,8 @@ pub struct Standing {
     /// The writes that it got late or not at all.
     pub missed: u64,
     pub has_stalled: bool,
+    /// When its state was last started from a disk, or from nothing. Copies inherit this time.
+    pub since: Time,
     pub member: MemberId,
 }
 

@@ -153,7 +153,13 @@ fn requests() -> Vec<Request> {
             lines: "cpu,host=a usage=91".into(),
         }),
         Request::Ask(Question { about: "history".into(), json: "{}".into() }),
-        Request::State(StateRequest { task: "t".into(), key: 3, needs: Some(PLACE), read: None }),
+        Request::State(StateRequest {
+            task: "t".into(),
+            key: 3,
+            needs: Some(PLACE),
+            read: None,
+            since: Some(Time(4)),
+        }),
         Request::Compare(CompareRequest { after: Some(PLACE), is_writing: true }),
     ]
 }
@@ -184,6 +190,7 @@ fn answers() -> Vec<Answer> {
             page: LogPage::default(),
         })))),
         Ok(Reply::State(StateReply::Quiet(Standing {
+            since: Time(4),
             is_starting: false,
             missed: 2,
             has_stalled: true,
@@ -289,7 +296,7 @@ fn the_bytes_of_this_version_do_not_change() {
             193  4f75ede3273b0944
             95   50a6a16a4fb40d49
             66   cfc24e8491e9ced1
-            62   1b55994e31a025ec
+            64   8eb3f7c16a13dbdd
             59   8ef5c2c75cddcbea"#]],
     );
     check(
@@ -302,7 +309,7 @@ fn the_bytes_of_this_version_do_not_change() {
             143  35e574cfea4c763a
             6    857dae8c70573206
             21   87491e5fc0a4fd7c
-            24   123eb301aa09913a
+            25   a03e056474e8f9bc
             39   b06d634ba4e2a1cb
             4    4ee6b1804449074e
             4    0c63f2287b067770

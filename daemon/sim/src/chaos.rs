@@ -1,4 +1,4 @@
-//! A chaos run: random events, edits and faults from one seed, then a calm period, then the checks.
+//! A chaos run: random writes, edits and faults from one seed, then a calm period, then the checks.
 
 mod fault;
 
@@ -14,22 +14,16 @@ use rand::{Rng, RngExt, SeedableRng};
 pub(crate) use fault::FaultKind;
 
 use crate::agenda::Agenda;
-use crate::check::judge;
+use crate::check::{judge, judge_alerts};
 use crate::counts::Counts;
-use crate::history::EventName;
 use crate::network::random_below;
 use crate::node::running;
+use crate::rules::{DELETED_TOPIC, MEMORY, TOPICS};
 use crate::world::{COMES_AND_GOES, Settings, World, handler};
 use fault::Undo;
 
-const TOPICS: [&str; 3] = ["cpu", "disk", "web"];
-/// A topic without handlers that is deleted repeatedly.
-const DELETED_TOPIC: &str = "gone";
-const IDS_PER_TOPIC: u64 = 4;
-/// Members normally get the same data within this time of each other.
-const DATA_SPREAD: Duration = Duration::from_millis(400);
-/// Time that the windows of a task need to fill if it starts without state.
-const WINDOWS: Duration = Duration::from_mins(1);
+/// The number of tasks if they are spread. Otherwise there is one.
+const SPREAD_TASKS: usize = 3;
 /// Longest time between full syncs (5 min ± 10 %), which repair anything that retries missed.
 const FULL_SYNC: Duration = Duration::from_secs(330);
 /// Members that were removed while they were away learn of it within this time.
@@ -57,6 +51,9 @@ pub(crate) struct ChaosPlan {
     /// Mean time between events, in milliseconds.
     #[arg(long, default_value_t = 5000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) every: u64,
+    /// The number of the only host that faults begin at. Default: any.
+    #[arg(long)]
+    pub(crate) host: Option<usize>,
     /// Print everything that happens in the first seed.
     #[arg(long)]
     pub(crate) story: bool,
@@ -72,11 +69,6 @@ impl ChaosPlan {
 }
 
 enum Action {
-    NewEvent,
-    /// A host raises an event this many times.
-    Raise(usize, EventName, u32),
-    /// A host whose windows are filling raises an event that no other host raises.
-    RaiseFalse(usize, EventName),
     Edit,
     Fault,
     Undo(Undo),
@@ -89,7 +81,7 @@ enum Action {
 pub(crate) struct ChaosRun<'a> {
     plan: &'a ChaosPlan,
     pub(crate) world: World,
-    /// Faults by kind, and irregularities in the data.
+    /// Faults by kind.
     pub(crate) counts: Counts,
     rng: StdRng,
     agenda: Agenda<Action>,
@@ -102,9 +94,6 @@ pub(crate) struct ChaosRun<'a> {
     /// Time of the last `member add` for each host.
     added: BTreeMap<usize, Duration>,
     edits: u64,
-    /// Arrival time of each host's latest data. Data always arrives in order.
-    last_data: Vec<Duration>,
-    data_lag: Vec<Duration>,
 }
 
 impl<'a> ChaosRun<'a> {
@@ -121,7 +110,6 @@ impl<'a> ChaosRun<'a> {
         let settings = Settings {
             redundancy: plan.redundancy(seed),
             delay: Duration::from_secs(plan.delay),
-            windows: Some(WINDOWS),
             task_members: plan.task_members,
             narrate: plan.story,
         };
@@ -130,10 +118,8 @@ impl<'a> ChaosRun<'a> {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
         }
-        if plan.task_members > 0 {
-            world.share_tasks((0..IDS_PER_TOPIC).map(|n| format!("e{n}")));
-        }
         world.run(Duration::from_secs(12));
+        world.define_tasks(if plan.task_members > 0 { SPREAD_TASKS } else { 1 });
         Self {
             plan,
             end: world.now + Duration::from_mins(plan.minutes),
@@ -146,8 +132,6 @@ impl<'a> ChaosRun<'a> {
             lost: Vec::new(),
             added: BTreeMap::new(),
             edits: 0,
-            last_data: vec![Duration::ZERO; plan.members],
-            data_lag: vec![Duration::ZERO; plan.members],
         }
     }
 
@@ -168,7 +152,7 @@ impl<'a> ChaosRun<'a> {
     }
 
     fn chaos(&mut self) {
-        self.schedule(Duration::from_millis(self.plan.every), Action::NewEvent);
+        self.world.set_pace(Some(Duration::from_millis(self.plan.every)));
         self.schedule(Duration::from_secs(1), Action::Check);
         if !self.plan.kinds.is_empty() {
             self.schedule(Duration::from_secs(10), Action::Fault);
@@ -182,16 +166,6 @@ impl<'a> ChaosRun<'a> {
 
     fn act(&mut self, action: Action) {
         match action {
-            Action::NewEvent => {
-                self.new_event();
-                self.schedule(Duration::from_millis(self.plan.every), Action::NewEvent);
-            }
-            Action::Raise(n, name, times) => {
-                for occurrence in 0..times {
-                    self.world.feed(n, &EventName { occurrence, ..name.clone() });
-                }
-            }
-            Action::RaiseFalse(n, name) => self.world.raise_false(n, &name),
             Action::Edit => {
                 self.edit();
                 self.schedule(Duration::from_secs(40), Action::Edit);
@@ -208,6 +182,7 @@ impl<'a> ChaosRun<'a> {
                 self.world.check_limits();
                 self.world.check_specs();
                 self.world.check_news();
+                self.world.check_silence();
                 self.world.end_apart();
                 if self.chance(0.1)
                     && let Some(n) = self.pick(World::is_in_cluster)
@@ -216,50 +191,6 @@ impl<'a> ChaosRun<'a> {
                 }
                 self.schedule(Duration::from_secs(5), Action::Check);
             }
-        }
-    }
-
-    fn new_event(&mut self) {
-        let topic = TOPICS[(self.rng.next_u64() % TOPICS.len() as u64) as usize];
-        let id = format!("e{}", self.rng.next_u64() % IDS_PER_TOPIC);
-        let at = self.world.now.as_nanos() as i64;
-        let name = EventName { topic: topic.into(), id: id.as_str().into(), at, occurrence: 0 };
-        self.distribute(&name);
-        // The same id and time in another topic is a separate event.
-        let more_topics = match self.rng.next_u64() % 10 {
-            0 => TOPICS.into_iter().filter(|other| *other != topic).collect(),
-            1 => vec![DELETED_TOPIC],
-            _ => Vec::new(),
-        };
-        for topic in more_topics {
-            self.distribute(&EventName { topic: topic.into(), ..name.clone() });
-        }
-        if self.plan.task_members > 0 {
-            self.world.check_watched(&name);
-            self.distribute(&EventName { topic: World::inline_topic(&id), ..name.clone() });
-        }
-        if let Some(n) = self.pick(|world, n| world.is_filling(n, &name)) {
-            let name = EventName { id: format!("{id}-false").as_str().into(), ..name };
-            self.agenda.add(self.world.now + DATA_SPREAD, Action::RaiseFalse(n, name));
-        }
-    }
-
-    /// Gives the data for an event to each host, at slightly different times and sometimes not at all.
-    fn distribute(&mut self, name: &EventName) {
-        // Data sometimes holds a point twice, perhaps only for some members. The task then raises
-        // the same event twice.
-        let twice = self.chance(0.1);
-        for n in 0..self.plan.members {
-            let delay = random_below(&mut self.rng, DATA_SPREAD) + self.data_lag[n];
-            let times = if twice && self.chance(0.7) { 2 } else { 1 };
-            if self.chance(0.03) {
-                self.counts.add("data-missing", 1);
-                continue;
-            }
-            self.counts.add("data-late", u64::from(!self.data_lag[n].is_zero()));
-            self.counts.add("data-twice", u64::from(times > 1));
-            self.last_data[n] = self.last_data[n].max(self.world.now + delay);
-            self.agenda.add(self.last_data[n], Action::Raise(n, name.clone(), times));
         }
     }
 
@@ -282,6 +213,8 @@ impl<'a> ChaosRun<'a> {
     /// arrived, even if each owner waits for its turn, and runs the final checks.
     fn settle(&mut self) {
         self.end = self.world.now;
+        // New events would repair a wrong level by chance.
+        self.world.set_pace(None);
         while let Some((_, action)) = self.agenda.pop(Duration::MAX) {
             if let Action::Undo(undo) = action {
                 self.undo(undo);
@@ -302,11 +235,18 @@ impl<'a> ChaosRun<'a> {
         }
         self.add_standalone_members();
         let (main, world) = (self.main_cluster(), &mut self.world);
-        world.calm(&main, FULL_SYNC + Duration::from_secs(self.plan.delay * members as u64));
+        world.check_states(&main);
+        let limit = FULL_SYNC + Duration::from_secs(self.plan.delay * members as u64);
+        // A sync may reveal a false level, which the next points correct.
+        for _ in 0..2 {
+            world.run(MEMORY);
+            world.calm(&main, limit);
+        }
         world.check_limits();
         world.check_specs();
         world.check_resurrection(&main, &self.forgiven);
         judge(&world.history, world.now, &mut world.checks);
+        judge_alerts(&world.history, world.now, &mut world.checks);
         self.delete_topic_during_absence(&main);
     }
 

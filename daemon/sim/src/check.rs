@@ -6,8 +6,12 @@
 //! | `lost` | an event that a member of the cluster stored durably is delivered, unless a newer event with its id was |
 //! | `once`, `order` | without faults each event arrives once, and events with the same id arrive in order |
 //! | `late` | without faults an event arrives promptly |
-//! | `false` | an alert from half-filled windows is not sent while a member with full windows is available |
-//! | `watched` | with `task-members`, every task runs on some member, except for 15 s after members have failed |
+//! | `missed` | while some member gets all points of a task in order, every level of the undisturbed run is sent |
+//! | `level` | after the calm period the last level that each handler got is that of the undisturbed run |
+//! | `silent` | no task is quiet on all of its members for 35 s, even if none of them has all points |
+//! | `state` | after the calm period each task has the same state on all of its members |
+//! | `filling` | an alert from half-filled windows is not sent while a member with full windows is available |
+//! | `watched` | every task runs on some member, except for 15 s after members have failed |
 //! | `agree` | after the calm period all members have the same roster, handlers, deletions and event states, and no pending events |
 //! | `deleted` | deleted handlers and topics do not come back |
 //! | `removed` | no member lists a removed member, and a removed member sends nothing for the cluster |
@@ -15,9 +19,10 @@
 //! | `limits` | all queues and tables stay within their limits |
 //! | `seed` | the same seed gives the same trace |
 //!
-//! Under faults duplicates are counted, not forbidden. `simulate.rs` limits their share.
+//! Under faults duplicates and false alerts are counted, not forbidden. `simulate.rs` limits their share.
 
 mod agree;
+mod alerts;
 mod deliver;
 mod filling;
 mod limits;
@@ -29,13 +34,17 @@ mod watched;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub(crate) use alerts::judge_alerts;
 pub(crate) use deliver::judge;
 
 use crate::counts::Counts;
+use crate::history::EventName;
 
 /// Invariants that a campaign with all faults must have checked at least once.
-pub(crate) const INVARIANTS: [&str; 7] =
-    ["lost", "false", "agree", "deleted", "removed", "ready", "limits"];
+pub(crate) const INVARIANTS: [&str; 11] = [
+    "lost", "missed", "level", "silent", "state", "filling", "agree", "deleted", "removed",
+    "ready", "limits",
+];
 /// Further violations in the same run rarely add information.
 const MAX_VIOLATIONS: usize = 20;
 
@@ -61,6 +70,10 @@ pub(crate) struct Checks {
     pub(crate) checked: Counts,
     /// Events that did not arrive exactly once and in order; see [`judge`].
     pub(crate) irregular: Counts,
+    /// The events that [`judge_alerts`] counts as `false`.
+    pub(crate) false_alerts: Vec<EventName>,
+    /// The events that [`judge`] counts as `overtaken`.
+    pub(crate) overtaken: Vec<EventName>,
     /// Members that were ready at the last check, by (host, life, roster epoch), and since when.
     ready: BTreeMap<(usize, u64, u32), Duration>,
     /// The spec writes that each process held durably at the last check, by (host, life).

@@ -1,8 +1,9 @@
-//! A disk: the definitions store and the journal, plus writes that are not durable yet.
+//! A disk: the definitions store, the journal and snapshots, plus writes that are not durable yet.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use member::{StoreKey, Stored, Write, WriteNumber};
+use model::Str;
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt};
 
@@ -10,6 +11,10 @@ use rand::{Rng, RngExt};
 pub(crate) struct Disk {
     rows: BTreeMap<StoreKey, Vec<u8>>,
     pub(crate) journal: Vec<Vec<u8>>,
+    /// The snapshot of each task, and its [`crate::runner::Provenance::generation`].
+    pub(crate) snapshots: BTreeMap<Str, (Vec<u8>, u64)>,
+    /// The snapshots are from a clean shutdown.
+    pub(crate) is_stopped: bool,
     tail: VecDeque<(WriteNumber, Write)>,
     /// A full disk makes no write durable.
     pub(crate) full: bool,
@@ -38,7 +43,7 @@ impl Disk {
 
     /// Copies the durable part.
     pub(crate) fn copy(&self) -> Self {
-        Self { rows: self.rows.clone(), journal: self.journal.clone(), ..Self::default() }
+        Self { tail: VecDeque::new(), full: false, ..self.clone() }
     }
 
     /// Keeps a random prefix of the writes that were not durable. Torn records need no

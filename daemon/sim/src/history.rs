@@ -1,11 +1,15 @@
-//! The outside view of a run, which the checks read: raised events, arrivals at the receiver, faults.
+//! The outside view of a run, which the checks read: raised events, arrivals at the receiver, faults,
+//! and the events of the undisturbed run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use alert::{Body, Level, Position};
 use model::Str;
 
 use crate::chaos::FaultKind;
+use crate::node::EPOCH;
+use crate::source::WRITE_INTERVAL;
 
 /// Identifies an event as users see it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -16,21 +20,43 @@ pub struct EventName {
     pub at: i64,
     /// Numbers events that are otherwise equal, from 0.
     pub occurrence: u32,
+    pub level: Level,
+}
+
+impl EventName {
+    /// The name of a ready-made event.
+    pub fn critical(topic: &str, id: &str, at: i64) -> Self {
+        Self { topic: topic.into(), id: id.into(), at, occurrence: 0, level: Level::Critical }
+    }
+
+    /// The message ends with the occurrence, unless that is always 0.
+    pub(crate) fn new(topic: &Str, body: &Body) -> Self {
+        let occurrence = body.message.rsplit('#').next().and_then(|n| n.parse().ok()).unwrap_or(0);
+        let (topic, id) = (topic.clone(), body.id.clone());
+        Self { topic, id, at: body.time.0, occurrence, level: body.level }
+    }
+
+    pub(crate) fn has_id_of(&self, other: &Self) -> bool {
+        self.topic == other.topic && self.id == other.id
+    }
 }
 
 impl From<&alert::Event> for EventName {
-    /// The message ends with the occurrence.
     fn from(event: &alert::Event) -> Self {
-        let body = &event.body;
-        let occurrence = body.message.rsplit('#').next().and_then(|n| n.parse().ok()).unwrap_or(0);
-        Self { topic: event.topic.clone(), id: body.id.clone(), at: body.time.0, occurrence }
+        Self::new(&event.topic, &event.body)
     }
 }
 
 impl std::fmt::Display for EventName {
+    /// Ready-made events have times near 0. Others are shown with the time of the simulation, and their level.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}@{}", self.topic, self.id, self.at)?;
-        if self.occurrence == 0 { Ok(()) } else { write!(f, "#{}", self.occurrence) }
+        let Self { topic, id, at, occurrence, level } = self;
+        if *at < EPOCH / 2 {
+            write!(f, "{topic}/{id}@{at}")?;
+        } else {
+            write!(f, "{level} {topic}/{id}@{}s", (at - EPOCH) as f64 / 1e9)?;
+        }
+        if *occurrence == 0 { Ok(()) } else { write!(f, "#{occurrence}") }
     }
 }
 
@@ -39,9 +65,13 @@ impl std::fmt::Display for EventName {
 pub struct EventHistory {
     /// The first raise.
     pub raised: Option<(Duration, usize)>,
-    /// A member with full windows was available to confirm the alert. Its verdict counts, even if
-    /// it got its data too late.
-    pub asked: bool,
+    /// The task that raised it.
+    pub(crate) task: Str,
+    /// Its position at the first raise, and the highest one with which it was sent.
+    pub(crate) position: Position,
+    pub(crate) sent_at: Option<Position>,
+    /// The member that raised it first could not compare its writes with one that had all points, then or when it sent it.
+    pub(crate) is_apart: bool,
     /// The first durable write at a member of the cluster. From then on the event must not be lost.
     pub accepted: Option<(Duration, usize)>,
     /// Topic handlers that the accepting member had.
@@ -52,11 +82,19 @@ pub struct EventHistory {
     pub excused: bool,
     /// A disk was restored to a state in which it held the event.
     pub revived: bool,
-    /// A false alert, raised only by a task whose windows were still filling.
-    pub is_false: bool,
+    /// A member raised it while it was cut off, and then dropped it for the state of another member.
+    pub(crate) is_withdrawn: bool,
+    /// It is false, and was raised by this host at this time, while the windows of its task were filling.
+    pub(crate) from_filling: Option<(Duration, usize)>,
+    /// A member with full windows raised it.
+    pub(crate) is_from_warm: bool,
 }
 
 impl EventHistory {
+    pub(crate) fn must_arrive(&self) -> bool {
+        self.accepted.is_some() && !self.excused && !self.is_withdrawn
+    }
+
     /// True if the receiver accepted or finally refused the event for this handler.
     pub fn is_settled(&self, handler: &Str) -> bool {
         self.arrivals.contains_key(handler)
@@ -83,11 +121,37 @@ pub struct History {
     pub(crate) events: BTreeMap<EventName, EventHistory>,
     /// Ordered by start time.
     pub(crate) faults: Vec<Fault>,
+    /// The events that a member dropped because its windows were filling.
+    pub(crate) dropped: BTreeSet<EventName>,
+    /// The times at which hosts lost their disks, or got old ones.
+    pub(crate) lost_disks: Vec<(Duration, usize)>,
+    /// The last time at which each task went on from a disk or from nothing, after the first write.
+    pub(crate) loaded: BTreeMap<Str, Duration>,
+    /// The events of the undisturbed run, with their tasks.
+    pub(crate) expected: BTreeMap<EventName, Str>,
+    /// For each task, the times of the writes at which it was complete on some member; see
+    /// [`crate::runner::Provenance::complete_from`].
+    pub(crate) complete: BTreeMap<Str, BTreeSet<Duration>>,
 }
 
 impl History {
     pub fn event(&mut self, name: &EventName) -> &mut EventHistory {
         self.events.entry(name.clone()).or_default()
+    }
+
+    /// True if the undisturbed run had another level at the time of an event.
+    pub(crate) fn is_false(&self, name: &EventName) -> bool {
+        let end = EventName { occurrence: u32::MAX, ..name.clone() };
+        let last = self.expected.range(..end).next_back().filter(|it| it.0.has_id_of(name));
+        !self.complete.is_empty() && name.level != last.map_or(Level::Ok, |(last, _)| last.level)
+    }
+
+    /// True if some member had all points of a task at each write of a period.
+    pub(crate) fn is_complete(&self, task: &Str, from: Duration, to: Duration) -> bool {
+        let interval = WRITE_INTERVAL.as_nanos();
+        let mut writes = (from.as_nanos() / interval..=to.as_nanos() / interval)
+            .map(|number| WRITE_INTERVAL * number as u32);
+        self.complete.get(task).is_some_and(|times| writes.all(|at| times.contains(&at)))
     }
 
     /// Records the start of a fault and returns its index.

@@ -1,5 +1,6 @@
-//! Simulated clusters: the production state machines of `member` run on a virtual network with
-//! virtual clocks and disks, under faults, and are checked against the invariants in `check.rs`.
+//! Simulated clusters: the production state machines of `member`, `replica` and `engine` run on a virtual network
+//! with virtual clocks and disks, under faults, and are checked against the invariants in `check.rs`. Members compute
+//! their events from the writes of `source.rs`, by the TICKscript in `rules.rs`.
 //!
 //! This is a library for tests and for the program `simulate`. Start with [`World`]. `chaos.rs`
 //! runs random faults from a seed, and `scenario.rs` plays the transcripts in `scenarios/`.
@@ -16,8 +17,12 @@ mod measure;
 mod network;
 mod node;
 mod receiver;
+mod rules;
+mod runner;
 mod scenario;
 pub mod simulate;
+mod source;
+mod undisturbed;
 mod world;
 
 pub use history::EventName;

@@ -35,7 +35,9 @@ pub(crate) struct Network {
     pub(crate) udp_cut: BTreeSet<(usize, usize)>,
     /// Pairs between which TCP does not work, in either direction.
     pub(crate) tcp_cut: BTreeSet<(usize, usize)>,
-    /// UDP packets that were dropped or duplicated, by cause.
+    /// Hosts that reach nothing: no member, no source of writes, and no receiver.
+    pub(crate) offline: BTreeSet<usize>,
+    /// UDP packets and writes that did not simply arrive, by cause.
     pub(crate) counts: Counts,
 }
 
@@ -48,7 +50,7 @@ impl Network {
     /// Returns how many copies of a UDP packet of `size` bytes arrive.
     pub(crate) fn copies(&mut self, link: (usize, usize), size: usize, rng: &mut StdRng) -> usize {
         let LinkQuality { mtu, loss, duplicate, .. } = self.quality;
-        let (copies, cause) = if self.udp_cut.contains(&link) {
+        let (copies, cause) = if self.udp_cut.contains(&link) || self.is_offline(link) {
             (0, "packet-cut")
         } else if size > mtu {
             (0, "packet-too-long")
@@ -66,7 +68,12 @@ impl Network {
 
     /// True if TCP works between two hosts.
     pub(crate) fn connects(&self, from: usize, to: usize) -> bool {
-        !self.tcp_cut.contains(&(from, to)) && !self.tcp_cut.contains(&(to, from))
+        let is_cut = self.tcp_cut.contains(&(from, to)) || self.tcp_cut.contains(&(to, from));
+        !is_cut && !self.is_offline((from, to))
+    }
+
+    fn is_offline(&self, (from, to): (usize, usize)) -> bool {
+        self.offline.contains(&from) || self.offline.contains(&to)
     }
 
     /// Cuts all links between the two sides.

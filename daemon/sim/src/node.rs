@@ -1,16 +1,17 @@
 //! A host: its disk, its clock, and its process if one is running.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use member::{Input, Member};
-use model::{MemberId, Str, Time};
+use model::{MemberId, Time};
 
 use crate::disk::Disk;
-use crate::world::SimulatedTask;
+use crate::runner::Runner;
+use crate::source::Inflow;
 
 /// Wall time at the start of the simulation, in nanoseconds.
-const EPOCH: i64 = 1_600_000_000_000_000_000;
+pub(crate) const EPOCH: i64 = 1_600_000_000_000_000_000;
 /// Time that a healthy disk needs to make a write durable.
 pub(crate) const FSYNC: Duration = Duration::from_millis(1);
 
@@ -20,8 +21,8 @@ pub(crate) struct Node {
     /// Number of the cluster that the disk was initialized with.
     pub(crate) cluster: u64,
     pub(crate) member: Option<Member>,
-    /// Assigns positions to the events of each task.
-    pub(crate) positions: BTreeMap<Str, alert::Positions>,
+    /// Assigns positions to ready-made events.
+    pub(crate) positions: alert::Positions,
     /// Increases with each start and exit. Inputs for an earlier process are dropped.
     pub(crate) life: u64,
     /// Time of the last start.
@@ -34,9 +35,14 @@ pub(crate) struct Node {
     /// Offset of the wall clock, in nanoseconds.
     pub(crate) skew: i64,
     pub(crate) fsync: Duration,
-    pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
-    /// The tasks that have a snapshot with full windows on the disk.
-    pub(crate) saved: BTreeSet<Str>,
+    pub(crate) runner: Runner,
+    pub(crate) inflow: Inflow,
+    /// The time at which the latest write arrives.
+    pub(crate) last_write: Duration,
+    /// A clean shutdown came before this process.
+    pub(crate) was_stopped: bool,
+    /// The tasks of this process start without state, because the format of snapshots has changed.
+    pub(crate) is_upgraded: bool,
     /// Set at the beginning of a clean shutdown, while other hosts take over tasks.
     pub(crate) hands_over_until: Option<Duration>,
     /// True during a clean shutdown.
@@ -64,7 +70,7 @@ impl Node {
             id,
             cluster,
             member: None,
-            positions: BTreeMap::new(),
+            positions: alert::Positions::default(),
             life: 0,
             since: Duration::ZERO,
             disk: Disk::default(),
@@ -73,8 +79,11 @@ impl Node {
             wake: None,
             skew: 0,
             fsync: FSYNC,
-            tasks: BTreeMap::new(),
-            saved: BTreeSet::new(),
+            runner: Runner::new(0),
+            inflow: Inflow::Well,
+            last_write: Duration::ZERO,
+            was_stopped: false,
+            is_upgraded: false,
             hands_over_until: None,
             stopping: false,
             rewriting: None,
@@ -88,13 +97,19 @@ impl Node {
         self.member.is_some() && self.paused.is_none()
     }
 
-    pub(crate) fn gets_data(&self) -> bool {
-        self.is_up() && (!self.stopping || self.hands_over_until.is_some())
-    }
-
     pub(crate) fn wall(&self, now: Duration) -> Time {
-        Time(EPOCH + now.as_nanos() as i64 + self.skew)
+        Time(true_time(now).0 + self.skew)
     }
+}
+
+/// The wall time of a clock that is right.
+pub(crate) fn true_time(now: Duration) -> Time {
+    Time(EPOCH + now.as_nanos() as i64)
+}
+
+/// The time of the simulation at a wall time in nanoseconds.
+pub(crate) fn since_start(wall: i64) -> Duration {
+    Duration::from_nanos(u64::try_from(wall - EPOCH).unwrap_or_default())
 }
 
 /// Returns the processes that exist, paused or not, with their hosts.

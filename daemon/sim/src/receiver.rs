@@ -7,7 +7,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 
 /// An attempt without a response fails after this time.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Receiver {

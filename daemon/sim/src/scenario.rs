@@ -81,7 +81,7 @@ fn execute(world: &mut World, words: &[&str]) -> Result<String> {
         ["raise", on, name, at] => {
             let (topic, id) = name.split_once('/').ok_or("expected TOPIC/EVENT")?;
             let at = duration(at)?.as_nanos() as i64;
-            let name = EventName { topic: topic.into(), id: id.into(), at, occurrence: 0 };
+            let name = EventName::critical(topic, id, at);
             world.raise(&hosts(world, on)?, &name);
         }
         ["run", time] => world.run(duration(time)?),

@@ -15,7 +15,7 @@ use clap::{Parser, ValueEnum};
 use serde::{Serialize, Serializer};
 
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
-use crate::check::INVARIANTS;
+use crate::check::{Checks, INVARIANTS};
 use crate::counts::Counts;
 use crate::measure::{self, Measurement, percentile};
 use crate::scenario;
@@ -23,9 +23,10 @@ use crate::scenario;
 /// With this many seeds and all faults, every fault must happen and every invariant be checked.
 const CAMPAIGN_SEEDS: u64 = 100;
 /// Irregularities in data, packets and the receiver that must also happen in a campaign.
-const SIDE_EFFECTS: [&str; 11] = [
+const SIDE_EFFECTS: [&str; 12] = [
     "data-late",
     "data-missing",
+    "data-reordered",
     "data-twice",
     "packet-cut",
     "packet-lost",
@@ -36,9 +37,9 @@ const SIDE_EFFECTS: [&str; 11] = [
     "receiver-refusing",
     "receiver-slow",
 ];
-/// Most events per 1000 that may arrive twice under constant faults, or never because a newer
-/// event with their id did.
-const MAX_PER_THOUSAND: [(&str, u64); 2] = [("twice", 2), ("overtaken", 1)];
+/// Most events per 1000 that may arrive twice under constant faults, never because a newer
+/// event with their id did, or with a false level.
+const MAX_PER_THOUSAND: [(&str, u64); 3] = [("twice", 2), ("overtaken", 1), ("false", 1)];
 /// These shares mean little with fewer events.
 const MIN_EVENTS: u64 = 5_000;
 
@@ -132,9 +133,11 @@ impl ChaosOptions {
         };
         if self.plan.story {
             let world = ChaosRun::run(self.seeds.start, &self.plan).world;
-            let violations: String =
-                world.checks.violations.iter().map(|found| format!("{found}\n")).collect();
-            return Ok((world.story_text() + &violations, violations.is_empty()));
+            let Checks { violations, false_alerts, overtaken, .. } = &world.checks;
+            let found = violations.iter().map(|found| format!("{found}\n"));
+            let found = overtaken.iter().map(|name| format!("overtaken: {name}\n")).chain(found);
+            let found = false_alerts.iter().map(|name| format!("false: {name}\n")).chain(found);
+            return Ok((world.story_text() + &found.collect::<String>(), violations.is_empty()));
         }
         let mut summary = self.run_seeds();
         if self.faults.is_empty() && self.plan.members > 1 && summary.seeds >= CAMPAIGN_SEEDS {
@@ -178,9 +181,10 @@ impl ChaosOptions {
         };
         let ChaosPlan { members, minutes, every, delay, task_members, .. } = self.plan;
         let faults: String = self.faults.iter().map(|name| format!(" --faults {name}")).collect();
+        let host = self.plan.host.map(|n| format!(" --host {n}")).unwrap_or_default();
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
-             --every {every} --redundancy {} --delay {delay} --task-members {task_members}{faults} {flag}",
+             --every {every} --redundancy {} --delay {delay} --task-members {task_members}{faults}{host} {flag}",
             self.plan.redundancy(seed)
         ))
     }
@@ -195,6 +199,8 @@ pub(crate) struct Summary {
     pub(crate) events: u64,
     arrivals: usize,
     pub(crate) irregular: Counts,
+    /// The number of false alerts in each seed that has any.
+    false_alerts: BTreeMap<u64, usize>,
     /// Time from the first raise of each event to its first arrival.
     #[serde(serialize_with = "serialize_percentiles")]
     lateness: Vec<Duration>,
@@ -219,7 +225,7 @@ fn serialize_percentiles<S: Serializer>(times: &[Duration], to: S) -> Result<S::
 impl Summary {
     fn add(&mut self, seed: u64, run: &ChaosRun) {
         let world = &run.world;
-        for event in world.history.events.values() {
+        for event in world.history.events.values().filter(|event| event.raised.is_some()) {
             let arrivals = || event.arrivals.values().flatten().map(|(at, _)| *at);
             self.events += 1;
             self.arrivals += arrivals().count();
@@ -228,6 +234,8 @@ impl Summary {
         }
         self.traces.insert(seed, format!("{:016x}", world.trace));
         self.bytes += world.bytes;
+        let false_alerts = world.checks.false_alerts.len();
+        self.false_alerts.extend((false_alerts > 0).then_some((seed, false_alerts)));
         self.irregular.merge(&world.checks.irregular);
         self.checked.merge(&world.checks.checked);
         self.decisions.merge(&world.decisions());
@@ -267,6 +275,17 @@ impl Summary {
         let [twice, apart, overtaken, old, unwatched] =
             ["twice", "twice-apart", "overtaken", "old", "unwatched"]
                 .map(|name| self.irregular.get(name) as f64 * 1000.0 / self.events.max(1) as f64);
+        let with_suffixes = |name: &str| {
+            let count = |suffix| self.irregular.get(&format!("{name}{suffix}"));
+            let [own, gap, reordered, clock] = ["", "-gap", "-reordered", "-clock"].map(count);
+            format!(
+                "{name} {own} (plus {gap} in gaps, {reordered} from reordered writes, {clock} from clocks)"
+            )
+        };
+        let [false_alerts, missed, superseded] =
+            ["false", "missed", "overtaken"].map(with_suffixes);
+        let [false_apart, restated] =
+            ["false-apart", "restated"].map(|name| self.irregular.get(name));
         let (failed, bytes) = (self.failures.len(), self.bytes / self.seeds.max(1));
         let mut text: String =
             self.failures.iter().map(|(seed, text)| format!("seed {seed}: {text}\n")).collect();
@@ -275,10 +294,15 @@ impl Summary {
             "{members} members, seeds {seeds:?}, {minutes} minutes: {failed} failed\n\
              events {events}, arrivals {arrivals}; per 1000 events: twice {twice:.2} \
              (plus {apart:.2} while members were apart), overtaken {overtaken:.2}, old {old:.2}, unwatched {unwatched:.2}\n\
+             against the undisturbed run: {false_alerts}, false while apart {false_apart},\n  \
+             {missed},\n  {superseded}, restated {restated}\n\
              lateness p50 {p50:.3}s p99 {p99:.3}s max {max:.3}s; {} bytes per member\n\
              faults: {faults}\ndecisions: {decisions}\nchecked: {checked}",
             bytes / *members as u64
         );
+        if !self.false_alerts.is_empty() {
+            let _ = writeln!(text, "false alerts by seed: {:?}", self.false_alerts);
+        }
         if !self.unused.is_empty() {
             let _ = writeln!(text, "never happened or never checked: {}", self.unused.join(", "));
         }

@@ -5,11 +5,15 @@
 mod decisions;
 mod execute;
 mod operate;
+mod send;
+mod takeover;
 mod tasks;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossip::{Addresses, Key, SeededNonces};
@@ -29,8 +33,11 @@ use crate::history::{EventName, History};
 use crate::network::Network;
 use crate::node::Node;
 use crate::receiver::Receiver;
+use crate::runner::{Job, Runner};
+use crate::source::Write;
 pub(crate) use operate::{COMES_AND_GOES, handler};
-pub(crate) use tasks::SimulatedTask;
+use takeover::DaemonCall;
+use tasks::Data;
 
 /// Once the journal has this many records, its older half is rewritten.
 const SEGMENT: usize = 20_000;
@@ -44,10 +51,7 @@ pub struct Settings {
     pub redundancy: usize,
     /// `[alert] delay-per-member`.
     pub delay: Duration,
-    /// If set, every member runs a task whose windows need this time to fill without a snapshot.
-    /// Otherwise members do not know which tasks run where.
-    pub windows: Option<Duration>,
-    /// `[cluster] task-members`. If it is not 0, members run the tasks that are shared.
+    /// `[cluster] task-members`.
     pub task_members: usize,
     /// Keep a readable log of the run.
     pub narrate: bool,
@@ -55,13 +59,7 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self {
-            redundancy: 0,
-            delay: Duration::from_secs(10),
-            windows: None,
-            task_members: 0,
-            narrate: false,
-        }
+        Self { redundancy: 0, delay: Duration::from_secs(10), task_members: 0, narrate: false }
     }
 }
 
@@ -71,12 +69,13 @@ pub(crate) enum Happening {
     Input(usize, u64, Input),
     Commit(usize, u64, WriteNumber),
     Wake(usize, u64),
-    /// The windows of a task have filled.
-    Warm(usize, u64, Str),
-    /// A task copies its state.
-    TakeOver(usize, u64, Str),
-    /// The daemon checks which tasks it should run. If true, it does so periodically.
-    Place(usize, u64, bool),
+    Job(usize, u64, Job),
+    /// A call that a process answers without its member arrives.
+    Call(DaemonCall),
+    /// The source makes its next write.
+    Produce,
+    /// A write arrives at a host.
+    Write(usize, Arc<Write>),
     /// The shutdown timeout has expired.
     Overdue(usize, u64),
     /// The deadline of a call has passed.
@@ -117,6 +116,8 @@ pub struct World {
     pub(crate) story: Vec<(Duration, String)>,
     /// Results of commands, by ticket.
     pub(crate) results: BTreeMap<u64, Result<Done, CommandError>>,
+    /// `None` until tasks are defined. Scenarios and measurements have none, and raise events themselves.
+    pub(crate) data: Option<Data>,
     settings: Settings,
     agenda: Agenda<Happening>,
     rng: StdRng,
@@ -198,6 +199,7 @@ impl World {
             trap: None,
             story: Vec::new(),
             results: BTreeMap::new(),
+            data: None,
             settings,
             agenda: Agenda::new(),
             rng: StdRng::seed_from_u64(seed),
@@ -267,7 +269,9 @@ impl World {
         node.paused = None;
         node.stopping = false;
         node.rewriting = None;
-        node.positions.clear();
+        node.positions = alert::Positions::default();
+        node.runner = Runner::new(seed);
+        node.was_stopped = std::mem::take(&mut node.disk.is_stopped);
         let member = self.process(n, next_cluster, seed);
         let node = &mut self.nodes[n];
         node.member = Some(member);
@@ -277,7 +281,7 @@ impl World {
         self.say(|| format!("m{n} starts"));
         self.note(&[b's', n as u8]);
         self.drain(n);
-        self.start_tasks(n);
+        self.start_runner(n);
     }
 
     /// Creates a process from a host's disk.
@@ -330,17 +334,18 @@ impl World {
                     self.kill(n);
                 }
             }
-            Happening::Warm(n, life, _)
-            | Happening::TakeOver(n, life, _)
-            | Happening::Place(n, life, _)
-                if self.nodes[n].life != life => {}
-            Happening::Warm(n, _, task) => self.report_progress(n, &task),
-            Happening::TakeOver(n, _, task) => self.take_over(n, &task),
-            Happening::Place(n, _, repeats) => {
-                if repeats {
-                    self.schedule(tasks::PLACEMENT_INTERVAL, happening);
+            Happening::Job(n, life, job) => {
+                if self.nodes[n].life == life {
+                    self.note(&[b'j', n as u8]);
+                    self.work(n, job);
                 }
-                self.place_tasks(n);
+            }
+            Happening::Call(call) => self.serve_daemon(call),
+            Happening::Produce => self.produce(),
+            Happening::Write(n, write) => {
+                if !self.network.offline.contains(&n) {
+                    self.work(n, Job::Write(write));
+                }
             }
             Happening::Commit(n, life, number) => self.commit(n, life, number),
             Happening::Lost(id) => {

@@ -33,6 +33,8 @@ const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 pub(crate) struct Clients {
     trusting_the_system: reqwest::Client,
     trusting_all: reqwest::Client,
+    /// The same two, but without open connections. See [`replica::WriteLog::may_be_offline`].
+    connecting: [reqwest::Client; 2],
     guard: Guard,
     log: Arc<SharedLog>,
 }
@@ -40,9 +42,11 @@ pub(crate) struct Clients {
 impl Clients {
     /// The clients resolve names through the guard.
     pub(crate) fn new(guard: &Guard, log: Arc<SharedLog>) -> Result<Self, TlsError> {
-        let client = |trust: Trust| open(&trust.into(), guard, &log);
-        let (trusting_the_system, trusting_all) = (client(Trust::System)?, client(Trust::All)?);
-        Ok(Self { trusting_the_system, trusting_all, guard: guard.clone(), log })
+        let client = |trust: Trust, idle| open(&trust.into(), guard, &log, idle);
+        let trusting_the_system = client(Trust::System, usize::MAX)?;
+        let trusting_all = client(Trust::All, usize::MAX)?;
+        let connecting = [client(Trust::System, 0)?, client(Trust::All, 0)?];
+        Ok(Self { trusting_the_system, trusting_all, connecting, guard: guard.clone(), log })
     }
 
     /// The client for the TLS options of a section. Their files are read for each request, so a
@@ -51,16 +55,25 @@ impl Clients {
         let skip = http.any_certificate || section.flag("insecure-skip-verify");
         let [authority, certificate] = ["ssl-ca", "ssl-cert"].map(|k| section.text(k));
         if authority.is_empty() && certificate.is_empty() {
+            if self.log.read().may_be_offline() {
+                return Ok(self.connecting[usize::from(skip)].clone());
+            }
             return Ok(if skip { &self.trusting_all } else { &self.trusting_the_system }.clone());
         }
-        open(&tls(section, skip)?, &self.guard, &self.log).map_err(|_| UNUSABLE.to_owned())
+        open(&tls(section, skip)?, &self.guard, &self.log, 0).map_err(|_| UNUSABLE.to_owned())
     }
 }
 
-fn open(tls: &Tls, guard: &Guard, log: &Arc<SharedLog>) -> Result<reqwest::Client, TlsError> {
+/// The client keeps at most `idle` connections open to each host.
+fn open(
+    tls: &Tls,
+    guard: &Guard,
+    log: &Arc<SharedLog>,
+    idle: usize,
+) -> Result<reqwest::Client, TlsError> {
     let log = Arc::clone(log);
     let check = MapFutureLayer::new(move |connecting| connect(connecting, Arc::clone(&log)));
-    let builder = http_client_builder(tls, USER_AGENT, guard)?;
+    let builder = http_client_builder(tls, USER_AGENT, guard)?.pool_max_idle_per_host(idle);
     Ok(builder.tcp_user_timeout(UNACKNOWLEDGED).connector_layer(check).build()?)
 }
 
@@ -71,7 +84,8 @@ async fn connect<T>(
 ) -> Result<T, BoxError> {
     let began = clock::elapsed();
     let connection = connecting.await?;
-    log.allow_delivery(began).await?;
+    let connected = clock::elapsed();
+    log.clearance(|log| log.clear_connection(began, connected)).await?;
     Ok(connection)
 }
 

@@ -46,7 +46,8 @@ impl Tasks {
 
     async fn wait_for_member(&self, task: &TaskDefinition, other: &Callee) {
         let key = self.runner.shared_state_key(task);
-        let request = StateRequest { task: task.id.as_str().into(), key, needs: None, read: None };
+        let (needs, read, since) = Default::default();
+        let request = StateRequest { task: task.id.as_str().into(), key, needs, read, since };
         let is_starting = |reply| match reply {
             StateReply::Absent => true,
             StateReply::Quiet(standing) => standing.is_starting,

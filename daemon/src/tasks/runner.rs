@@ -163,6 +163,13 @@ impl Runner {
         self.handles.lock().get(id).map(|(handle, _)| handle.clone())
     }
 
+    /// See [`member::Output::LevelsChanged`].
+    pub(crate) fn recheck_levels(&self, id: &str) {
+        if let Some(handle) = self.handle(id) {
+            handle.worker.give(Job::LevelsChanged { key: handle.key });
+        }
+    }
+
     fn worker_index(&self, key: TaskKey) -> usize {
         key.0 as usize % self.workers.len()
     }
@@ -265,6 +272,7 @@ impl Runner {
         };
         let stopping = |_| TaskError::Failed("this member is shutting down".into());
         let (member, is_alone, is_shared) = self.member.look(look).await.map_err(stopping)?;
+        let is_alone = is_alone && !self.ingest.log.read().has_contact(clock::elapsed());
         let (state_key, patience) =
             (state_key(definition, is_shared, &settings), self.common.delay_per_member);
         let spec = Arc::new(TaskSpec { plan, settings, key: state_key, member, patience });

@@ -31,6 +31,7 @@ impl Job {
             Self::Look { after, .. } => *after,
             Self::Points { .. }
             | Self::Dropped { .. }
+            | Self::LevelsChanged { .. }
             | Self::Check
             | Self::Crash { .. }
             | Self::Forget { .. }

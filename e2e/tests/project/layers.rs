@@ -24,7 +24,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("influx", &["connect"]),
     // Rule tests run in it.
     ("cli", &["model", "tick", "alert", "engine", "replay", "client", "influx"]),
-    ("sim", &["model", "gossip", "dedup", "alert", "rpc", "member"]),
+    ("sim", &["model", "tick", "gossip", "dedup", "alert", "engine", "rpc", "member", "replica"]),
     (
         "kapacitord",
         &[

@@ -8,7 +8,7 @@ use dedup::{Message, Offer, QueueId};
 use model::{MemberId, Str};
 
 use super::handlers::name_of;
-use super::states::row_key;
+use super::states::{ok_without_texts, row_key};
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
 use crate::persist::Record;
@@ -29,6 +29,7 @@ impl Events {
         self.counters.cut += u64::from(event.cut());
         self.place(&mut event);
         self.note_if_unconfirmed(&event);
+        self.note_if_outdated(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
@@ -76,6 +77,22 @@ impl Events {
         }
     }
 
+    /// An event that is not newer than the state of its id is not sent, although its task believes so. That matters if
+    /// the levels differ, as when a task goes on from an old snapshot.
+    fn note_if_outdated(&mut self, event: &Event) {
+        let (topic, body) = (&event.topic, &event.body);
+        let Some((position, level)) = self.states.version(topic, &body.id) else { return };
+        if position < body.position || level == body.level || !self.is_running(&body.data.task) {
+            return;
+        }
+        if self.topics.stored(topic, &body.id).is_none() {
+            // The task reads the topics, which keep no OK state over a restart.
+            let state = ok_without_texts(position, body.state().origin);
+            self.topics.restore(topic, body.id.clone(), state);
+        }
+        self.output(Output::LevelsChanged(body.data.task.clone()));
+    }
+
     pub(crate) fn handle_message(&mut self, from: MemberId, message: Message) {
         match message {
             Message::Progress(progress) => {
@@ -100,11 +117,12 @@ impl Events {
         }
     }
 
-    /// Stores an event as the state of its id, unless a later state is already there.
+    /// Stores an event as the state of its id, unless a later state, or another one of the same time, is already there.
     fn collect(&mut self, mut event: Event) -> Arc<Event> {
         let version = (event.body.position, event.body.level);
         let (topic, id) = (&event.topic, &event.body.id);
-        if self.states.version(topic, id) > Some(version) {
+        let is_later = |(at, level)| at > version.0 || (at == version.0 && level != version.1);
+        if self.states.version(topic, id).is_some_and(is_later) {
             event.previous =
                 self.topics.level_of(topic, id).map(|(level, _)| level).unwrap_or_default();
             return Arc::new(event);

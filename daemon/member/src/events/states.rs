@@ -8,12 +8,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{EventState, Level, Position};
+use alert::{EventOrigin, EventState, Level, Position};
 use model::Str;
 use rpc::{RowKey, StateVersion, TopicState};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{Effect, Events};
+use crate::output::Output;
 use crate::persist::Record;
 
 /// Maximum number of OK states. Above it, the older half is dropped.
@@ -152,16 +153,37 @@ impl Events {
         let Slot { topic, id, version, .. } = self.states.slots.get(&(key as u64))?;
         let (position, level) = *version;
         let state = self.topics.stored(topic, id).or_else(|| {
-            let (message, details, duration) = ("".into(), "".into(), model::Duration(0));
-            let (time, origin) = (position.time, alert::EventOrigin::default());
-            let state = EventState { time, level, message, details, duration, origin };
-            (level == Level::Ok).then_some(state)
+            (level == Level::Ok).then(|| ok_without_texts(position, EventOrigin::default()))
         })?;
         self.order.unconfirmed.confirmed(key, TopicState::new(topic, id, position, state))
     }
 
-    /// Merges a peer's state, if it is newer or supplies missing texts.
-    pub(crate) fn merge_state(&mut self, theirs: TopicState) {
+    /// Merges the states of a peer, and tells the local tasks whose levels they change.
+    pub(crate) fn merge_states(&mut self, states: impl Iterator<Item = TopicState>) {
+        let mut tasks = BTreeSet::new();
+        for mut theirs in states {
+            // An OK state without texts has no origin either.
+            if theirs.state.origin.task.is_empty()
+                && let Some(own) = self.topics.stored(&theirs.topic, &theirs.id)
+            {
+                theirs.state.origin = own.origin;
+            }
+            let (own, task) =
+                (self.states.version(&theirs.topic, &theirs.id), &theirs.state.origin.task);
+            let is_change = own < Some(theirs.version())
+                && own.map_or(Level::Ok, |(_, level)| level) != theirs.state.level;
+            if is_change && self.is_running(task) {
+                tasks.insert(task.clone());
+            }
+            self.merge_state(theirs);
+        }
+        for task in tasks {
+            self.output(Output::LevelsChanged(task));
+        }
+    }
+
+    /// Merges a state, if it is newer or supplies missing texts.
+    pub(super) fn merge_state(&mut self, theirs: TopicState) {
         let (TopicState { topic, id, state, .. }, version) = (&theirs, theirs.version());
         let own = self.states.get(topic, id).map(|own| (own.version, own.has_texts));
         if own >= Some((version, true)) {
@@ -210,6 +232,11 @@ impl Events {
         self.states.remove_where(|_, slot| slot.topic == *topic);
         self.effects.push_back(Effect::Write(Record::Dropped(topic.clone())));
     }
+}
+
+pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> EventState {
+    let (message, details, duration) = ("".into(), "".into(), model::Duration(0));
+    EventState { time: position.time, level: Level::Ok, message, details, duration, origin }
 }
 
 /// The key of an event id in a topic. It uses only the lower 64 bits.

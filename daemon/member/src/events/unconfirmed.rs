@@ -85,6 +85,10 @@ impl Events {
         self.order.unconfirmed.tasks.entry(task).or_default();
     }
 
+    pub(crate) fn is_unconfirmed(&self, task: &str) -> bool {
+        self.order.unconfirmed.tasks.contains_key(task)
+    }
+
     /// Call this before a local event becomes the state of its id.
     pub(super) fn note_if_unconfirmed(&mut self, event: &Event) {
         let (task, position) = (&event.body.data.task, event.body.position);

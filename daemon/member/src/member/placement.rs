@@ -40,7 +40,10 @@ impl Placement<'_> {
         let (assigned, others) = self.assign(task);
         if self.member.events.is_running(task) {
             let is_replaced = |id: &MemberId| self.has_taken_over(*id, task, OVERLAP);
-            return assigned.is_empty() || !assigned.iter().all(is_replaced);
+            // Only the task can tell if its events from the time without contact are false.
+            return assigned.is_empty()
+                || !assigned.iter().all(is_replaced)
+                || self.member.events.is_unconfirmed(task);
         }
         let first_available = assigned.iter().chain(&others).find(|id| self.available.contains(id));
         let stands_in = first_available == Some(&me) && self.member.is_in_cluster_for(SETTLING);

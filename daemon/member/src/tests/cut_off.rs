@@ -102,3 +102,22 @@ fn the_newest_event_is_sent_again_if_an_older_one_with_another_level_came_after_
         assert_eq!(times, vec![3; repeats], "{older:?}");
     }
 }
+
+#[test]
+fn an_event_that_was_being_retried_is_sent_before_the_next_one_of_the_other_member() {
+    let mut world = apart();
+    world.outcome = Outcome::Failed { retryable: true, text: "no route".into() };
+    raise(&mut world, 0, 2, Level::Critical);
+    world.run(5 * SECOND);
+    world.cut.clear();
+    world.input(0, Input::CutOff(false));
+    world.outcome = Outcome::Delivered;
+    take_sent(&mut world);
+    world.run(SECOND);
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Confirmed));
+    world.run(SECOND);
+    raise(&mut world, 1, 3, Level::Ok);
+    world.run(30 * SECOND);
+    let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
+    assert_eq!(times, [2, 3]);
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rpc::{SpecKey, TaskProgress};
 
 use super::world::{World, member_id};
-use crate::{Command, Input, TaskStarted};
+use crate::{Command, Confirmation, Input, TaskStarted};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -62,6 +62,16 @@ fn a_member_stands_in_until_the_assigned_ones_have_the_state() {
         assert_eq!(wanting(&world, all), [a, b, c], "{progress:?}");
     }
     start(&mut world, b, TaskProgress::READY);
+    assert_eq!(wanting(&world, all), [a, b]);
+}
+
+#[test]
+fn a_stand_in_that_was_cut_off_keeps_its_task_until_that_has_judged_its_events() {
+    let (mut world, all @ [a, b, c, _]) = cluster();
+    start(&mut world, c, TaskProgress::READY);
+    world.input(c, Input::TaskConfirmed("t".into(), Confirmation::Pending));
+    assert_eq!(wanting(&world, all), [a, b, c]);
+    world.input(c, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
     assert_eq!(wanting(&world, all), [a, b]);
 }
 

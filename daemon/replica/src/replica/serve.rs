@@ -1,12 +1,14 @@
 //! Answers another member that looks for the state of the task.
 
+use std::time::Duration;
+
 use engine::{Snapshot, World};
 use member::Now;
 use model::{MemberId, Str};
 use rpc::{LogPage, LogPosition, StateReply, StateRequest, TaskState};
 
 use super::{Phase, Replica};
-use crate::write_log::WriteLog;
+use crate::write_log::{GRACE, WriteLog};
 
 /// Maximum number of logs that a state names besides that of its own member. Only those of the last minute matter.
 const MAX_INHERITED: usize = 8;
@@ -36,7 +38,7 @@ impl Replica {
     /// Returns the state for member `from`, or else the reply. Check and step first, then call
     /// [`Replica::finish_write`]. The task must have been given all writes up to `last`.
     pub fn serve(
-        &self,
+        &mut self,
         now: Now,
         (from, request): (MemberId, &StateRequest),
         last: LogPosition,
@@ -45,11 +47,18 @@ impl Replica {
         match self.phase {
             _ if request.key != self.spec.key => return Err(StateReply::Absent),
             Phase::Stopping { .. } => return Err(StateReply::Absent),
+            Phase::Running if request.since.is_some_and(|since| since < self.state.gap.1) => {
+                self.better_source = Some(from);
+                return Err(StateReply::Absent);
+            }
             Phase::Running => {}
             _ => return Err(StateReply::Quiet(self.standing(now.elapsed, log))),
         }
         let is_in_order = self.inbox.front().is_none_or(|it| it.write.number > self.sorted_until);
-        let is_ready = self.done == 0 && is_in_order && !self.is_unconfirmed;
+        let is_ready = self.done == 0
+            && is_in_order
+            && !self.is_unconfirmed
+            && !self.is_ahead_of_log(now.elapsed, log);
         let is_served =
             request.needs.is_some_and(|needs| is_ready && self.has_all(from, needs, log));
         let snapshot = is_served.then(|| self.snapshot(now.wall)).flatten();
@@ -58,6 +67,18 @@ impl Replica {
             includes: self.includes(last),
             page: log.page(now.elapsed, request.read, usize::MAX),
         })
+    }
+
+    /// True if the state is a copy that includes writes which are still on their way to this task. The caller may not
+    /// have heard from the source of that copy, and would handle them again.
+    fn is_ahead_of_log(&self, now: Duration, log: &WriteLog) -> bool {
+        let under_way =
+            log.overdue(self.dbrps(), now.saturating_sub(GRACE)).flat_map(|(_, all)| all);
+        let queued = self.inbox.iter().map(|points| points.write.fingerprint);
+        under_way
+            .map(|(_, write)| write)
+            .chain(queued)
+            .any(|it| log.is_before(it, &self.state.includes))
     }
 
     /// True if the state includes all writes that another member had logged by `needs`.

@@ -12,6 +12,7 @@ use super::{Action, ChaosRun};
 use crate::network::{LinkQuality, random_below};
 use crate::node::FSYNC;
 use crate::receiver::Receiver;
+use crate::source::Inflow;
 use crate::world::{World, addresses};
 
 /// With this MTU a probe still passes, but not one that carries many updates.
@@ -32,7 +33,12 @@ pub(crate) enum FaultKind {
     Power,
     /// A process is stopped cleanly and restarted later.
     Stop,
+    /// A process is stopped cleanly, and its tasks can read no state when they start again.
+    Upgrade,
+    /// A process is paused. It then reads the writes that have waited in any order.
     Pause,
+    /// A host has no network at all: no other members, no writes, and no receiver.
+    Offline,
     /// The network splits into two sides.
     Partition,
     /// UDP is cut between two members, in one or both directions. TCP still works.
@@ -54,12 +60,28 @@ pub(crate) enum FaultKind {
     LostDisk,
     /// A wall clock jumps.
     Clock,
-    /// A member gets its data late.
+    /// A member gets its writes late.
     LateData,
+    /// Some or all writes to a member are lost.
+    LostData,
+    /// A member gets writes twice.
+    RepeatedData,
+    /// A member gets its writes in another order.
+    ReorderedData,
+    /// The tasks of a member drop points from their queues.
+    DroppedData,
     /// The receiver is slow, failing, hanging or refusing.
     Receiver,
     /// A member is removed and added again later.
     Remove,
+}
+
+impl FaultKind {
+    /// True if it changes only the [`Inflow`] of a member.
+    pub(crate) fn is_of_data(self) -> bool {
+        use FaultKind::{DroppedData, LateData, LostData, ReorderedData, RepeatedData};
+        matches!(self, LateData | LostData | RepeatedData | ReorderedData | DroppedData)
+    }
 }
 
 impl fmt::Display for FaultKind {
@@ -71,6 +93,8 @@ impl fmt::Display for FaultKind {
 pub(super) enum Undo {
     /// Starts the last of these hosts, and the others later.
     Start(Vec<usize>),
+    /// Starts a host with a new release.
+    Upgrade(usize),
     /// Starts a host that lost its disk and removes its former member.
     Replace(usize),
     /// Adds a removed member again.
@@ -107,7 +131,8 @@ impl ChaosRun<'_> {
 
     fn begin(&mut self, kind: FaultKind) -> Option<Undo> {
         let is_up = |world: &World, n: usize| world.nodes[n].is_up() && !world.nodes[n].stopping;
-        let n = self.pick(is_up)?;
+        let host = self.plan.host;
+        let n = self.pick(|world, n| is_up(world, n) && host.is_none_or(|host| host == n))?;
         let (world, rng) = (&mut self.world, &mut self.rng);
         world.say(|| format!("fault: {kind} at m{n}"));
         // Faults that end a process return early. The world records them until the next start.
@@ -119,10 +144,14 @@ impl ChaosRun<'_> {
                 }
                 return Some(Undo::Start(hosts));
             }
-            FaultKind::Stop => {
+            FaultKind::Stop | FaultKind::Upgrade => {
                 world.stop(n);
                 world.nodes[n].down = Some(world.history.begin(kind, world.now));
-                return Some(Undo::Start(vec![n]));
+                return Some(if kind == FaultKind::Stop {
+                    Undo::Start(vec![n])
+                } else {
+                    Undo::Upgrade(n)
+                });
             }
             FaultKind::OldDisk => {
                 // The backup may be that of an earlier member of this host.
@@ -143,6 +172,7 @@ impl ChaosRun<'_> {
             }
             FaultKind::Remove => return self.remove(n).map(Undo::Add),
             FaultKind::Pause => world.pause(n),
+            FaultKind::Offline => _ = world.network.offline.insert(n),
             FaultKind::Partition => {
                 let (one, other): (Vec<_>, Vec<_>) =
                     (0..world.nodes.len()).partition(|_| rng.random());
@@ -167,9 +197,17 @@ impl ChaosRun<'_> {
             }
             FaultKind::Clock => {
                 let jump = random_below(rng, 2 * MAX_CLOCK_JUMP);
-                world.nodes[n].skew = jump.as_nanos() as i64 - MAX_CLOCK_JUMP.as_nanos() as i64;
+                world.set_skew(n, jump.as_nanos() as i64 - MAX_CLOCK_JUMP.as_nanos() as i64);
             }
-            FaultKind::LateData => self.data_lag[n] = random_below(rng, MAX_DATA_LAG),
+            FaultKind::LateData => {
+                world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG))
+            }
+            FaultKind::LostData => {
+                world.nodes[n].inflow = Inflow::Lost(if rng.random() { 100 } else { 10 })
+            }
+            FaultKind::RepeatedData => world.nodes[n].inflow = Inflow::Repeated,
+            FaultKind::ReorderedData => world.nodes[n].inflow = Inflow::Reordered,
+            FaultKind::DroppedData => world.nodes[n].inflow = Inflow::Dropped,
             FaultKind::Receiver => {
                 let unwell = &Receiver::value_variants()[1..];
                 world.receiver = unwell[rng.next_u64() as usize % unwell.len()];
@@ -188,6 +226,10 @@ impl ChaosRun<'_> {
                 if !hosts.is_empty() {
                     self.undo_later(START_INTERVAL, Undo::Start(hosts));
                 }
+            }
+            Undo::Upgrade(n) => {
+                world.nodes[n].is_upgraded = world.nodes[n].member.is_none();
+                world.start(n);
             }
             Undo::Replace(n) => {
                 world.start(n);
@@ -217,6 +259,7 @@ impl ChaosRun<'_> {
             }
             Undo::End { kind, n, fault } => {
                 world.history.end(fault, world.now);
+                world.say(|| format!("end of {kind} at m{n}"));
                 self.end_fault(kind, n);
             }
         }
@@ -236,8 +279,9 @@ impl ChaosRun<'_> {
                     world.input(n, Input::Disk(None));
                 }
             }
-            FaultKind::Clock => world.nodes[n].skew = 0,
-            FaultKind::LateData => self.data_lag.fill(Duration::ZERO),
+            FaultKind::Clock => world.set_skew(n, 0),
+            FaultKind::Offline => _ = world.network.offline.remove(&n),
+            _ if kind.is_of_data() => world.nodes[n].inflow = Inflow::Well,
             FaultKind::Receiver => world.receiver = Receiver::Well,
             _ => unreachable!("{kind} has a different Undo"),
         }

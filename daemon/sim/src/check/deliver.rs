@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Checks;
-use crate::chaos::FaultKind::{LostDisk, OldDisk, Partition, Tcp, Udp};
+use super::alerts::excuse;
+use crate::chaos::FaultKind::{LostDisk, Offline, OldDisk, Partition, Tcp, Udp};
 use crate::history::{EventHistory, EventName, History};
+use crate::node::since_start;
 
-/// Without faults an event arrives within this time. If the first owner missed the data, the event
-/// has to wait for an offer.
+/// Without faults an event arrives within this time.
 const PROMPT: Duration = Duration::from_millis(1_500);
 /// The effects of a fault end within this time after the fault.
 const AFTERMATH: Duration = Duration::from_secs(30);
@@ -18,7 +19,8 @@ const AFTERMATH: Duration = Duration::from_secs(30);
 /// - `twice`: a handler got the event more than once.
 /// - `twice-apart`: the same, but members were cut off from each other or a disk was replaced, so
 ///   each side sent it.
-/// - `overtaken`: the event never arrived, but a newer one with its id did.
+/// - `overtaken`: the event never arrived, but a newer one with its id did. If members computed different
+///   events at that time, the name has a suffix; see [`excuse`].
 /// - `old`: the event arrived after a newer one with its id.
 pub(crate) fn judge(history: &History, now: Duration, checks: &mut Checks) {
     let had_faults = !history.faults.is_empty();
@@ -52,9 +54,9 @@ pub(crate) fn judge(history: &History, now: Duration, checks: &mut Checks) {
 }
 
 /// True if members were cut off from each other, or a disk was replaced, around this time.
-fn is_apart(history: &History, raised: Duration) -> bool {
+pub(super) fn is_apart(history: &History, raised: Duration) -> bool {
     history.faults.iter().any(|fault| {
-        matches!(fault.kind, Partition | Tcp | Udp | OldDisk | LostDisk)
+        matches!(fault.kind, Partition | Offline | Tcp | Udp | OldDisk | LostDisk)
             && fault.overlaps(raised, raised + AFTERMATH, AFTERMATH)
     })
 }
@@ -66,13 +68,18 @@ fn check_lost(
     now: Duration,
     checks: &mut Checks,
 ) {
-    let must_arrive = !event.excused && !event.is_false;
+    let must_arrive = event.must_arrive() && !history.is_false(name);
     let Some((accepted, holder)) = event.accepted.filter(|_| must_arrive) else { return };
     let mut is_overtaken = false;
     for handler in &event.handlers {
-        let mut this_and_newer = (history.events.range(name..))
-            .take_while(|(other, _)| other.topic == name.topic && other.id == name.id);
-        let arrived = this_and_newer.any(|(_, event)| event.is_settled(handler));
+        // Writes in another order give an event a position after its time.
+        let is_newer = |other: &EventName, sent_at: Option<_>| {
+            other >= name || sent_at >= Some(event.position)
+        };
+        let arrived = event.is_settled(handler)
+            || history.events.iter().any(|(other, it)| {
+                other.has_id_of(name) && is_newer(other, it.sent_at) && it.is_settled(handler)
+            });
         is_overtaken |= arrived && !event.is_settled(handler);
         checks.require("lost", now, arrived, || {
             let faults: Vec<_> = (history.faults.iter())
@@ -85,7 +92,11 @@ fn check_lost(
             )
         });
     }
-    if is_overtaken {
+    if is_overtaken && history.expected.is_empty() {
         checks.irregular.add("overtaken", 1);
+    } else if is_overtaken && history.expected.contains_key(name) {
+        let suffix = excuse(history, &event.task, since_start(name.at), accepted);
+        checks.irregular.add(&format!("overtaken{}", suffix.unwrap_or_default()), 1);
+        checks.overtaken.extend(suffix.is_none().then(|| name.clone()));
     }
 }

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use crate::chaos::FaultKind::{Kill, Stop};
+use model::Str;
+
+use crate::chaos::FaultKind::{Kill, Stop, Upgrade};
 use crate::history::EventName;
 use crate::world::World;
 
@@ -11,11 +13,24 @@ use crate::world::World;
 const SETTLED: Duration = Duration::from_secs(30);
 
 impl World {
-    /// Checks a false alert that the receiver got from host `n`.
-    pub(crate) fn check_false(&mut self, n: usize, name: &EventName) {
-        let Some((raised, by)) = self.history.event(name).raised else { return };
-        if self.had_warm_peer(by, name, raised) {
-            self.checks.require("false", self.now, false, || {
+    /// Call this before host `n` raises an event.
+    pub(crate) fn note_filling(&mut self, n: usize, task: &Str, name: &EventName) {
+        let is_filling =
+            self.nodes[n].runner.tasks.get(task).is_some_and(|it| it.warm_since.is_none());
+        if !is_filling {
+            self.history.event(name).is_from_warm = true;
+        } else if self.history.is_false(name) && self.had_warm_peer(n, task, self.now) {
+            self.history.event(name).from_filling = Some((self.now, n));
+            self.checks.checked.add("filling", 1);
+        }
+    }
+
+    /// Checks an alert that the receiver got from host `n`.
+    pub(crate) fn check_filling(&mut self, n: usize, name: &EventName) {
+        let event = self.history.event(name);
+        let (Some((raised, by)), task) = (event.from_filling, event.task.clone()) else { return };
+        if !event.is_from_warm && self.had_warm_peer(by, &task, raised) {
+            self.checks.require("filling", self.now, false, || {
                 format!(
                     "m{n} sent {name}, raised by m{by} at {raised:.3?} while its windows filled"
                 )
@@ -25,18 +40,19 @@ impl World {
 
     /// True if a member with full windows was available to host `n`, and no fault has hidden that
     /// since `raised`.
-    pub(crate) fn had_warm_peer(&self, n: usize, name: &EventName, raised: Duration) -> bool {
+    fn had_warm_peer(&self, n: usize, task: &Str, raised: Duration) -> bool {
         let had_fault = self.history.faults.iter().any(|fault| {
             let aftermath =
-                if matches!(fault.kind, Kill | Stop) { Duration::ZERO } else { SETTLED };
+                if matches!(fault.kind, Kill | Stop | Upgrade) { Duration::ZERO } else { SETTLED };
             fault.overlaps(raised, self.now, aftermath)
         });
         // A restored disk does not list members that joined after the backup.
         let has_peer = (0..self.nodes.len()).any(|other| {
+            let warm_since = self.nodes[other].runner.tasks.get(task).and_then(|it| it.warm_since);
             other != n
                 && self.lists(n, other) == Some(true)
                 && self.cluster_of(other) == self.cluster_of(n)
-                && self.warm_since(other, name).is_some_and(|since| since + SETTLED < raised)
+                && warm_since.is_some_and(|since| since + SETTLED < raised)
         });
         !had_fault && has_peer && self.is_in_cluster(n)
     }

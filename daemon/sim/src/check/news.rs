@@ -7,7 +7,7 @@ use std::time::Duration;
 use member::{Member, Readiness};
 use model::MemberId;
 
-use crate::chaos::FaultKind::{Clock, Kill, Receiver, Stop};
+use crate::chaos::FaultKind::{Clock, Kill, Receiver, Stop, Upgrade};
 use crate::node::running;
 use crate::world::World;
 
@@ -41,9 +41,9 @@ impl World {
         let recent_faults: Vec<_> = (self.history.faults.iter())
             .filter(|fault| fault.to.is_none_or(|to| to + APART > self.now))
             .map(|fault| fault.kind)
-            .filter(|kind| !matches!(kind, Receiver | Clock))
+            .filter(|kind| !matches!(kind, Receiver | Clock) && !kind.is_of_data())
             .collect();
-        if !matches!(recent_faults[..], [] | [Kill | Stop]) {
+        if !matches!(recent_faults[..], [] | [Kill | Stop | Upgrade]) {
             return;
         }
         for (n, member) in &settled {

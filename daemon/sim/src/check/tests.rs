@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
+use alert::Level;
+
 use super::*;
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
 use crate::history::{EventName, History};
+use crate::node::true_time;
 use crate::simulate::Summary;
+use crate::source::{Inflow, WRITE_INTERVAL};
 use crate::world::{Settings, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn name(id: &str, at: i64) -> EventName {
-    EventName { topic: "cpu".into(), id: id.into(), at, occurrence: 0 }
+    EventName::critical("cpu", id, at)
 }
 
 /// Two events of an id and one of another, each of which arrived once, in order.
@@ -119,6 +123,7 @@ pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
         task_members,
         delay: 10,
         every: 500,
+        host: None,
         story: false,
         kinds,
     }
@@ -129,11 +134,93 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
     for members in [1, 2, 3, 5] {
         let world = ChaosRun::run(members as u64, &plan(members, Vec::new())).world;
         assert_eq!(world.checks.violations, [], "{members} members");
-        // Members miss some points, so an event that only one of them has can be overtaken.
         let irregular = &world.checks.irregular;
         assert!(world.history.events.len() > 200);
-        assert_eq!(irregular.get("twice") + irregular.get("old"), 0, "{irregular}");
-        assert!(irregular.get("overtaken") < 5, "{irregular}");
+        assert!(irregular.0.values().all(|count| *count == 0), "{irregular}");
+        assert!(world.history.events.keys().eq(world.history.expected.keys()));
+    }
+}
+
+#[test]
+fn one_member_with_all_points_is_enough() {
+    use FaultKind::{DroppedData, LateData, LostData, Offline, Pause, RepeatedData};
+    let (mut events, mut false_alerts) = (0, 0);
+    for kind in [Pause, Offline, LostData, LateData, RepeatedData, DroppedData] {
+        for (members, task_members) in [(2, 0), (3, 0), (5, 0), (5, 2)] {
+            let plan =
+                ChaosPlan { task_members, minutes: 1, host: Some(1), ..plan(members, vec![kind]) };
+            let mut world = ChaosRun::run(members as u64, &plan).world;
+            let case = format!("{kind}, {members} members, task-members = {task_members}");
+            assert_eq!(world.checks.violations, [], "{case}");
+            let wrong = ["false-gap", "false-apart", "missed-gap"];
+            assert_eq!(wrong.map(|name| world.checks.irregular.get(name)), [0; 3], "{case}");
+            assert!(world.checks.checked.get("missed") > 50, "{case}");
+            assert!(world.has_undisturbed_states(), "{case}");
+            events += world.history.expected.len();
+            false_alerts += world.checks.false_alerts.len();
+        }
+    }
+    // A write that is lost just before the next one is noticed too late.
+    assert!(false_alerts <= events / 1000, "{false_alerts} of {events} alerts are false");
+}
+
+#[test]
+fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_state() {
+    let mut world = World::formed(1, 2, Settings::default());
+    world.define(0, "disk", "h", None);
+    world.define_tasks(1);
+    world.run(20 * SECOND);
+    world.network.partition(&[0], &[1]);
+    world.nodes[1].inflow = Inflow::Lost(10);
+    world.run(60 * SECOND);
+    world.check_states(&[0, 1]);
+    assert_eq!(world.checks.violations[0].invariant, "state");
+    judge_alerts(&world.history, world.now, &mut world.checks);
+    assert!(world.checks.irregular.get("false-apart") > 0, "{}", world.checks.irregular);
+}
+
+#[test]
+fn a_task_that_is_quiet_everywhere_is_reported() {
+    let mut world = World::formed(1, 1, Settings::default());
+    world.define_tasks(1);
+    world.run(60 * SECOND);
+    world.check_silence();
+    assert_eq!(world.checks.violations, []);
+    world.nodes[0].runner.tasks.values_mut().for_each(|task| task.waiting_since = Some(SECOND));
+    world.check_silence();
+    assert_eq!(world.checks.violations[0].invariant, "silent");
+}
+
+#[test]
+fn alerts_are_judged_by_the_undisturbed_run() {
+    use Level::{Critical, Ok};
+    type Case = (&'static [(u32, Level)], bool, &'static [&'static str], &'static str);
+    let cases: [Case; 8] = [
+        (&[(10, Critical), (20, Ok)], true, &[], ""),
+        (&[(11, Critical), (20, Ok)], true, &[], "restated"),
+        (&[(10, Critical), (15, Ok), (20, Ok)], true, &[], "false"),
+        (&[(10, Critical), (15, Ok), (20, Ok)], false, &[], "false-gap"),
+        (&[(20, Ok)], true, &["missed"], "missed"),
+        (&[(20, Ok)], false, &[], "missed-gap"),
+        (&[(10, Critical)], false, &["level"], "missed-gap"),
+        (&[(20, Ok), (10, Critical)], true, &["level"], ""),
+    ];
+    let event = |at: u32, level| EventName { level, ..name("a", true_time(at * SECOND).0) };
+    for (arrivals, is_complete, violations, irregular) in cases {
+        let (mut history, mut checks) = (History::default(), Checks::default());
+        history.expected.extend([event(10, Critical), event(20, Ok)].map(|it| (it, "t".into())));
+        let writes = (0..100).filter(|_| is_complete).map(|number| number * WRITE_INTERVAL);
+        history.complete.insert("t".into(), writes.collect());
+        for (order, &(at, level)) in (30..).zip(arrivals) {
+            let seen = history.event(&event(at, level));
+            (seen.task, seen.raised) = ("t".into(), Some((at * SECOND, 0)));
+            seen.arrivals.insert("h".into(), vec![(order * SECOND, 0)]);
+        }
+        judge_alerts(&history, 100 * SECOND, &mut checks);
+        let found: Vec<_> = checks.violations.iter().map(|it| it.invariant).collect();
+        let counted = checks.irregular.0.into_iter().filter(|(_, count)| *count > 0);
+        let counted: String = counted.map(|(name, _)| name).collect();
+        assert_eq!((&*found, &*counted), (violations, irregular), "{arrivals:?}");
     }
 }
 
@@ -163,13 +250,13 @@ fn tasks_move_between_members_without_a_gap_or_a_duplicate() {
 }
 
 #[test]
-fn too_many_duplicates_fail_a_campaign() {
-    let passes = |twice| {
+fn too_many_duplicates_or_false_alerts_fail_a_campaign() {
+    let passes = |name, count| {
         let mut summary = Summary::default();
         summary.events = 10_000;
-        summary.irregular.add("twice", twice);
+        summary.irregular.add(name, count);
         summary.passed()
     };
-    assert!(passes(19));
-    assert!(!passes(21));
+    assert!(passes("twice", 19) && passes("false", 10));
+    assert!(!passes("twice", 21) && !passes("false", 11));
 }

@@ -33,6 +33,7 @@ fn add(decisions: &mut Counts, counters: &member::Counters) {
         ("offered", counters.events.offered),
         ("probe-failed", gossip.probes_failed),
         ("refuted", gossip.renewals),
+        ("withdrawn", counters.events.withdrawn),
         ("suppressed", dedup.suppressed),
         ("sync-broken", counters.syncs_failed + gossip.syncs_failed),
         ("notified-too-late", dedup.notification_dropped),

@@ -1,18 +1,18 @@
-//! Executes the outputs of members: packets, calls, writes and delivery attempts.
+//! Executes the outputs of members: packets, calls and writes.
 
 use std::time::Duration;
 
-use alert::{AlertUpdate, DeliveryRecord, DeliveryState, Outcome};
+use alert::{AlertUpdate, DeliveryRecord, DeliveryState};
 use member::{CallError, Input, Member, Output, Ticket, Unanswered};
-use model::Str;
 use rand::Rng;
 use rpc::{
     Answer, Call, Header, Refusal, Request, SpecKey, decode_answer, decode_request, encode_answer,
     encode_request,
 };
 
-use super::{Back, Happening, Trap, World, new_cluster, node_of, source};
+use super::{Back, Happening, World, new_cluster, node_of, source};
 use crate::history::EventName;
+use crate::runner::Job;
 
 impl World {
     /// Executes all outputs of a process, and schedules its commit and its next wake-up.
@@ -96,7 +96,7 @@ impl World {
                 let (after, result) = self.dial(n, &address, deadline);
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
-            Output::Attempt { attempt, .. } => self.attempt(n, &attempt),
+            Output::Attempt { attempt, .. } => self.attempt(n, attempt),
             Output::Completed { ticket: Ticket(0), .. } => {
                 if let Some(records) = self.nodes[n].rewriting.take() {
                     self.nodes[n].disk.journal.drain(..records);
@@ -121,7 +121,12 @@ impl World {
                 self.end(n);
             }
             Output::PlacementChanged | Output::DefinitionChanged(SpecKey::Task { .. }) => {
-                self.schedule(super::tasks::PAUSE, Happening::Place(n, life, false));
+                self.later(n, super::tasks::PAUSE, Job::Place(false));
+            }
+            Output::LevelsChanged(id) => {
+                if let Some(task) = self.nodes[n].runner.tasks.get_mut(&id) {
+                    task.replica.handle_levels_changed();
+                }
             }
             Output::SaveSpecs(_) | Output::ClusterKey(_) | Output::DefinitionChanged(_) => {}
             Output::Record(update) => self.recorded(n, &update),
@@ -129,8 +134,14 @@ impl World {
         }
     }
 
-    /// Adds lost alerts to the story.
+    /// Notes withdrawn alerts, and adds lost ones to the story.
     fn recorded(&mut self, n: usize, update: &AlertUpdate) {
+        // No handler has a `match`, so nothing else is filtered.
+        for delivery in update.deliveries.iter().filter(|it| it.state == DeliveryState::Filtered) {
+            let name = EventName::new(&delivery.topic, &update.body);
+            self.say(|| format!("m{n} withdraws {name}"));
+            self.history.event(&name).is_withdrawn = true;
+        }
         let is_lost = |state| matches!(state, DeliveryState::Refused | DeliveryState::GivenUp);
         for delivery in update.deliveries.iter().filter(|delivery| is_lost(delivery.state)) {
             let DeliveryRecord { topic, handler, attempts, reason, .. } = delivery;
@@ -234,58 +245,5 @@ impl World {
         let life = self.nodes[target].life;
         let input = Input::Request { id: inbound, header, request };
         self.schedule(delay, Happening::Input(target, life, input));
-    }
-
-    fn attempt(&mut self, n: usize, attempt: &alert::Attempt) {
-        if self.springs(n, Trap::Attempt) {
-            return;
-        }
-        let name = EventName::from(&*attempt.event);
-        let handler: Str = attempt.handler.handler.clone();
-        self.note(name.to_string().as_bytes());
-        self.check_removed(n, attempt, &name);
-        let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
-        if let Some(after) = arrives {
-            let arrives = match outcome {
-                Outcome::Failed { .. } | Outcome::Busy { .. } => {
-                    Happening::Refusal(n, name, handler)
-                }
-                Outcome::Delivered => Happening::Arrival(n, name, handler),
-            };
-            self.schedule(after, arrives);
-        }
-        let life = self.nodes[n].life;
-        let input = Input::Attempted { token: attempt.token, outcome };
-        self.schedule(responds, Happening::Input(n, life, input));
-    }
-
-    pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
-        let now = self.now;
-        let arrivals = self.history.event(&name).arrivals.entry(handler.clone()).or_default();
-        arrivals.push((now, n));
-        let copies = arrivals.len();
-        self.note(&[b'a', n as u8, copies as u8]);
-        self.say(|| format!("receiver gets {name} for {handler} from m{n}, copy {copies}"));
-        if self.history.event(&name).is_false {
-            self.check_false(n, &name);
-        }
-        self.springs(n, Trap::Arrival);
-    }
-
-    pub(crate) fn refuse(&mut self, n: usize, name: &EventName, handler: Str) {
-        self.note(&[b'r', n as u8]);
-        self.say(|| format!("receiver refuses {name} for {handler} from m{n}"));
-        let now = self.now;
-        self.history.event(name).arrivals.entry(handler).or_default().push((now, n));
-    }
-
-    /// Kills the process and returns true if this trap is set.
-    fn springs(&mut self, n: usize, trap: Trap) -> bool {
-        if self.trap != Some(trap) {
-            return false;
-        }
-        self.trap = None;
-        self.kill(n);
-        true
     }
 }

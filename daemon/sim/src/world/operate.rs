@@ -5,15 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::{Body, Event, HandlerSpec, Position, Topics};
+use engine::ClockStep;
 use member::{Command, CommandError, Done, InboundId, Input, Member};
 use model::{ClusterId, MemberId, Str, Time};
+use rand::seq::SliceRandom as _;
 use rpc::{ClusterState, Frame, Header, Request};
 
-use super::tasks::HAND_OVER_TIMEOUT;
+use super::tasks::{HAND_OVER_TIMEOUT, VERSION};
 use super::{Happening, World, addresses, member_id, new_cluster};
 use crate::chaos::FaultKind;
 use crate::history::EventName;
 use crate::node::Backup;
+use crate::runner::Runner;
 
 /// A handler that is defined and deleted while its topic has events. Its deliveries are not checked.
 pub(crate) const COMES_AND_GOES: &str = "j";
@@ -48,7 +51,8 @@ impl World {
         node.member = None;
         node.paused = None;
         node.stopping = false;
-        node.tasks.clear();
+        node.runner = Runner::new(0);
+        node.is_upgraded = false;
         node.hands_over_until = None;
         // Inputs that are on their way to it are dropped.
         node.life += 1;
@@ -81,11 +85,12 @@ impl World {
             self.nodes[n].stopping = true;
             let overdue = Happening::Overdue(n, self.nodes[n].life);
             self.schedule(SHUTDOWN_TIMEOUT, overdue);
-            if self.settings.task_members == 0 {
+            if self.data.is_none() {
                 return self.input(n, Input::Stop);
             }
             self.nodes[n].hands_over_until = Some(self.now + HAND_OVER_TIMEOUT);
             self.input(n, Input::HandOverTasks);
+            self.place_tasks(n);
         }
     }
 
@@ -97,7 +102,8 @@ impl World {
         }
     }
 
-    /// Resumes a paused process. It reads the waiting inputs before it runs its timers.
+    /// Resumes a paused process. Its member reads the waiting inputs before it runs its timers. Writes and other
+    /// jobs are on many connections and threads, so they come in any order.
     pub(crate) fn resume(&mut self, n: usize) {
         let Some(waiting) = self.nodes[n].paused.take() else { return };
         self.say(|| format!("m{n} resumes"));
@@ -106,6 +112,23 @@ impl World {
         }
         self.nodes[n].wake = None;
         self.input(n, Input::Tick);
+        let runner = &mut self.nodes[n].runner;
+        runner.tasks.values_mut().for_each(|task| task.waiting_since = None);
+        let mut jobs = std::mem::take(&mut runner.waiting);
+        jobs.shuffle(&mut self.rng);
+        for job in jobs {
+            self.work(n, job);
+        }
+    }
+
+    /// Sets the offset of a host's wall clock, in nanoseconds.
+    pub(crate) fn set_skew(&mut self, n: usize, skew: i64) {
+        let node = &mut self.nodes[n];
+        let expected = node.wall(self.now);
+        node.skew = skew;
+        if let Some(step) = ClockStep::between(expected, node.wall(self.now)) {
+            node.runner.tasks.values_mut().for_each(|task| task.replica.handle_clock_step(step));
+        }
     }
 
     /// `member add`.
@@ -130,38 +153,43 @@ impl World {
         self.command_now(by, handler(topic, id, to))
     }
 
-    /// Raises an event of a task that runs on these members.
+    /// Raises a ready-made event on these members.
     pub fn raise(&mut self, on: &[usize], name: &EventName) {
-        for n in on {
-            self.raise_on(*n, name);
+        for &n in on {
+            let node = &mut self.nodes[n];
+            if node.is_up() && !node.stopping {
+                let key = format!("{}/{}", name.topic, name.id);
+                let wall = node.wall(self.now);
+                let position = node.positions.next(&key.into(), Time(name.at), wall);
+                self.raise_event(n, event(name, position));
+            }
         }
     }
 
-    /// Raises an event on one member.
-    pub(crate) fn raise_on(&mut self, n: usize, name: &EventName) {
-        if !self.nodes[n].gets_data() {
+    /// Passes an event of a task to its member.
+    pub(super) fn raise_event(&mut self, n: usize, event: Event) {
+        let (name, task) = (EventName::from(&event), event.body.data.task.clone());
+        self.note(name.to_string().as_bytes());
+        if self.data.is_some() {
+            self.say(|| format!("m{n} raises {name}"));
+        }
+        self.note_filling(n, &task, &name);
+        let (position, is_apart) = (event.body.position, self.is_apart(n, &task));
+        let taken = |world: &Self| Some(world.nodes[n].member.as_ref()?.counters().events.raised);
+        let before = taken(self);
+        self.input(n, Input::Raise(event));
+        // A member drops the events of a task that is warming up, if it is ready elsewhere.
+        if taken(self) == before {
+            self.history.dropped.insert(name);
             return;
         }
-        let now = self.now;
-        self.history.event(name).raised.get_or_insert((now, n));
-        self.note(name.to_string().as_bytes());
-        let partial = self.is_filling(n, name);
-        let key = format!("{}/{}", name.topic, name.id);
-        let task = self.task_of(name);
-        let wall = self.nodes[n].wall(self.now);
-        let positions = self.nodes[n].positions.entry(task.clone()).or_default();
-        let event = event(name, positions.next(&key.into(), Time(name.at), wall), task);
-        self.input(n, Input::Raise(event));
-        if partial {
-            // Members with full windows decide if there is an alert at all.
-            let full = (0..self.nodes.len()).any(|n| self.warm_since(n, name).is_some());
-            let seen = self.history.event(name);
-            seen.asked |= full;
-            if seen.asked {
-                return;
-            }
+        let seen = self.history.event(&name);
+        if seen.raised.is_none() {
+            (seen.raised, seen.position) = (Some((self.now, n)), position);
+            (seen.task, seen.is_apart) = (task.clone(), is_apart);
         }
-        let Some(member) = &self.nodes[n].member else { return };
+        let node = &self.nodes[n];
+        let Some(member) = &node.member else { return };
         let mut handlers: Vec<Str> = member
             .topic_handlers()
             .iter()
@@ -169,29 +197,29 @@ impl World {
             .filter(|spec| spec.id != COMES_AND_GOES)
             .map(|spec| spec.id.as_str().into())
             .collect();
-        handlers.extend(Topics::is_anonymous(&name.topic).then(|| "h".into()));
+        let inline = node.runner.tasks.get(&task).filter(|_| Topics::is_anonymous(&name.topic));
+        handlers.extend(inline.into_iter().flat_map(|task| task.handlers.clone()));
         if handlers.is_empty() {
             return;
         }
-        let number = member.last_write();
-        let life = self.nodes[n].life;
-        let seen = self.history.event(name);
         if seen.handlers.is_empty() {
             seen.handlers = handlers;
         }
-        self.waiting.push((n, life, number, name.clone()));
+        self.waiting.push((n, node.life, member.last_write(), name));
     }
 
-    /// Raises a false alert, if the host's windows are still filling.
-    pub(crate) fn raise_false(&mut self, n: usize, name: &EventName) {
-        if self.is_filling(n, name) {
-            self.say(|| format!("m{n} raises {name}, and no other member does"));
-            self.history.event(name).is_false = true;
-            if self.had_warm_peer(n, name, self.now) {
-                self.checks.checked.add("false", 1);
-            }
-            self.raise_on(n, name);
-        }
+    /// True if a host has a network, but cannot compare its writes with any member on which a task is complete.
+    pub(super) fn is_apart(&self, n: usize, task: &Str) -> bool {
+        let is_source = |other: usize| {
+            let task = self.nodes[other].runner.tasks.get(task);
+            other != n
+                && task.is_some_and(|task| task.provenance.complete_from <= self.now)
+                && self.nodes[other].is_up()
+                && self.network.connects(n, other)
+                && self.lists(n, other) == Some(true)
+                && self.lists(other, n) == Some(true)
+        };
+        !self.network.offline.contains(&n) && !(0..self.nodes.len()).any(is_source)
     }
 
     /// Sends forged messages in the name of another member, and ignores the response.
@@ -223,10 +251,9 @@ impl World {
         let (lost, before) = (self.on_disk(n), self.held());
         self.number += 1;
         self.nodes[n].disk = crate::disk::Disk::default();
-        self.nodes[n].saved.clear();
         self.nodes[n].id = member_id(1_000_000 + self.number as usize);
         self.nodes[n].cluster = self.number;
-        self.excuse(lost, &before);
+        self.excuse(n, lost, &before);
     }
 
     /// Makes a backup of the host's disk.
@@ -248,7 +275,7 @@ impl World {
             if node.apart.is_none() {
                 node.apart = Some(self.history.begin(FaultKind::OldDisk, self.now));
             }
-            self.excuse(lost, &before);
+            self.excuse(n, lost, &before);
         }
     }
 
@@ -278,8 +305,9 @@ impl World {
 
     /// Records the effects of replacing a disk: events that only the old disk held may be lost, and
     /// events that are pending again may be sent again.
-    fn excuse(&mut self, lost: BTreeSet<EventName>, before: &BTreeSet<EventName>) {
+    fn excuse(&mut self, n: usize, lost: BTreeSet<EventName>, before: &BTreeSet<EventName>) {
         let after = self.held();
+        self.history.lost_disks.push((self.now, n));
         for name in lost.difference(&after) {
             self.history.event(name).excused = true;
         }
@@ -312,7 +340,7 @@ pub(crate) fn handler(topic: &str, id: &str, to: Option<&str>) -> Command {
     Command::PutHandler { spec: Arc::new(handler_spec(topic, id, to)), create: false, file: None }
 }
 
-pub(super) fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
+fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
     let (kind, options) = match to {
         None => ("post", serde_json::json!({"url": "http://receiver"})),
         Some(to) => ("publish", serde_json::json!({"topics": [to]})),
@@ -328,9 +356,9 @@ pub(super) fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSp
     }
 }
 
-fn event(name: &EventName, position: Position, task: Str) -> Event {
-    let message = format!("{} is CRITICAL #{}", name.id, name.occurrence).into();
-    let mut body = Body { message, position, ..Body::sample(&name.id, Time(name.at)) };
-    body.data.task = task;
-    Event { version: 1, ..Event::new(name.topic.clone(), Arc::new(body)) }
+fn event(name: &EventName, position: Position) -> Event {
+    let message = format!("{} is {} #{}", name.id, name.level, name.occurrence).into();
+    let sample = Body::sample(&name.id, Time(name.at));
+    let body = Body { message, position, level: name.level, ..sample };
+    Event { version: VERSION, ..Event::new(name.topic.clone(), Arc::new(body)) }
 }

@@ -1,192 +1,273 @@
-//! The daemon's part in running tasks: starting and stopping them, copying their state, and passing them data.
+//! Starts, runs and stops the tasks of a process. [`Replica`] decides what each of them does.
+//!
+//! This does what `workers.rs`, `tasks/runner.rs` and `tasks/spread.rs` do in the daemon.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use member::{Command, Input, TaskStarted};
+use alert::{Event, EventState};
+use engine::{Effect, Plan};
+use member::{Command, Input, Member, NextSource, TaskStarted};
 use model::Str;
-use rand::RngExt as _;
-use rpc::{SpecKey, TaskProgress};
+use rand::Rng as _;
+use replica::{COMPARE_INTERVAL, Output, Replica, Stop, TaskSpec};
+use rpc::SpecKey;
 
-use super::operate::handler_spec;
 use super::{Happening, World};
-use crate::history::EventName;
+use crate::network::random_below;
+use crate::rules::{self, MEMORY};
+use crate::runner::{Job, Provenance, RunningTask, Supply};
+use crate::source::Source;
+use crate::undisturbed::Undisturbed;
 
-/// The only task unless tasks are spread, as in [`alert::Body::sample`].
-const TASK: &str = "t";
-/// The daemon's pause before it copies state or follows a change of the placement.
+/// The daemon's pause before it follows a change of the placement.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// The daemon checks the placement at least this often.
-pub(super) const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
+const PLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a stopping daemon waits for others to take over its tasks.
 pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
-/// A snapshot names the writes of this much time.
-const RECENT: Duration = Duration::from_secs(10);
-/// The share of starts at which no snapshot can be read, as after an upgrade that changes their format.
-const UNREADABLE: f64 = 0.25;
+/// `[task] snapshot-interval`.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_mins(1);
+/// The first write comes this long after the tasks were defined: when they run, and before a `deadman` fires.
+const FIRST_WRITE: Duration = Duration::from_secs(3);
+/// The version and the state key of all tasks, whose script never changes.
+pub(super) const VERSION: u64 = 1;
 
-/// A task on one host.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SimulatedTask {
-    /// The time from which its windows are full; `None` until it has its state.
-    pub(crate) warm_from: Option<Duration>,
-    /// Data that waits until it has its state.
-    held: Vec<EventName>,
-    /// The latest data in its state, with the time of arrival.
-    seen: Vec<(Duration, EventName)>,
+/// The tasks of the cluster, and their input.
+pub(crate) struct Data {
+    pub(super) plan: Plan,
+    pub(crate) tasks: Vec<Str>,
+    pub(crate) source: Source,
+    pub(crate) undisturbed: Undisturbed,
+}
+
+/// What a task can read from its member.
+pub(super) struct Topics<'a>(pub(super) &'a Member);
+
+impl engine::World for Topics<'_> {
+    fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
+        self.0.topics().stored(topic, id)
+    }
 }
 
 impl World {
-    /// The task that raises an event. Spread tasks are named after the ids that they raise.
-    pub(crate) fn task_of(&self, name: &EventName) -> Str {
-        match self.settings.task_members {
-            0 => TASK.into(),
-            _ => name.id.trim_end_matches("-false").into(),
+    /// Defines this many tasks for the cluster, and runs until the first write.
+    pub(crate) fn define_tasks(&mut self, count: usize) {
+        let tasks: Vec<Str> = (0..count).map(|n| format!("t{n}").into()).collect();
+        let specs = tasks.iter().map(|id| (SpecKey::task(id), Some("{}".into()))).collect();
+        let plan = rules::plan(self.settings.task_members > 0);
+        let source = Source::new(self.rng.next_u64(), &tasks);
+        let undisturbed = Undisturbed::new(&plan, &tasks);
+        self.data = Some(Data { plan, tasks, source, undisturbed });
+        let first = Duration::from_secs(self.now.as_secs()) + FIRST_WRITE;
+        self.agenda.add(first, Happening::Produce);
+        self.command_now(0, Command::Share(specs));
+        (0..self.nodes.len()).for_each(|n| self.start_runner(n));
+        self.run(first.saturating_sub(self.now));
+    }
+
+    /// Sets the mean time between two events. With `None`, all levels stay as they are.
+    pub(crate) fn set_pace(&mut self, every: Option<Duration>) {
+        if let Some(data) = &mut self.data {
+            data.source.every = every;
         }
     }
 
-    /// The topic of the handler `h` in the script of a spread task.
-    pub(crate) fn inline_topic(task: &str) -> Str {
-        format!("main:{task}:alert2").into()
-    }
-
-    /// Defines tasks for all members.
-    pub(crate) fn share_tasks(&mut self, ids: impl Iterator<Item = String>) {
-        let tasks = ids.map(|id| (SpecKey::task(&id), Some("{}".into())));
-        self.command_now(0, Command::Share(tasks.collect()));
-    }
-
-    /// Starts the tasks of a process.
-    pub(super) fn start_tasks(&mut self, n: usize) {
-        if self.settings.task_members > 0 {
-            self.schedule(PLACEMENT_INTERVAL, Happening::Place(n, self.nodes[n].life, true));
-            self.place_tasks(n);
-        } else if self.settings.windows.is_some() {
-            self.start_task(n, TASK.into());
+    /// Starts the periodic jobs of a process.
+    pub(super) fn start_runner(&mut self, n: usize) {
+        if self.data.is_some() {
+            let phase = random_below(&mut self.rng, COMPARE_INTERVAL);
+            self.later(n, phase, Job::Compare);
+            self.later(n, SNAPSHOT_INTERVAL, Job::Save);
+            self.work(n, Job::Place(true));
         }
     }
 
-    /// Starts and stops shared tasks as the member decides. Ends the handover of a host that stops.
+    pub(super) fn later(&mut self, n: usize, after: Duration, job: Job) {
+        self.schedule(after, Happening::Job(n, self.nodes[n].life, job));
+    }
+
+    /// Gives a job to a process. A paused process does it when it resumes.
+    pub(super) fn work(&mut self, n: usize, job: Job) {
+        let node = &mut self.nodes[n];
+        if node.paused.is_some() {
+            return node.runner.waiting.push(job);
+        }
+        match job {
+            _ if node.member.is_none() => {}
+            Job::Write(write) => self.ingest(n, &write),
+            Job::Compare => self.compare(n),
+            Job::Page(from, page) => self.handle_page(n, from, page),
+            Job::Place(repeats) => {
+                if repeats {
+                    self.later(n, PLACEMENT_INTERVAL, job);
+                }
+                self.place_tasks(n);
+            }
+            Job::Save => {
+                self.later(n, SNAPSHOT_INTERVAL, job);
+                self.task_ids(n).iter().for_each(|id| self.save(n, id));
+            }
+            Job::Wake(id) => {
+                let task = node.runner.tasks.get_mut(&id);
+                if task.is_some_and(|task| task.wake.take_if(|at| *at <= self.now).is_some()) {
+                    self.run_task(n, &id);
+                }
+            }
+            Job::Supply(id, start, supply) => self.supply(n, &id, start, supply),
+            Job::Send(attempt, stage, began) => self.go_on_sending(n, attempt, stage, began),
+        }
+    }
+
+    fn task_ids(&self, n: usize) -> Vec<Str> {
+        self.nodes[n].runner.tasks.keys().cloned().collect()
+    }
+
+    /// Starts and stops tasks as the member decides. Ends the handover of a host that stops.
     pub(super) fn place_tasks(&mut self, n: usize) {
         let node = &self.nodes[n];
-        let Some(member) = node.member.as_ref().filter(|_| node.is_up()) else { return };
+        let (Some(member), Some(data)) = (&node.member, &self.data) else { return };
+        if node.stopping && node.hands_over_until.is_none() {
+            return;
+        }
         let placement = member.placement();
-        let id =
-            |key: &SpecKey| if let SpecKey::Task { id } = key { Some(id.clone()) } else { None };
-        let mut wanted: Vec<Str> = member.specs().iter().filter_map(|(key, _)| id(key)).collect();
         let stops =
             node.hands_over_until.is_some_and(|at| at <= self.now || !placement.is_needed());
-        wanted.retain(|task| !stops && placement.runs_here(task));
-        let stopped: Vec<_> =
-            self.nodes[n].tasks.extract_if(.., |id, _| !wanted.contains(id)).collect();
-        for (id, _) in stopped {
-            self.say(|| format!("m{n} stops task {id}"));
-            self.input(n, Input::TaskStopped { id, deleted: false });
+        let is_defined = |id: &Str| member.specs().value(&SpecKey::task(id)).is_some();
+        let mut wanted = data.tasks.clone();
+        wanted.retain(|id| !stops && is_defined(id) && placement.runs_here(id));
+        for id in self.task_ids(n).into_iter().filter(|id| !wanted.contains(id)) {
+            self.stop_task(n, id, stops);
         }
-        wanted.retain(|id| !self.nodes[n].tasks.contains_key(id));
+        wanted.retain(|id| !self.nodes[n].runner.tasks.contains_key(id));
         for id in wanted {
             self.start_task(n, id);
         }
         if stops {
-            self.nodes[n].hands_over_until = None;
+            let node = &mut self.nodes[n];
+            (node.hands_over_until, node.disk.is_stopped) = (None, true);
             self.input(n, Input::Stop);
         }
     }
 
     fn start_task(&mut self, n: usize, id: Str) {
-        let Some(member) = &self.nodes[n].member else { return };
-        let is_alone = member.knows_tasks_of_others() && member.others_running(&id).is_empty();
-        let mut inline = BTreeMap::new();
-        if self.settings.task_members > 0 {
-            self.say(|| format!("m{n} starts task {id}"));
-            let topic = Self::inline_topic(&id);
-            inline.insert(topic.clone(), vec![handler_spec(&topic, "h", None)]);
-        }
-        self.nodes[n].tasks.insert(id.clone(), SimulatedTask::default());
-        let progress = TaskProgress::TAKING_OVER;
-        self.input(
-            n,
-            Input::TaskStarted(TaskStarted { id: id.clone(), inline, version: 1, progress }),
-        );
-        if is_alone {
-            self.take_over(n, &id);
+        let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
+        let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
+            && !self.nodes[n].runner.log.has_contact(self.moment(n).elapsed);
+        let (plan, settings, task) =
+            (data.plan.clone(), rules::settings(&id), rules::start(&data.plan, &id));
+        let (member, patience) = (member.id(), self.settings.delay);
+        let spec = Arc::new(TaskSpec { plan, settings, key: VERSION, member, patience });
+        let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
+        let complete_from = if data.source.writes == 0 { self.now } else { self.now + MEMORY };
+        let now = self.moment(n);
+        let (replica, generation) = if is_alone {
+            let (stored, generation) = self.stored_state(n, &id);
+            (Replica::running(spec, task, stored, now), generation)
         } else {
-            self.schedule(PAUSE, Happening::TakeOver(n, self.nodes[n].life, id));
-        }
+            (Replica::starting(spec, task, now, &self.nodes[n].runner.log), 0)
+        };
+        self.say(|| format!("m{n} starts task {id}{}", if is_alone { " alone" } else { "" }));
+        self.number += 1;
+        let progress = replica.progress();
+        let running = RunningTask {
+            replica,
+            start: self.number,
+            wake: None,
+            handlers: inline.values().flatten().map(|spec| spec.id.as_str().into()).collect(),
+            last_write: None,
+            provenance: Provenance { complete_from, generation },
+            warm_since: None,
+            waiting_since: None,
+        };
+        self.nodes[n].runner.tasks.insert(id.clone(), running);
+        let started = TaskStarted { id: id.clone(), inline, version: VERSION, progress };
+        self.input(n, Input::TaskStarted(started));
+        self.run_task(n, &id);
     }
 
-    /// Gives a task the state of another member, or else that on its disk, and then the data that it held.
-    pub(super) fn take_over(&mut self, n: usize, id: &Str) {
-        let (node, life) = (&self.nodes[n], self.nodes[n].life);
-        let Some(member) = node.member.as_ref().filter(|_| node.tasks.contains_key(id)) else {
-            return;
-        };
-        if !node.is_up() || !member.knows_tasks_of_others() {
-            return self.schedule(PAUSE, Happening::TakeOver(n, life, id.clone()));
+    /// Lets a task handle its points, and removes it. Its snapshot stays only if the process stops.
+    fn stop_task(&mut self, n: usize, id: Str, keeps_snapshot: bool) {
+        self.say(|| format!("m{n} stops task {id}"));
+        if let Some(task) = self.nodes[n].runner.tasks.get_mut(&id) {
+            task.replica.stop(Stop::Suspend);
         }
-        let hosts = member.others_running(id).into_iter().filter_map(|it| self.host_of(it.member));
-        let responds =
-            |other: &usize| self.nodes[*other].is_up() && self.network.connects(n, *other);
-        let copy = hosts.filter(responds).find_map(|other| {
-            let task = self.nodes[other].tasks.get(id).filter(|task| task.warm_from.is_some())?;
-            Some((task.clone(), self.nodes[other].positions.get(id).cloned().unwrap_or_default()))
-        });
-        // Before the first event, no data can have been missed.
-        let is_new = self.history.events.is_empty();
-        let is_readable = !self.rng.random_bool(UNREADABLE);
-        let (warm_from, seen) = match copy.filter(|_| is_readable) {
-            _ if is_new => (None, Vec::new()),
-            Some((SimulatedTask { warm_from, seen, .. }, positions)) => {
-                self.nodes[n].positions.insert(id.clone(), positions);
-                (warm_from, seen)
-            }
-            None if is_readable && self.nodes[n].saved.contains(id) => (None, Vec::new()),
-            None => (self.settings.windows.map(|windows| self.now + windows), Vec::new()),
-        };
-        let warm_from = warm_from.unwrap_or_default().max(self.now);
-        let task = SimulatedTask { warm_from: Some(warm_from), held: Vec::new(), seen };
-        let held = self.nodes[n].tasks.insert(id.clone(), task).unwrap_or_default().held;
-        self.report_progress(n, id);
-        self.agenda.add(warm_from, Happening::Warm(n, life, id.clone()));
-        for name in held {
-            self.feed(n, &name);
+        self.run_task(n, &id);
+        if keeps_snapshot {
+            self.save(n, &id);
+        } else {
+            self.nodes[n].disk.snapshots.remove(&id);
         }
+        self.nodes[n].runner.tasks.remove(&id);
+        self.input(n, Input::TaskStopped { id, deleted: false });
     }
 
-    pub(super) fn report_progress(&mut self, n: usize, id: &Str) {
-        let Some(from) = self.nodes[n].tasks.get(id).and_then(|task| task.warm_from) else {
-            return;
-        };
-        let progress = TaskProgress { is_warm: from <= self.now, ..TaskProgress::READY };
-        if progress.is_warm {
-            self.nodes[n].saved.insert(id.clone());
-        }
-        self.input(n, Input::TaskProgressed(id.clone(), progress));
-    }
-
-    /// Gives a host the data for an event. It raises the event if it runs the task.
-    pub(crate) fn feed(&mut self, n: usize, name: &EventName) {
-        let (id, now) = (self.task_of(name), self.now);
+    fn save(&mut self, n: usize, id: &Str) {
         let node = &mut self.nodes[n];
-        let gets_data = node.gets_data();
-        let Some(task) = node.tasks.get_mut(&id).filter(|_| gets_data) else { return };
-        task.seen.retain(|(at, _)| now < *at + RECENT);
-        if task.warm_from.is_none() {
-            task.held.push(name.clone());
-        } else if task.seen.iter().all(|(_, seen)| seen != name) {
-            task.seen.push((now, name.clone()));
-            self.raise_on(n, name);
+        if let Some(task) = node.runner.tasks.get(id).filter(|_| !node.disk.full)
+            && let Some(snapshot) = task.replica.snapshot(node.wall(self.now))
+        {
+            node.disk.snapshots.insert(id.clone(), (snapshot.encode(), task.provenance.generation));
         }
     }
 
-    /// The time since which the task of an event has had full windows on a host.
-    pub(crate) fn warm_since(&self, n: usize, name: &EventName) -> Option<Duration> {
-        self.nodes[n].tasks.get(&self.task_of(name))?.warm_from.filter(|from| *from <= self.now)
+    pub(super) fn run_tasks(&mut self, n: usize) {
+        self.task_ids(n).iter().for_each(|id| self.run_task(n, id));
     }
 
-    /// True while the windows of the event's task are filling on a host.
-    pub(crate) fn is_filling(&self, n: usize, name: &EventName) -> bool {
-        let task = self.nodes[n].tasks.get(&self.task_of(name)).filter(|_| self.nodes[n].is_up());
-        task.is_some_and(|task| task.warm_from > Some(self.now))
+    /// Runs a task until it has nothing that it may do, and schedules its timeout.
+    pub(super) fn run_task(&mut self, n: usize, id: &Str) {
+        let now = self.moment(n);
+        loop {
+            let node = &mut self.nodes[n];
+            let (Some(member), Some(task)) = (&node.member, node.runner.tasks.get_mut(id)) else {
+                return;
+            };
+            task.replica.check(now.elapsed, &node.runner.log);
+            let has_stepped = task.replica.step(now, usize::MAX, &Topics(member));
+            let is_waiting = !has_stepped && task.replica.has_input();
+            task.waiting_since = is_waiting.then(|| task.waiting_since.unwrap_or(self.now));
+            let is_warm = task.replica.progress().is_ready();
+            task.warm_since = is_warm.then(|| task.warm_since.unwrap_or(self.now));
+            let outputs: Vec<_> = std::iter::from_fn(|| task.replica.poll_output()).collect();
+            let start = task.start;
+            let wake = task.replica.poll_timeout(now).map(|at| (node.since + at).max(self.now));
+            if let Some(at) = wake.filter(|at| task.wake.is_none_or(|wake| *at < wake)) {
+                task.wake = Some(at);
+                self.agenda.add(at, Happening::Job(n, node.life, Job::Wake(id.clone())));
+            }
+            for output in outputs {
+                self.carry_out(n, (id, start), output);
+            }
+            if !has_stepped {
+                return;
+            }
+        }
+    }
+
+    fn carry_out(&mut self, n: usize, (task, start): (&Str, u64), output: Output) {
+        match output {
+            Output::Effect(Effect::Raise { topic, body }) => {
+                self.raise_event(n, Event { version: VERSION, ..Event::new(topic, body) });
+            }
+            Output::Effect(Effect::Restore { topic, id, state }) => {
+                self.input(n, Input::RestoreState { topic, id, state });
+            }
+            Output::Effect(Effect::Log { node, text, .. }) => {
+                self.say(|| format!("m{n}: {task}/{node}: {text}"));
+            }
+            Output::Effect(other) => unreachable!("the script has no effect like {other:?}"),
+            Output::Tell(input) => self.input(n, input),
+            Output::Ask(ask) => self.ask(n, start, ask),
+            Output::Load => {
+                self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
+            }
+            Output::FellBehind(cause) => {
+                self.say(|| format!("task {task} is behind on m{n}: {cause}"));
+                self.decided.add("behind", 1);
+            }
+            Output::Copied => self.decided.add("copied", 1),
+        }
     }
 }

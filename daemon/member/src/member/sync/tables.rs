@@ -101,11 +101,8 @@ impl Member {
             peer.tasks_version = Some(list.version);
             self.events.set_tasks_of(from, list);
         }
-        for state in rows.states {
-            if state.after_deletion >= self.specs.deletion(&state.topic) {
-                self.events.merge_state(state);
-            }
-        }
+        let is_current = |it: &TopicState| it.after_deletion >= self.specs.deletion(&it.topic);
+        self.events.merge_states(rows.states.into_iter().filter(is_current));
     }
 
     /// Merges the response to a pull.

@@ -1,0 +1,219 @@
+//! Compares what the receiver got with the undisturbed run, and the states of the members with each other.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use alert::Level;
+use model::Str;
+
+use super::Checks;
+use super::deliver::is_apart;
+use crate::chaos::FaultKind::{Clock, ReorderedData};
+use crate::history::{EventName, History};
+use crate::node::since_start;
+use crate::rules::{self, DEADMAN_INTERVAL, DEADMAN_TOPIC, DELETED_TOPIC, MEMORY};
+use crate::world::{COMES_AND_GOES, World};
+
+/// A member has stored an event within this time after it got the points, even on a slow disk.
+const STORED: Duration = Duration::from_secs(2);
+/// All members of a task may be quiet for this long: the longest search for a state, and the time to notice.
+const MAX_SILENCE: Duration = Duration::from_secs(35);
+/// In the calm period, all members have caught up within this time.
+const CATCH_UP: Duration = Duration::from_mins(1);
+
+/// Counts these in [`Checks::irregular`], and checks `missed` and `level`:
+///
+/// - `false`: the receiver got a level that the undisturbed run did not have at that time.
+/// - `restated`: it got the right level at a time at which the undisturbed run sent nothing.
+/// - `missed`: it never got a level of the undisturbed run, and no member had stored that event.
+///
+/// Where the cluster cannot be right, the name has a suffix; see [`excuse`]. `false-apart` counts the false alerts of
+/// a member that could reach the receiver, but no member with all points.
+pub(crate) fn judge_alerts(history: &History, now: Duration, checks: &mut Checks) {
+    for (name, event) in history.events.iter().filter(|(_, event)| !event.arrivals.is_empty()) {
+        let Some((raised, _)) = event.raised else { continue };
+        if history.is_false(name) {
+            let from = since_start(name.at).min(raised);
+            let apart = event.is_apart.then_some("-apart");
+            let suffix = excuse(history, &event.task, from, raised).or(apart).unwrap_or_default();
+            checks.irregular.add(&format!("false{suffix}"), 1);
+            checks.false_alerts.extend(suffix.is_empty().then(|| name.clone()));
+        } else if !history.expected.contains_key(name) {
+            checks.irregular.add("restated", 1);
+        }
+    }
+    for (name, task) in history.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
+        let (at, is_missed) = (since_start(name.at), is_missed(history, name));
+        let suffix = excuse(history, task, at, at);
+        checks.irregular.add(&format!("missed{}", suffix.unwrap_or_default()), is_missed.into());
+        if suffix.is_none() {
+            checks.require("missed", now, !is_missed, || {
+                format!("{name} was due at {at:?}, when a member had all points, and never arrived")
+            });
+        }
+    }
+    check_levels(history, now, checks);
+}
+
+/// Returns the reason why the alerts of a task may be wrong in a period:
+///
+/// - `-gap`: no member had all points.
+/// - `-reordered`: a member got writes in another order, which it cannot notice.
+/// - `-clock`: a member's clock jumped, which moves the intervals of a `deadman`.
+pub(super) fn excuse(
+    history: &History,
+    task: &Str,
+    from: Duration,
+    to: Duration,
+) -> Option<&'static str> {
+    let had =
+        |kind| history.faults.iter().any(|it| it.kind == kind && it.overlaps(from, to, MEMORY));
+    let reasons = [
+        (!history.is_complete(task, from, to + STORED), "-gap"),
+        (had(ReorderedData), "-reordered"),
+        (had(Clock), "-clock"),
+    ];
+    reasons.into_iter().find_map(|(holds, suffix)| holds.then_some(suffix))
+}
+
+/// An event that a member has stored is left to the invariant `lost`. A `deadman` that had to wait has a later time.
+fn is_missed(history: &History, name: &EventName) -> bool {
+    let level_of = |last: Option<&EventName>| {
+        last.filter(|last| last.has_id_of(name)).map_or(Level::Ok, |last| last.level)
+    };
+    let due_before = history.expected.range(..name).next_back().map(|(last, _)| last);
+    let sent_before =
+        history.events.range(..name).rfind(|(_, it)| it.must_arrive() || !it.arrivals.is_empty());
+    // A change of level is no news if the change before it fell into a gap.
+    if level_of(due_before) != name.level && level_of(sent_before.map(|it| it.0)) == name.level {
+        return false;
+    }
+    let later = history.expected.range(name..).map(|(next, _)| next);
+    let end = later.take_while(|next| next.has_id_of(name)).find(|next| next.level != name.level);
+    // A `deadman` that has had to wait counts two intervals as one.
+    let is_brief =
+        end.is_some_and(|end| since_start(end.at) <= since_start(name.at) + DEADMAN_INTERVAL);
+    if &*name.topic == DEADMAN_TOPIC && is_brief && is_apart(history, since_start(name.at)) {
+        return false;
+    }
+    let until_end = history
+        .events
+        .range(name..)
+        .take_while(|(other, _)| other.has_id_of(name) && end.is_none_or(|end| other.at < end.at));
+    let mut same_level = until_end.filter(|(other, _)| other.level == name.level);
+    !same_level.any(|(_, event)| !event.arrivals.is_empty() || event.must_arrive())
+}
+
+/// Checks that the last level that each handler got is that of the undisturbed run.
+fn check_levels(history: &History, now: Duration, checks: &mut Checks) {
+    let mut last = BTreeMap::new();
+    for (name, event) in &history.events {
+        for (handler, arrivals) in event.arrivals.iter().filter(|it| &**it.0 != COMES_AND_GOES) {
+            let arrival = (arrivals[arrivals.len() - 1], name);
+            let of_id: &mut BTreeMap<_, _> = last.entry((&name.topic, &name.id)).or_default();
+            let newest = of_id.entry(handler).or_insert(arrival);
+            *newest = arrival.max(*newest);
+        }
+    }
+    let newest: BTreeMap<_, _> =
+        history.expected.iter().map(|it| ((&it.0.topic, &it.0.id), it)).collect();
+    let mut expected: BTreeMap<_, _> = newest.iter().map(|(id, it)| (*id, it.0.level)).collect();
+    for (id, (_, task)) in newest.iter().filter(|(_, it)| is_unknown_host(history, it.0, it.1)) {
+        // Without any known host, the alert has no host in its id.
+        last.retain(|other, _| other != id && (other.0 != id.0 || **other.1 != format!("{task}-")));
+        expected.remove(id);
+    }
+    for (id, level) in expected.iter().filter(|((topic, _), _)| &***topic != DELETED_TOPIC) {
+        checks.require("level", now, *level == Level::Ok || last.contains_key(id), || {
+            format!("{}/{} is {level}, but no handler got it", id.0, id.1)
+        });
+    }
+    for (id, handlers) in last {
+        let level = expected.get(&id).copied().unwrap_or(Level::Ok);
+        for (handler, ((at, by), name)) in handlers {
+            let may_differ = is_forgotten(history, (at, by)) || is_dropped(history, name, level);
+            checks.require("level", now, name.level == level || may_differ, || {
+                format!("{handler} last got {name} at {at:.3?}, but the level is {level}")
+            });
+        }
+    }
+}
+
+/// True if a host lost its disk before the others had to learn what it had sent at that time.
+fn is_forgotten(history: &History, (at, by): (Duration, usize)) -> bool {
+    history.lost_disks.iter().any(|(lost, n)| *n == by && (at..at + CATCH_UP).contains(lost))
+}
+
+/// True if this level was raised after an event, but only by members whose windows were filling.
+fn is_dropped(history: &History, after: &EventName, level: Level) -> bool {
+    let is_raised = |name| history.events.get(name).is_some_and(|it| it.raised.is_some());
+    let mut later = history.dropped.range(after..).take_while(|it| it.has_id_of(after));
+    later.any(|it| it.level == level && !is_raised(it))
+}
+
+/// True if a `deadman` may not know of a silent host, because it has lost its state since it last heard from it.
+fn is_unknown_host(history: &History, name: &EventName, task: &Str) -> bool {
+    let is_silent = &*name.topic == DEADMAN_TOPIC && name.level != Level::Ok;
+    is_silent && history.loaded.get(task).is_some_and(|at| since_start(name.at) <= *at + MEMORY)
+}
+
+impl World {
+    /// Checks that no task has been quiet on all of its members for long.
+    pub(crate) fn check_silence(&mut self) {
+        for id in self.data.iter().flat_map(|data| &data.tasks) {
+            let up = self.nodes.iter().filter(|node| node.is_up());
+            let waiting = up.filter_map(|node| node.runner.tasks.get(id));
+            let since = waiting.map(|task| task.waiting_since.unwrap_or(self.now)).max();
+            let since = since.unwrap_or(self.now);
+            self.checks.require("silent", self.now, self.now < since + MAX_SILENCE, || {
+                format!("no member has handled a point of task {id} since {since:.3?}")
+            });
+        }
+    }
+
+    /// Runs until each task has the same state on all of these members that run it.
+    pub(crate) fn check_states(&mut self, members: &[usize]) {
+        self.finish_writes();
+        self.poll(Duration::from_secs(1), CATCH_UP, |world| {
+            world.different_states(members).is_none()
+        });
+        let difference = self.different_states(members);
+        self.checks.require("state", self.now, difference.is_none(), || {
+            format!("after {CATCH_UP:?} of calm: {}", difference.unwrap_or_default())
+        });
+    }
+
+    /// Runs until just before a full second, when no write is under way.
+    fn finish_writes(&mut self) {
+        self.run(Duration::from_nanos(u64::from(999_999_999 - self.now.subsec_nanos())));
+    }
+
+    fn different_states(&self, members: &[usize]) -> Option<String> {
+        let mut first = BTreeMap::new();
+        for n in members {
+            for (id, task) in &self.nodes[*n].runner.tasks {
+                if task.replica.is_quiet() {
+                    return Some(format!("task {id} is quiet on m{n}"));
+                }
+                let total = rules::total(task.replica.task());
+                let key = (id, task.provenance.generation);
+                let (other, expected) = first.entry(key).or_insert((n, total.clone()));
+                if total != *expected {
+                    return Some(format!(
+                        "task {id} has {expected:?} on m{other}, {total:?} on m{n}"
+                    ));
+                }
+            }
+        }
+        None
+    }
+
+    /// True if every state includes each write exactly once.
+    #[cfg(test)]
+    pub(crate) fn has_undisturbed_states(&mut self) -> bool {
+        self.finish_writes();
+        let undisturbed = &self.data.as_ref().expect("tasks are defined").undisturbed;
+        let mut tasks = self.nodes.iter().flat_map(|node| &node.runner.tasks);
+        tasks.all(|(id, task)| rules::total(task.replica.task()) == undisturbed.total(id))
+    }
+}

@@ -1,0 +1,65 @@
+//! The TICKscript of the simulated tasks, and what the engine needs to run it.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use engine::{Definition, Functions, Plan, Settings, Task};
+use model::Str;
+use replica::Dbrp;
+use tick::TaskType;
+
+/// The topics that have handlers.
+pub(crate) const TOPICS: [&str; 5] = ["cpu", "disk", "web", "errors", DEADMAN_TOPIC];
+pub(crate) const DEADMAN_TOPIC: &str = "beat";
+pub(crate) const DEADMAN_INTERVAL: Duration = Duration::from_secs(5);
+/// A topic without handlers that is deleted repeatedly.
+pub(crate) const DELETED_TOPIC: &str = "gone";
+/// No level depends on points that are older than this.
+pub(crate) const MEMORY: Duration = Duration::from_secs(20);
+
+/// A write that is missed, repeated or out of order gives wrong levels in all rules but `errors`. A window that is not
+/// full gives a false alert. The total never forgets, so it shows if a state includes each write exactly once.
+const SCRIPT: &str = r#"
+var id = '{{ .TaskName }}-{{ index .Tags "host" }}'
+var load = stream|from().measurement('load').groupBy('host')
+
+load|stateCount(lambda: "cpu" > 90)
+    |alert().id(id).details('').crit(lambda: "state_count" >= 3).stateChangesOnly().topic('cpu') INLINE
+load|difference('written').as('step')
+    |alert().id(id).details('').crit(lambda: "step" > 15).stateChangesOnly().topic('disk')
+load|window().period(15s).every(5s)|sum('requests')
+    |alert().id(id).details('').crit(lambda: "sum" < 295).stateChangesOnly().topic('web')
+load|cumulativeSum('written')|httpOut('total')
+
+stream|from().measurement('errors').groupBy('host')
+    |alert().id(id).details('').message('#{{ index .Fields "occurrence" }}').crit(lambda: "count" > 0).topic('errors')
+    |alert().id(id).details('').crit(lambda: "count" > 0).topic('gone')
+
+stream|from().measurement('beat').groupBy('host')
+    |deadman(0.0, 5s).id(id).details('').stateChangesOnly().topic('beat')
+"#;
+
+pub(crate) static DBRP: LazyLock<Dbrp> = LazyLock::new(|| ("db".into(), "autogen".into()));
+
+/// The plan of all tasks. With `has_inline`, one rule also has a handler of its own.
+pub(crate) fn plan(has_inline: bool) -> Plan {
+    let script = SCRIPT.replace("INLINE", if has_inline { ".post('http://receiver')" } else { "" });
+    let (vars, functions) = (&BTreeMap::new(), &Functions::new());
+    let task_type = TaskType::Stream;
+    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
+    Plan::build(&script, definition).expect("the script is valid")
+}
+
+pub(crate) fn settings(task: &Str) -> Settings {
+    Settings { align_windows: true, ..Settings::new(task.clone(), vec![DBRP.clone()]) }
+}
+
+pub(crate) fn start(plan: &Plan, task: &Str) -> Task {
+    Task::start(plan, &settings(task)).expect("the script needs no configuration")
+}
+
+/// The sum of all points that a task has handled.
+pub(crate) fn total(task: &Task) -> Option<String> {
+    task.http_out("total")
+}

@@ -1,0 +1,128 @@
+//! What a process holds besides its member: the log of writes, and its tasks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::Attempt;
+use member::Callee;
+use model::{MemberId, Str};
+use replica::{Replica, Response, WriteLog};
+use rpc::{LogPage, StateReply};
+
+use crate::source::Write;
+
+pub(crate) struct Runner {
+    pub(crate) log: WriteLog,
+    /// The other members, as of the last tick.
+    pub(crate) others: Vec<Callee>,
+    pub(crate) was_cut_off: bool,
+    pub(crate) was_in_doubt: bool,
+    /// It has an open connection to the receiver.
+    pub(crate) is_connected: bool,
+    pub(crate) tasks: BTreeMap<Str, RunningTask>,
+    /// Jobs that wait while the process is paused.
+    pub(crate) waiting: Vec<Job>,
+}
+
+impl Runner {
+    pub(crate) fn new(log: u64) -> Self {
+        Self {
+            log: WriteLog::new(log),
+            others: Vec::new(),
+            was_cut_off: false,
+            was_in_doubt: false,
+            is_connected: false,
+            tasks: BTreeMap::new(),
+            waiting: Vec::new(),
+        }
+    }
+}
+
+/// Something for a process to do.
+#[derive(Debug)]
+pub(crate) enum Job {
+    Write(Arc<Write>),
+    /// Begin to compare writes. It repeats.
+    Compare,
+    /// A comparison has ended.
+    Page(MemberId, Option<LogPage>),
+    /// Check which tasks should run here. If true, it repeats.
+    Place(bool),
+    /// Write the snapshots of all tasks. It repeats.
+    Save,
+    /// The timeout of a task is due.
+    Wake(Str),
+    /// A need of the task with this [`RunningTask::start`] is met.
+    Supply(Str, u64, Supply),
+    /// Go on with an attempt that has been waiting since then, by the clock of its process.
+    Send(Box<Attempt>, Stage, Duration),
+}
+
+#[derive(Debug)]
+pub(crate) enum Supply {
+    /// No member was asked, or it did not answer.
+    Response(Unanswered),
+    Reply(MemberId, StateReply, Provenance),
+    Load,
+}
+
+/// The [`Response`]s that need no reply.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Unanswered {
+    Unknown,
+    Nobody,
+    Absent(MemberId),
+    Failed(MemberId),
+}
+
+impl From<Unanswered> for Response {
+    fn from(unanswered: Unanswered) -> Self {
+        match unanswered {
+            Unanswered::Unknown => Self::Unknown,
+            Unanswered::Nobody => Self::Nobody,
+            Unanswered::Absent(member) => Self::Absent(member),
+            Unanswered::Failed(member) => Self::Failed(member),
+        }
+    }
+}
+
+/// What an attempt to deliver an event waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// Clearance for a retry.
+    Retrying,
+    /// The network, to connect.
+    Connecting,
+    /// Clearance for the connection that was made at this time.
+    Connected(Duration),
+    /// The network, for a request that is already on an open connection.
+    Sending,
+}
+
+/// A task on one host. All but the first three fields are for the checks.
+pub(crate) struct RunningTask {
+    pub(crate) replica: Replica,
+    /// Differs between the starts of a task.
+    pub(crate) start: u64,
+    pub(crate) wake: Option<Duration>,
+    /// The ids of its inline handlers.
+    pub(crate) handlers: Vec<Str>,
+    /// The number of the newest write that came here.
+    pub(crate) last_write: Option<u64>,
+    pub(crate) provenance: Provenance,
+    /// The time since which its windows are full.
+    pub(crate) warm_since: Option<Duration>,
+    /// The time since which it has had points, but has handled none.
+    pub(crate) waiting_since: Option<Duration>,
+}
+
+/// What the simulator knows about a state, and the members do not.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Provenance {
+    /// From this time on, the task is *complete*: all writes that its levels depend on came promptly and in order.
+    pub(crate) complete_from: Duration,
+    /// Numbers the times that a task has started without the state of other members, because it could not reach them
+    /// or read their state, or had a better one on its disk. It passes to copies.
+    pub(crate) generation: u64,
+}

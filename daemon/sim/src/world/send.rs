@@ -1,0 +1,131 @@
+//! Attempts to deliver an event to the receiver, also from a host that has no network.
+//!
+//! This does what `deliver.rs` and `deliver/http.rs` do in the daemon.
+
+use std::time::Duration;
+
+use alert::{Attempt, Outcome};
+use member::Input;
+use model::Str;
+use replica::Clearance;
+
+use super::{Happening, Trap, World};
+use crate::history::EventName;
+use crate::receiver::TIMEOUT;
+use crate::runner::{Job, Stage};
+
+/// An attempt that waits checks at this interval if it can go on.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A connection is closed if a request is stuck on it for this long.
+const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
+
+impl World {
+    pub(super) fn attempt(&mut self, n: usize, attempt: Attempt) {
+        if self.springs(n, Trap::Attempt) {
+            return;
+        }
+        let name = EventName::from(&*attempt.event);
+        self.note(name.to_string().as_bytes());
+        self.check_removed(n, &attempt, &name);
+        let stage = if attempt.number > 1 { Stage::Retrying } else { self.take_connection(n) };
+        self.go_on_sending(n, Box::new(attempt), stage, self.moment(n).elapsed);
+    }
+
+    fn take_connection(&mut self, n: usize) -> Stage {
+        let runner = &mut self.nodes[n].runner;
+        let is_open = !runner.log.may_be_offline() && std::mem::take(&mut runner.is_connected);
+        if is_open { Stage::Sending } else { Stage::Connecting }
+    }
+
+    pub(super) fn go_on_sending(
+        &mut self,
+        n: usize,
+        attempt: Box<Attempt>,
+        stage: Stage,
+        began: Duration,
+    ) {
+        let (is_offline, now) = (self.network.offline.contains(&n), self.moment(n).elapsed);
+        let log = &mut self.nodes[n].runner.log;
+        let clearance = match stage {
+            _ if began + TIMEOUT <= now => return self.fail(n, &attempt, "no response"),
+            Stage::Sending if began + UNACKNOWLEDGED <= now => {
+                return self.fail(n, &attempt, "the connection was closed");
+            }
+            Stage::Connecting | Stage::Sending if is_offline => Clearance::Wait,
+            Stage::Connecting | Stage::Sending => Clearance::Send,
+            Stage::Retrying => log.clear_retry(began),
+            Stage::Connected(at) => log.clear_connection(began, at),
+        };
+        let next = match (clearance, stage) {
+            (Clearance::Abort, _) => return self.fail(n, &attempt, "this member was cut off"),
+            (Clearance::Wait, _) => {
+                return self.later(n, POLL_INTERVAL, Job::Send(attempt, stage, began));
+            }
+            (Clearance::Send, Stage::Retrying) => self.take_connection(n),
+            (Clearance::Send, Stage::Connecting) => Stage::Connected(now),
+            (Clearance::Send, Stage::Connected(_)) if is_offline => Stage::Sending,
+            (Clearance::Send, Stage::Connected(_) | Stage::Sending) => {
+                return self.send(n, &attempt);
+            }
+        };
+        self.go_on_sending(n, attempt, next, began);
+    }
+
+    fn fail(&mut self, n: usize, attempt: &Attempt, text: &str) {
+        let outcome = Outcome::Failed { retryable: true, text: text.into() };
+        self.input(n, Input::Attempted { token: attempt.token, outcome });
+    }
+
+    fn send(&mut self, n: usize, attempt: &Attempt) {
+        self.nodes[n].runner.is_connected = true;
+        let (name, handler) = (EventName::from(&*attempt.event), attempt.handler.handler.clone());
+        let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
+        if let Some(after) = arrives {
+            let position = attempt.event.body.position;
+            let event = self.history.event(&name);
+            event.sent_at = event.sent_at.max(Some(position));
+            let arrives = match outcome {
+                Outcome::Failed { .. } | Outcome::Busy { .. } => {
+                    Happening::Refusal(n, name, handler)
+                }
+                Outcome::Delivered => Happening::Arrival(n, name, handler),
+            };
+            self.schedule(after, arrives);
+        }
+        let life = self.nodes[n].life;
+        let input = Input::Attempted { token: attempt.token, outcome };
+        self.schedule(responds, Happening::Input(n, life, input));
+    }
+
+    pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
+        let (now, event) = (self.now, self.history.event(&name));
+        if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
+            let task = event.task.clone();
+            self.history.event(&name).is_apart |= self.is_apart(n, &task);
+        }
+        let arrivals = self.history.event(&name).arrivals.entry(handler.clone()).or_default();
+        arrivals.push((now, n));
+        let copies = arrivals.len();
+        self.note(&[b'a', n as u8, copies as u8]);
+        self.say(|| format!("receiver gets {name} for {handler} from m{n}, copy {copies}"));
+        self.check_filling(n, &name);
+        self.springs(n, Trap::Arrival);
+    }
+
+    pub(crate) fn refuse(&mut self, n: usize, name: &EventName, handler: Str) {
+        self.note(&[b'r', n as u8]);
+        self.say(|| format!("receiver refuses {name} for {handler} from m{n}"));
+        let now = self.now;
+        self.history.event(name).arrivals.entry(handler).or_default().push((now, n));
+    }
+
+    /// Kills the process and returns true if this trap is set.
+    fn springs(&mut self, n: usize, trap: Trap) -> bool {
+        if self.trap != Some(trap) {
+            return false;
+        }
+        self.trap = None;
+        self.kill(n);
+        true
+    }
+}
