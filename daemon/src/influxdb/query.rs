@@ -22,7 +22,7 @@ pub(crate) async fn query(
     influxdbs: &InfluxDbs,
     query: Query,
 ) -> Result<(Vec<Series>, MemoryReservation), String> {
-    let (name, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
+    let (name, client, _permit) = admit(influxdbs, &query).await?;
     let answer = client.select(&query.statement).await;
     influxdbs.note_answer(&name, &answer);
     let (SeriesList(series), reservation) = answer.map_err(|e| e.to_string())?;
@@ -35,7 +35,7 @@ pub(crate) async fn query_in_parts(
     query: Query,
     mut take: impl FnMut(Series) -> Result<(), String>,
 ) -> Result<(), String> {
-    let (_, client, _permit) = acquire(influxdbs, &query.influxdb).await?;
+    let (_, client, _permit) = admit(influxdbs, &query).await?;
     let mut answer = client.select_in_parts(&query.statement).await.map_err(|e| e.to_string())?;
     loop {
         let late = |_| format!("the response from InfluxDB stalled for {PART_LIMIT:?}");
@@ -46,11 +46,14 @@ pub(crate) async fn query_in_parts(
     }
 }
 
-/// Looks up an InfluxDB and waits until it may be queried.
-async fn acquire(
+/// Checks that the statement only reads, looks up its InfluxDB and waits until that may be queried.
+/// Every query of a task, recording or replay passes through here.
+async fn admit(
     influxdbs: &InfluxDbs,
-    name: &str,
+    query: &Query,
 ) -> Result<(Str, Arc<Client>, OwnedSemaphorePermit), String> {
+    query.check_read_only()?;
+    let name = &*query.influxdb;
     let clients = influxdbs.now();
     let (name, client) =
         clients.get(name).ok_or_else(|| format!("there is no [[influxdb]] {name:?}"))?;
@@ -65,6 +68,17 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_statement_that_could_write_is_not_sent() {
+        let influxdbs = InfluxDbs::at("http://127.0.0.1:1");
+        let statement = "SELECT v FROM d.r.m; DROP DATABASE d".to_owned();
+        let request = Query { influxdb: "".into(), statement };
+        let whole = query(&influxdbs, request.clone()).await.map(drop);
+        for result in [whole, query_in_parts(&influxdbs, request, |_| Ok(())).await] {
+            assert!(result.is_err_and(|error| error.starts_with("invalid query")));
+        }
+    }
 
     #[tokio::test]
     async fn queries_beyond_the_limit_wait() {

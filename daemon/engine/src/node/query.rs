@@ -4,6 +4,7 @@
 //! query is running. In a replay, the node makes no queries and receives recorded batches instead.
 
 mod past;
+mod read_only;
 mod schedule;
 mod select;
 mod statement;

@@ -263,6 +263,10 @@ fn mistakes_are_told_when_the_task_starts() {
         (".period(1m)", "must define one of 'every' or 'cron'"),
         (".every(1m).cron('* * * * *')", "must not set both 'every' and 'cron' properties"),
         (".every(-1m)", "'every' duration must not be negative"),
+        (
+            ".every(1m).groupBy('a; DROP DATABASE d')",
+            "invalid query: ';' is allowed only at the end; to match one, use a regular expression with \\x3B",
+        ),
         (".every(1m).fill('zero')", "unexpected fill option zero"),
         (".every(1m).groupBy(5)", "invalid dimension type:int, must be string or duration"),
         (

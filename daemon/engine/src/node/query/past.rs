@@ -6,7 +6,7 @@ use model::{Batch, Str, Time};
 use super::schedule::Schedule;
 use super::select::Select;
 use super::statement::Statement;
-use super::{NO_INFLUXDB, QueryDefinition};
+use super::{NO_INFLUXDB, QueryDefinition, read_only};
 use crate::effect::Query;
 use crate::node::ensure;
 use crate::series::Series;
@@ -63,6 +63,7 @@ pub struct UserQuery {
 impl UserQuery {
     pub fn parse(text: &str) -> Result<Self, String> {
         let Select { text, mut sources, .. } = Select::parse(text)?;
+        read_only::check(&text)?;
         sources.dedup();
         let error =
             "the query reads from several databases or retention policies: use one query for each";
@@ -89,6 +90,7 @@ mod tests {
             ("SELECT t FROM plant..kiln", None),
             ("SELECT t FROM kiln", None),
             ("DROP MEASUREMENT kiln", None),
+            ("SELECT t INTO d.r.n FROM d.r.m", None),
         ] {
             let found = UserQuery::parse(statement).ok();
             let found = found.as_ref().map(|it| (&*it.database, &*it.retention_policy));

@@ -2,10 +2,7 @@
 //! Everything else is passed on as written.
 //!
 //! InfluxDB may parse the text differently, for example at the start of a regular expression, so
-//! security must not depend on this parser. Instead, [`check`] rejects anything that could write
-//! data or begin another statement, even inside quotes.
-
-use crate::node::ensure;
+//! security must not depend on this parser. It depends on [`super::read_only`].
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Select {
@@ -79,9 +76,7 @@ impl Select {
         if !word(&text, &statement[0]).eq_ignore_ascii_case("SELECT") {
             return Err(format!("query is not a select statement {:?}", text.trim()));
         }
-        let select = Self::of(&text, statement)?;
-        check(&select.text)?;
-        Ok(select)
+        Self::of(&text, statement)
     }
 
     fn of(text: &str, tokens: &[Token]) -> Result<Self, String> {
@@ -128,22 +123,6 @@ impl Select {
         let parts = [head, "WHERE", &condition, range, group, dimensions, fill, tail];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     }
-}
-
-/// Fails if this text, which begins with `SELECT`, might make InfluxDB do more than read.
-fn check(text: &str) -> Result<(), String> {
-    let error = "invalid query: ';' is allowed only at the end; to match one, use a regular expression with \\x3B";
-    ensure(!text.contains(';'), error)?;
-    let upper = text.to_ascii_uppercase();
-    // A preceding digit may be the end of a number.
-    let is_into = |(at, word): (usize, &str)| {
-        let (before, after) = (&upper[..at], &upper[at + word.len()..]);
-        !before.ends_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-            && !after.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
-    };
-    let error =
-        "invalid query: it must not contain the word INTO; write results back with influxDBOut";
-    ensure(!upper.match_indices("INTO").any(is_into), error)
 }
 
 /// Returns the keyword and token index of each clause.
@@ -347,28 +326,15 @@ mod tests {
     }
 
     #[test]
-    fn influxdb_gets_nothing_that_could_be_more_than_a_select() {
+    fn comments_and_the_final_semicolon_are_removed() {
         for (text, expect) in [
-            ("SELECT v FROM d.r.m;", Ok("SELECT v FROM d.r.m")),
-            ("-- the worst\nSELECT v FROM d.r.pinto /* ; */ ; ", Ok("SELECT v FROM d.r.pinto")),
-            ("SELECT v FROM d.r.into_a", Ok("SELECT v FROM d.r.into_a")),
-            // We parse "5. /" as the start of a regular expression; InfluxDB parses it as a
-            // division.
-            ("SELECT v + 5. / 2 FROM d.r.m; DROP DATABASE d; SELECT 1 / 2 FROM d.r.m", Err("';'")),
-            ("SELECT v FROM d.r.m WHERE a = 'x;y'", Err("';'")),
-            ("SELECT v FROM d.r.m WHERE \"a;\" = 1", Err("';'")),
-            ("SELECT v INTO d.r.n FROM d.r.m", Err("INTO")),
-            ("SELECT v FROM (SELECT v\ninto d.r.n FROM d.r.m)", Err("INTO")),
-            ("SELECT v + 2.0INTO d.r.n FROM d.r.m", Err("INTO")),
+            ("SELECT v FROM d.r.m;", "SELECT v FROM d.r.m"),
+            ("-- the worst\nSELECT v FROM d.r.m /* ; */ ; ", "SELECT v FROM d.r.m"),
             // InfluxDB ends these comments elsewhere.
-            ("-- \rDROP DATABASE d /* \nSELECT v FROM d.r.m -- */", Ok("SELECT v FROM d.r.m")),
-            ("/*/ SELECT v FROM d.r.m -- */ DROP DATABASE d", Ok("SELECT v FROM d.r.m")),
+            ("-- \rDROP DATABASE d /* \nSELECT v FROM d.r.m -- */", "SELECT v FROM d.r.m"),
+            ("/*/ SELECT v FROM d.r.m -- */ DROP DATABASE d", "SELECT v FROM d.r.m"),
         ] {
-            match (Select::parse(text), expect) {
-                (Ok(select), Ok(expect)) => assert_eq!(select.text, expect, "{text}"),
-                (Err(error), Err(expect)) => assert!(error.contains(expect), "{text}: {error}"),
-                (got, _) => panic!("{text}: {got:?}"),
-            }
+            assert_eq!(Select::parse(text).expect(text).text, expect);
         }
         let explained = Select::parse("EXPLAIN ANALYZE SELECT v FROM d.r.m").expect_err("refused");
         assert!(explained.starts_with("query is not a select statement"), "{explained}");

@@ -80,7 +80,11 @@ impl Statement {
             Some(other) => return Err(format!("unexpected fill option {}", other.type_name())),
         };
         let (definition, interval) = (definition.clone(), intervals.pop());
-        Ok(Self { definition, select, interval, tags, fill, filled: Groups::default(), allowance })
+        let filled = Groups::default();
+        let statement = Self { definition, select, interval, tags, fill, filled, allowance };
+        // Tell the author now. The daemon checks each query again when it sends it.
+        statement.query(Time(0)).check_read_only()?;
+        Ok(statement)
     }
 
     /// Checks that the statement reads only from these databases and retention policies.
