@@ -32,7 +32,7 @@ Flags for run:
   -log-file F            overrides [logging] file
   -log-level L           DEBUG, INFO, WARN or ERROR; overrides [logging] level
   -disable-handlers K,K  handler kinds to disable
-  -blacklist-cidrs C,C   networks to block (other members are exempt); `private` means all private networks
+  -blacklist-cidrs C,C   networks that addresses from the API must not be in; `private` means all private networks
 
 Every configuration option can also be set with an environment variable: KAPACITOR_SECTION_KEY.
 ";

@@ -11,7 +11,7 @@ pub(crate) mod write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use connect::{Guard, Tls, Trust};
+use connect::{Tls, Trust};
 use engine::Outage;
 use influx::{Client, Login, Settings};
 use model::Str;
@@ -30,11 +30,11 @@ pub(crate) struct Clients {
 
 impl Clients {
     /// Builds the clients without contacting any server.
-    pub(crate) fn open(configs: &[InfluxDb], guard: &Guard) -> Result<Self, anyhow::Error> {
+    pub(crate) fn open(configs: &[InfluxDb]) -> Result<Self, anyhow::Error> {
         let mut clients = Self::default();
         for config in configs.iter().filter(|config| config.enabled) {
             let name = Str::from(config.name.as_str());
-            clients.by_name.insert(name.clone(), Arc::new(client(config, guard.clone())?));
+            clients.by_name.insert(name.clone(), Arc::new(client(config)?));
             if config.default {
                 clients.default = name;
             }
@@ -93,19 +93,19 @@ impl InfluxDbs {
         let text = format!("data_dir = \"/d\"\n{sections}");
         let config = crate::config::parse(std::path::Path::new("k.conf"), &text).expect("valid");
         let influxdbs = Self::default();
-        influxdbs.set(Clients::open(&config.influxdb, &config.guard).expect("a client"));
+        influxdbs.set(Clients::open(&config.influxdb).expect("a client"));
         influxdbs
     }
 }
 
-fn client(config: &InfluxDb, guard: Guard) -> Result<Client, anyhow::Error> {
+fn client(config: &InfluxDb) -> Result<Client, anyhow::Error> {
     Client::new(Settings {
         urls: config.urls.clone(),
         login: login(config),
         tls: tls(config)?,
         timeout: config.timeout,
         gzip: config.compress,
-        guard,
+        guard: config.guard.clone(),
     })
     .map_err(|e| anyhow::anyhow!("[[influxdb]] {:?}: {e}", config.name))
 }

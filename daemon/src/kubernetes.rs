@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use connect::{Guard, Trust, causes, response};
+use connect::{Trust, causes, response};
 use engine::{Resource, Scale};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Response, Url};
@@ -38,16 +38,17 @@ pub(crate) fn find<'a>(all: &'a [Kubernetes], id: &str) -> Result<&'a Kubernetes
 }
 
 /// Sets the replica count if `scale` has one, and returns the current count.
-pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale, guard: &Guard) -> Result<i64, String> {
-    let access = Access::of(&find(all, &scale.cluster)?.account)?;
+pub(crate) async fn scale(all: &[Kubernetes], scale: &Scale) -> Result<i64, String> {
+    let Kubernetes { account, guard, .. } = find(all, &scale.cluster)?;
+    let access = Access::of(account)?;
     let tls = access.trust.clone().into();
-    let builder = connect::http_client_builder(&tls, "kapacitord", guard);
-    let builder = builder.map_err(|_| UNUSABLE.to_owned())?;
-    let client = builder.timeout(TIMEOUT).build().map_err(|e| causes(&e))?;
     let mut failed = "no address is configured".to_owned();
     for server in &access.servers {
         let url = address(server, &scale.resource)?;
         guard.check_url(url.as_str()).await?;
+        let builder = connect::http_client_builder(&tls, "kapacitord", &guard.for_url(server));
+        let builder = builder.map_err(|_| UNUSABLE.to_owned())?;
+        let client = builder.timeout(TIMEOUT).build().map_err(|e| causes(&e))?;
         let request = match scale.replicas {
             None => client.get(url),
             Some(replicas) => client

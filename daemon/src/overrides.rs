@@ -9,6 +9,8 @@ use std::mem;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use alert::handler::Options;
+use connect::Guard;
 use member::{Command, Member};
 use rpc::SpecKey;
 use tokio::sync::Notify;
@@ -37,6 +39,8 @@ pub(crate) enum OverrideError {
 /// The base configuration and its overrides.
 pub(crate) struct Overrides {
     base: Arc<Config>,
+    /// The configuration in effect if overrides are ignored.
+    unchanged: Arc<Config>,
     store: Arc<Store>,
     /// Serializes changes.
     change_lock: tokio::sync::Mutex<()>,
@@ -83,7 +87,15 @@ impl Overrides {
         let applied = Applied::of(&base, own.chain(shared(member)).collect());
         applied.warn(&BTreeMap::new());
         let (change_lock, shared_changed) = (tokio::sync::Mutex::default(), Notify::new());
-        Ok(Self { base, store, change_lock, applied: RwLock::new(applied), shared_changed })
+        let unchanged = Arc::new(base.overridden(&BTreeMap::new()).0);
+        Ok(Self {
+            base,
+            unchanged,
+            store,
+            change_lock,
+            applied: RwLock::new(applied),
+            shared_changed,
+        })
     }
 
     /// Signals that an override in the shared map has changed.
@@ -125,7 +137,16 @@ impl Overrides {
 
     /// The configuration that the services use.
     pub(crate) fn in_effect(&self) -> Arc<Config> {
-        if self.has_effect() { self.shown() } else { self.base.clone() }
+        if self.has_effect() { self.shown() } else { self.unchanged.clone() }
+    }
+
+    /// The guard for a request with this element of a handler's section. `url` is `None` for
+    /// protocols other than HTTP.
+    pub(crate) fn guard_for(&self, element: &Options, url: Option<&str>) -> Guard {
+        if rules::is_from_file(&self.base, element, url) {
+            return Guard::default();
+        }
+        self.in_effect().guard.for_url(url.unwrap_or_default())
     }
 
     /// Overrides are also ignored if the API is disabled, because users could neither see nor undo

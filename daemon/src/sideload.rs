@@ -163,9 +163,8 @@ impl Sideloads {
 
     /// Fetches `{"path": {"key": value}}` from a URL or an `[[httppost]]` endpoint.
     async fn ask(&self, source: &str) -> Result<Values, String> {
-        let (http, request) = self.services.get(source)?;
-        self.services.guard.check_url(request.url().as_str()).await?;
         let exchange = async {
+            let (http, request) = self.services.get(source).await?;
             let response = connect::send(&http, request).await.map_err(causes)?;
             if !response.status().is_success() {
                 return Err(format!("{source} returned {}", response.status()));

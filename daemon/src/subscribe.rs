@@ -17,7 +17,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect::Guard;
 use influx::subscription::{
     DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
 };
@@ -115,16 +114,6 @@ pub(crate) struct Tokens {
     pub(crate) needed: bool,
 }
 
-/// The default destination of subscriptions.
-#[derive(Clone)]
-pub(crate) struct LocalEndpoint {
-    pub(crate) hostname: String,
-    /// The port of the HTTP API.
-    pub(crate) port: u16,
-    /// Restricts other destinations.
-    pub(crate) guard: Guard,
-}
-
 /// Syncs the subscriptions of one InfluxDB.
 struct SubscriptionSync {
     config: InfluxDb,
@@ -134,8 +123,6 @@ struct SubscriptionSync {
     tokens: Tokens,
     sockets: Sockets,
     transfers: Transfers,
-    /// Checks destinations other than this member.
-    guard: Guard,
 }
 
 impl Subscriptions {
@@ -247,18 +234,16 @@ impl SubscriptionSync {
     fn new(
         config: InfluxDb,
         client: Arc<Client>,
-        here: &LocalEndpoint,
+        api_port: u16,
         mut tokens: Tokens,
         packets: &Arc<UdpInputs>,
     ) -> Self {
         let is_udp = config.subscription_protocol == Protocol::Udp;
         tokens.needed &= !is_udp;
-        let port = if is_udp { 0 } else { config.http_port.unwrap_or(here.port) };
+        let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
         let sockets = Sockets::new(packets.clone(), &config);
-        let is_here = config.kapacitor_hostname == here.hostname;
-        let guard = if is_here { Guard::default() } else { here.guard.clone() };
         let transfers = Transfers::default();
-        Self { config, port, client, tokens, sockets, transfers, guard }
+        Self { config, port, client, tokens, sockets, transfers }
     }
 
     /// Runs until it is removed or replaced. `first` receives the result of the first pass.
@@ -319,7 +304,8 @@ impl SubscriptionSync {
         let desired = self.desired(names);
         if !desired.disabled {
             let address = address::join(&self.config.kapacitor_hostname, self.port);
-            self.guard.check_address(&address).await.map_err(SyncError::Refused)?;
+            let guard = &self.config.subscription_guard;
+            guard.check_address(&address).await.map_err(SyncError::Refused)?;
         }
         let (sources, present) = observe(&self.client).await?;
         if self.is_udp() {

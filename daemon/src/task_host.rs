@@ -89,7 +89,7 @@ impl TaskHost {
             }
             NodeRequest::Scale(scale) => {
                 let clusters = &self.services.overrides.in_effect().kubernetes;
-                let count = kubernetes::scale(clusters, &scale, &self.services.guard).await;
+                let count = kubernetes::scale(clusters, &scale).await;
                 count.map(|count| Answer::Replicas(Some(count)))
             }
         };
@@ -156,10 +156,9 @@ impl TaskHost {
 
 /// Sends a request of an `httpPost` node.
 async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> {
-    let (client, http) = services.of_node(request)?;
+    let (client, http) = services.of_node(request).await?;
     let limit = limit(&http);
     let exchange = async {
-        services.guard.check_url(&http.url).await?;
         let mut response = connect::send(&client, build(&client, http)?).await.map_err(causes)?;
         let status = response.status().as_u16();
         let body = head(&mut response, CAPTURE_LIMIT).await;

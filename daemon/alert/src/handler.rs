@@ -52,7 +52,7 @@ use serde_json::{Map, Value};
 
 use crate::schema::ConfigSection;
 
-pub use context::Context;
+pub use context::{Context, origin};
 use fit::{fit, fit_key, head};
 pub use kind::{HandlerKind, KindError, Script, Work};
 pub use options::Options;

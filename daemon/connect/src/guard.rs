@@ -1,7 +1,8 @@
-//! Networks that this process must not connect to (`-blacklist-cidrs`).
+//! The places that an address from the API must not lead to: the networks of `-blacklist-cidrs`, link-local addresses,
+//! where clouds serve credentials, and the configured InfluxDBs.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use ipnet::IpNet;
 use reqwest::Url;
@@ -13,39 +14,78 @@ use tokio::net::{TcpStream, lookup_host};
 const PRIVATE: &str = "0.0.0.0/8,100.64.0.0/10,::/128,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,\
                        169.254.0.0/16,::1/128,fe80::/10,fc00::/7";
 
-/// Blocks connections to some networks. The check runs after name resolution. Callers can also check an address in
-/// advance, to report that a request will never succeed.
-#[derive(Clone, Debug, Default)]
-pub struct Guard(Vec<IpNet>);
+const IS_INFLUXDB: &str = "is a configured InfluxDB; write to it with influxDBOut, \
+                           or put the address into kapacitor.conf";
+
+/// Blocks connections to some places; the default blocks none. The check runs after name resolution. Callers can also
+/// check an address in advance, to report that a request will never succeed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Guard {
+    blacklist: Vec<IpNet>,
+    blocks_link_local: bool,
+    /// Host and port of each InfluxDB server.
+    influxdbs: Vec<(String, u16)>,
+    /// The port that names are resolved for, because HTTP clients do not tell their resolver. See [`Self::for_url`].
+    port: u16,
+}
 
 impl Guard {
-    /// Parses a comma-separated list of ranges such as `10.0.0.0/8`. The word `private` stands for all private ranges.
+    /// Blocks link-local addresses and a comma-separated list of ranges such as `10.0.0.0/8`. The word `private` stands
+    /// for all private ranges.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.replace("private", PRIVATE);
         let ranges = text.split(',').map(str::trim).filter(|range| !range.is_empty());
         let parse =
             |range: &str| range.parse().map_err(|_| format!("invalid CIDR address: {range}"));
-        Ok(Self(ranges.map(parse).collect::<Result<_, _>>()?))
+        let blacklist = ranges.map(parse).collect::<Result<_, _>>()?;
+        Ok(Self { blacklist, blocks_link_local: true, ..Self::default() })
     }
 
-    /// True if no network is blocked.
+    /// Also blocks the InfluxDB servers at these URLs. Other ports of their hosts stay open.
+    #[must_use]
+    pub fn with_influxdbs<'a>(mut self, urls: impl IntoIterator<Item = &'a String>) -> Self {
+        self.influxdbs.extend(urls.into_iter().filter_map(|url| host_and_port(url).ok()));
+        self
+    }
+
+    /// The guard to build the HTTP client for this URL with. It is the same for all ports that no InfluxDB uses.
+    #[must_use]
+    pub fn for_url(&self, url: &str) -> Self {
+        let port = host_and_port(url).ok().map(|(_, port)| port);
+        let port = port.filter(|port| self.is_influxdb_port(*port)).unwrap_or_default();
+        Self { port, ..self.clone() }
+    }
+
+    /// True if nothing is blocked.
     pub fn is_open(&self) -> bool {
-        self.0.is_empty()
+        *self == Self::default()
     }
 
-    /// Fails if the URL's host is in a blocked network.
+    pub(crate) fn is_influxdb_port(&self, port: u16) -> bool {
+        self.influxdbs.iter().any(|(_, of_influxdb)| *of_influxdb == port)
+    }
+
+    /// Fails if the URL's host and port are blocked.
     pub async fn check_url(&self, url: &str) -> Result<(), String> {
         if self.is_open() {
             return Ok(());
         }
-        let url = Url::parse(url).map_err(|e| format!("invalid URL: {e}"))?;
-        let port = url.port_or_known_default().unwrap_or_default();
-        self.check_address(&format!("{}:{port}", url.host_str().unwrap_or_default())).await
+        let (host, port) = host_and_port(url)?;
+        // A proxy may be able to resolve a name that this host cannot.
+        let is_named = |it: &(String, u16)| it.0 == host.trim_end_matches('.') && it.1 == port;
+        if self.influxdbs.iter().any(is_named) {
+            return Err(format!("{host}:{port} {IS_INFLUXDB}"));
+        }
+        self.check_address(&format!("{host}:{port}")).await
     }
 
-    /// Fails if any address of `host:port` is in a blocked network, because the connection could use any of them.
+    /// Fails if any address of `host:port` is blocked, because the connection could use any of them.
     pub async fn check_address(&self, address: &str) -> Result<(), String> {
-        if self.is_open() {
+        let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        let is_name = address.parse::<SocketAddr>().is_err();
+        // Few names are link-local, and connecting catches them. That saves a look-up for each request.
+        if is_name && self.blacklist.is_empty() && !port.is_some_and(|it| self.is_influxdb_port(it))
+        {
             return Ok(());
         }
         match self.look_up(address).await {
@@ -58,18 +98,29 @@ impl Guard {
     /// Resolves `host:port`. Fails if any of its addresses is blocked.
     pub async fn look_up(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         let found: Vec<SocketAddr> = lookup_host(address).await?.collect();
-        let is_blocked = |to: &&SocketAddr| {
-            let ip = to.ip().to_canonical();
-            self.0.iter().any(|network| network.contains(&ip))
-        };
-        match found.iter().find(is_blocked) {
-            None => Ok(found),
-            Some(to) => {
-                let text =
-                    format!("{address} ({}) is in a network blocked by -blacklist-cidrs", to.ip());
-                Err(io::Error::new(io::ErrorKind::PermissionDenied, text))
+        for to in &found {
+            if let Some(reason) = self.reason_to_block(to.ip().to_canonical(), to.port()).await {
+                let text = format!("{address} ({}) {reason}", to.ip());
+                return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
             }
         }
+        Ok(found)
+    }
+
+    async fn reason_to_block(&self, ip: IpAddr, port: u16) -> Option<&'static str> {
+        if self.blacklist.iter().any(|network| network.contains(&ip)) {
+            return Some("is in a network blocked by -blacklist-cidrs");
+        }
+        if self.blocks_link_local && is_link_local(ip) {
+            return Some("is link-local, which only addresses in kapacitor.conf may be");
+        }
+        for (host, _) in self.influxdbs.iter().filter(|(_, of_influxdb)| *of_influxdb == port) {
+            let mut servers = lookup_host(format!("{host}:{port}")).await.into_iter().flatten();
+            if servers.any(|server| is_same_host(server.ip().to_canonical(), ip)) {
+                return Some(IS_INFLUXDB);
+            }
+        }
+        None
     }
 
     /// Connects to `host:port`.
@@ -83,16 +134,83 @@ impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
         let guard = self.clone();
         Box::pin(async move {
-            let found = guard.look_up(&format!("{}:0", name.as_str())).await?;
+            let found = guard.look_up(&format!("{}:{}", name.as_str(), guard.port)).await?;
             let found: Addrs = Box::new(found.into_iter());
             Ok(found)
         })
     }
 }
 
+fn host_and_port(url: &str) -> Result<(String, u16), String> {
+    let url = Url::parse(url).map_err(|e| format!("invalid URL: {e}"))?;
+    let host = url.host_str().unwrap_or_default().to_owned();
+    Ok((host, url.port_or_known_default().unwrap_or_default()))
+}
+
+fn is_link_local(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_unicast_link_local(),
+    }
+}
+
+/// A server on this host usually listens on all of the host's addresses. Those are the ones that can be bound.
+fn is_same_host(a: IpAddr, b: IpAddr) -> bool {
+    let is_local = |ip: IpAddr| ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok();
+    a == b || is_local(a) && is_local(b)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn guarding(urls: &[&str]) -> Guard {
+        let urls: Vec<String> = urls.iter().map(ToString::to_string).collect();
+        Guard::parse("").expect("no networks").with_influxdbs(&urls)
+    }
+
+    #[tokio::test]
+    async fn link_local_addresses_and_influxdbs_are_blocked_under_any_name() {
+        let guard =
+            guarding(&["http://localhost:8086", "https://198.51.100.7", "http://db.invalid:81"]);
+        for (url, expect) in [
+            ("http://169.254.169.254/latest", Some("link-local")),
+            ("http://0xa9fea9fe", Some("link-local")),
+            ("http://[::ffff:169.254.169.254]", Some("link-local")),
+            ("http://[fe80::1]", Some("link-local")),
+            ("http://localhost:8086/query", Some("InfluxDB")),
+            ("http://u:p@127.1:8086", Some("InfluxDB")),
+            ("http://127.0.0.2:8086", Some("InfluxDB")),
+            ("http://0.0.0.0:8086", Some("InfluxDB")),
+            ("http://[::1]:8086", Some("InfluxDB")),
+            ("http://198.51.100.7:443", Some("InfluxDB")),
+            ("https://[::ffff:198.51.100.7]", Some("InfluxDB")),
+            ("http://DB.invalid.:81", Some("InfluxDB")),
+            ("http://localhost:8087", None),
+            ("http://198.51.100.7", None),
+            ("http://198.51.100.8:8086", None),
+        ] {
+            match (guard.check_url(url).await, expect) {
+                (Ok(()), None) => {}
+                (Err(error), Some(expect)) => assert!(error.contains(expect), "{url}: {error}"),
+                (got, _) => panic!("{url}: {got:?}"),
+            }
+            assert_eq!(Guard::default().check_url(url).await, Ok(()), "{url}");
+        }
+    }
+
+    /// A name may resolve differently after it has been checked.
+    #[tokio::test]
+    async fn an_influxdb_is_also_blocked_while_connecting() {
+        let guard = guarding(&["http://127.0.0.1:8086"]);
+        let resolves = async |url| {
+            guard.for_url(url).resolve("localhost".parse().expect("a name")).await.is_ok()
+        };
+        assert!(!resolves("http://localhost:8086").await);
+        assert!(resolves("http://localhost:8087").await);
+        let connected = guard.connect("localhost:8086").await;
+        assert!(connected.is_err_and(|e| e.to_string().contains("InfluxDB")));
+    }
 
     #[tokio::test]
     async fn refused_networks_are_not_connected_to() {

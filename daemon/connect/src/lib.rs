@@ -93,8 +93,9 @@ pub fn http_client(
     Ok(builder.build()?)
 }
 
-/// The builder behind [`http_client`], for URLs that users choose. It rejects host names that resolve to a network
-/// blocked by `guard`. URLs with an IP address bypass the resolver: check them with [`Guard::check_url`].
+/// The builder behind [`http_client`], for URLs that users choose. It rejects host names that resolve to a place
+/// blocked by `guard`, which must come from [`Guard::for_url`]. URLs with an IP address bypass the resolver: check them
+/// with [`Guard::check_url`].
 pub fn http_client_builder(
     tls: &Tls,
     user_agent: &str,
@@ -104,7 +105,7 @@ pub fn http_client_builder(
         .user_agent(user_agent)
         .connect_timeout(CONNECT_TIMEOUT)
         .dns_resolver(guard.clone())
-        .redirect(redirect::policy())
+        .redirect(redirect::policy(guard.clone()))
         .tls_backend_preconfigured(client_config(tls)?);
     Ok(proxy::follow_environment(builder))
 }

@@ -7,6 +7,8 @@
 use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Request, Response, StatusCode, Url};
 
+use crate::Guard;
+
 /// Maximum number of redirects per request.
 const REDIRECTS: usize = 10;
 
@@ -17,14 +19,18 @@ struct Moved {
     status: StatusCode,
     from: Url,
     to: Url,
+    /// True if the guard blocks an InfluxDB at the new port. It has only checked the old one.
+    is_influxdb_port: bool,
 }
 
 /// Turns every redirect into an error that names the new address.
-pub(crate) fn policy() -> Policy {
-    Policy::custom(|redirect| match redirect.previous() {
+pub(crate) fn policy(guard: Guard) -> Policy {
+    Policy::custom(move |redirect| match redirect.previous() {
         [.., from] => {
             let (status, from, to) = (redirect.status(), from.clone(), redirect.url().clone());
-            redirect.error(Moved { status, from, to })
+            let port = to.port_or_known_default().unwrap_or_default();
+            let is_influxdb_port = guard.is_influxdb_port(port);
+            redirect.error(Moved { status, from, to, is_influxdb_port })
         }
         [] => redirect.stop(),
     })
@@ -56,7 +62,7 @@ impl Moved {
         let (from, to) = (&self.from, &self.to);
         let port = |url: &Url| url.port_or_known_default();
         let same = from.scheme() == to.scheme() && port(from) == port(to);
-        let upgraded = (from.scheme(), to.scheme()) == ("http", "https");
+        let upgraded = (from.scheme(), to.scheme()) == ("http", "https") && !self.is_influxdb_port;
         let stays = matches!(self.status.as_u16(), 301 | 307 | 308) || *method == Method::GET;
         stays && from.host() == to.host() && (same || upgraded)
     }
@@ -91,11 +97,18 @@ mod tests {
             (303, "http://a/x", "https://a/x", "GET", "https://a/…"),
             (301, "https://a/x", "http://a/x", "", "http://a/…"),
             (308, "http://a/x", "http://a:81/x", "", "http://a:81/…"),
+            (308, "http://a/x", "https://a:8086/x", "", "https://a:8086/…"),
+            (308, "http://a:8086/x", "http://a:8086/y", "GET POST", "http://a:8086/y"),
             (307, "http://a/x", "http://b/x", "", "http://b/…"),
         ] {
             let url = |text: &str| Url::parse(text).expect("a URL");
             let status = StatusCode::from_u16(status).expect("a status");
-            let moved = Moved { status, from: url(from), to: url(to) };
+            let moved = Moved {
+                status,
+                from: url(from),
+                to: url(to),
+                is_influxdb_port: to.contains(":8086"),
+            };
             let methods = [Method::GET, Method::POST];
             let taken: Vec<&str> =
                 methods.iter().filter(|method| moved.allows(method)).map(Method::as_str).collect();

@@ -75,7 +75,9 @@ pub(super) fn parse_seed(text: &str) -> Result<String, String> {
 
 pub(super) fn parse_http_url(text: &str) -> Result<String, String> {
     let is_http = text.starts_with("http://") || text.starts_with("https://");
-    let url = (is_http && reqwest::Url::parse(text).is_ok()).then(|| text.to_owned());
+    // A query would swallow the path that is appended, and could carry a statement.
+    let is_base = !text.contains(['?', '#']) && reqwest::Url::parse(text).is_ok();
+    let url = (is_http && is_base).then(|| text.to_owned());
     url.ok_or_else(|| format!("invalid URL {text:?}: expected http://HOST or https://HOST"))
 }
 

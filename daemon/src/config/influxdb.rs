@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use connect::Guard;
 use serde_json::Value as Json;
 
 use super::draft::{Draft, Element};
@@ -118,5 +119,7 @@ fn build_one(v: &Element<'_>, hostname: &str) -> InfluxDb {
         subscriptions_sync_interval: sync_interval.unwrap_or(Duration::from_mins(1)),
         subscription_path: v.get("subscription-path"),
         compress: compression == "gzip",
+        guard: Guard::default(),
+        subscription_guard: Guard::default(),
     }
 }

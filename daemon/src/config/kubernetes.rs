@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use connect::Guard;
+
 use super::address::parse_http_url;
 use super::draft::{Draft, Element};
 use crate::logging::Secret;
@@ -11,6 +13,8 @@ use crate::logging::Secret;
 pub struct Kubernetes {
     pub id: String,
     pub account: Account,
+    /// Restricts the API server if the HTTP API has set it.
+    pub guard: Guard,
 }
 
 /// The API server and the credentials for it.
@@ -24,7 +28,13 @@ pub enum Account {
 
 pub(super) fn build_kubernetes(draft: &Draft) -> Vec<Kubernetes> {
     let enabled = draft.elements("kubernetes").into_iter().filter(|v| v.get("enabled"));
-    enabled.map(|v| Kubernetes { id: v.get("id"), account: build_account(&v) }).collect()
+    enabled
+        .map(|v| Kubernetes {
+            id: v.get("id"),
+            account: build_account(&v),
+            guard: Guard::default(),
+        })
+        .collect()
 }
 
 fn build_account(v: &Element<'_>) -> Account {

@@ -1,6 +1,7 @@
 //! Configuration changes through the HTTP API: the update requests, the stored overrides, and how
 //! they are applied on top of file, environment and flags. Error messages are the original's.
 
+mod addresses;
 mod secrets;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
+pub(crate) use self::addresses::is_from_file;
 use super::Config;
 use super::build::build_sections;
 use super::draft::Draft;
@@ -198,6 +200,12 @@ impl Config {
     /// Applies all valid overrides. Also returns the reason for each invalid one, by path: the file
     /// may have changed since they were stored.
     pub fn overridden(&self, stored: &Overrides) -> (Self, BTreeMap<String, String>) {
+        let (mut config, invalid) = self.with_valid(stored);
+        addresses::restrict(&mut config, self);
+        (config, invalid)
+    }
+
+    fn with_valid(&self, stored: &Overrides) -> (Self, BTreeMap<String, String>) {
         let mut invalid = BTreeMap::new();
         let mut settings = self.settings.clone();
         for (path, entry) in stored {

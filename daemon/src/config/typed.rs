@@ -60,7 +60,7 @@ pub struct Config {
     pub auth: Auth,
     /// `-disable-handlers`: kinds that scripts and topics must not use.
     pub disabled_handlers: BTreeSet<String>,
-    /// `-blacklist-cidrs`: networks that must not be connected to, except for other members.
+    /// Blocks what addresses from the API must not lead to, including `-blacklist-cidrs`.
     pub guard: Guard,
     /// The effective value of every option, for `GET /config`.
     pub settings: Settings,
@@ -179,6 +179,10 @@ pub struct InfluxDb {
     pub subscription_path: String,
     /// True if writes are compressed with gzip.
     pub compress: bool,
+    /// Restricts `urls` if the API has set them.
+    pub guard: Guard,
+    /// Restricts the destination of subscriptions if the API has set it.
+    pub subscription_guard: Guard,
 }
 
 /// The protocol of a subscription.

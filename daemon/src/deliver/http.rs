@@ -11,6 +11,7 @@ use alert::Outcome;
 use alert::handler::{Http, Options};
 use connect::response::head;
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
+use parking_lot::Mutex;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use tower::BoxError;
 use tower::util::MapFutureLayer;
@@ -29,38 +30,54 @@ const UNACKNOWLEDGED: Duration = Duration::from_secs(5);
 
 const USER_AGENT: &str = concat!("Kapacitor/", env!("CARGO_PKG_VERSION"));
 
-/// The HTTP clients for outgoing requests.
+/// Maximum number of clients that are kept. Old ones accumulate when the InfluxDBs change.
+const MAX_CLIENTS: usize = 32;
+
+/// The HTTP clients for outgoing requests. Requests share connections only if they have the same guard.
 pub(crate) struct Clients {
-    trusting_the_system: reqwest::Client,
-    trusting_all: reqwest::Client,
-    /// The same two, but without open connections. See [`replica::WriteLog::may_be_offline`].
-    connecting: [reqwest::Client; 2],
-    guard: Guard,
+    kept: Mutex<Vec<(ClientKey, reqwest::Client)>>,
     log: Arc<SharedLog>,
 }
 
+#[derive(PartialEq)]
+struct ClientKey {
+    guard: Guard,
+    any_certificate: bool,
+    /// Then the client keeps no connections open. See [`replica::WriteLog::may_be_offline`].
+    may_be_offline: bool,
+}
+
 impl Clients {
-    /// The clients resolve names through the guard.
-    pub(crate) fn new(guard: &Guard, log: Arc<SharedLog>) -> Result<Self, TlsError> {
-        let client = |trust: Trust, idle| open(&trust.into(), guard, &log, idle);
-        let trusting_the_system = client(Trust::System, usize::MAX)?;
-        let trusting_all = client(Trust::All, usize::MAX)?;
-        let connecting = [client(Trust::System, 0)?, client(Trust::All, 0)?];
-        Ok(Self { trusting_the_system, trusting_all, connecting, guard: guard.clone(), log })
+    pub(crate) fn new(log: Arc<SharedLog>) -> Self {
+        Self { kept: Mutex::default(), log }
     }
 
     /// The client for the TLS options of a section. Their files are read for each request, so a
-    /// renewed certificate is used immediately.
-    pub(crate) fn client(&self, http: &Http, section: &Options) -> Result<reqwest::Client, String> {
-        let skip = http.any_certificate || section.flag("insecure-skip-verify");
-        let [authority, certificate] = ["ssl-ca", "ssl-cert"].map(|k| section.text(k));
-        if authority.is_empty() && certificate.is_empty() {
-            if self.log.read().may_be_offline() {
-                return Ok(self.connecting[usize::from(skip)].clone());
-            }
-            return Ok(if skip { &self.trusting_all } else { &self.trusting_the_system }.clone());
+    /// renewed certificate is used immediately. It resolves names through the guard.
+    pub(super) fn client(
+        &self,
+        http: &Http,
+        section: &Options,
+        guard: Guard,
+    ) -> Result<reqwest::Client, String> {
+        let any_certificate = http.any_certificate || section.flag("insecure-skip-verify");
+        let new = |guard: &Guard, idle| {
+            let tls = tls(section, any_certificate)?;
+            open(&tls, guard, &self.log, idle).map_err(|_| UNUSABLE.to_owned())
+        };
+        if ["ssl-ca", "ssl-cert"].iter().any(|key| !section.text(key).is_empty()) {
+            return new(&guard, 0);
         }
-        open(&tls(section, skip)?, &self.guard, &self.log, 0).map_err(|_| UNUSABLE.to_owned())
+        let may_be_offline = self.log.read().may_be_offline();
+        let key = ClientKey { guard, any_certificate, may_be_offline };
+        let mut kept = self.kept.lock();
+        if let Some((_, client)) = kept.iter().find(|(other, _)| *other == key) {
+            return Ok(client.clone());
+        }
+        let client = new(&key.guard, if may_be_offline { 0 } else { usize::MAX })?;
+        kept.truncate(MAX_CLIENTS - 1);
+        kept.insert(0, (key, client.clone()));
+        Ok(client)
     }
 }
 

@@ -42,7 +42,7 @@ struct Cluster {
 
 struct Connected {
     client: Client,
-    /// Enforces `-blacklist-cidrs`, if it is set.
+    /// Enforces the guard, if the brokers came over the API.
     _relay: Option<Relay>,
     topics: AsyncMutex<BTreeMap<String, Arc<[PartitionClient]>>>,
 }

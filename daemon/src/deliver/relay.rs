@@ -1,4 +1,4 @@
-//! A local SOCKS5 proxy (RFC 1928) that enforces `-blacklist-cidrs` for the Kafka client, which
+//! A local SOCKS5 proxy (RFC 1928) that enforces a [`Guard`] for the Kafka client, which
 //! connects to any address that a broker advertises.
 
 use std::io;

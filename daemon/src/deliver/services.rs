@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use alert::handler::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Work};
 use alert::{Event, Outcome};
-use connect::Guard;
 use engine::HttpPost;
 
 use super::crash_guard::CrashGuard;
@@ -20,7 +19,6 @@ use crate::overrides::Overrides;
 pub(crate) struct Services {
     pub(crate) write_log: Arc<crate::write_log::SharedLog>,
     pub(crate) overrides: Arc<Overrides>,
-    pub(crate) guard: Guard,
     pub(crate) clients: Clients,
     /// The host name for SMTP.
     pub(crate) hostname: String,
@@ -67,11 +65,10 @@ impl Services {
         section: &Options,
         privileged: bool,
     ) -> Result<Outcome, String> {
-        let guard = &self.guard;
+        let guard = &self.overrides.guard_for(section, None);
         Ok(match request {
             HandlerRequest::Http(request) => {
-                guard.check_url(&request.url).await?;
-                http::attempt(&self.clients.client(&request, section)?, request).await
+                http::attempt(&self.client(&request, section).await?, request).await
             }
             HandlerRequest::Tcp { address, data, answer } => {
                 guard.check_address(&address).await?;
@@ -105,8 +102,18 @@ impl Services {
         })
     }
 
+    /// The client for a request with this element of a section. Fails if the address is blocked.
+    async fn client(&self, http: &Http, element: &Options) -> Result<reqwest::Client, String> {
+        let guard = self.overrides.guard_for(element, Some(&http.url));
+        guard.check_url(&http.url).await?;
+        self.clients.client(http, element, guard)
+    }
+
     /// Builds a GET request for a URL or the name of an `[[httppost]]` endpoint.
-    pub(crate) fn get(&self, source: &str) -> Result<(reqwest::Client, reqwest::Request), String> {
+    pub(crate) async fn get(
+        &self,
+        source: &str,
+    ) -> Result<(reqwest::Client, reqwest::Request), String> {
         let sections = self.sections();
         let is_url = source.starts_with("http://") || source.starts_with("https://");
         let endpoint = if is_url { Some(Options::none()) } else { sections.endpoint(source) };
@@ -115,7 +122,7 @@ impl Services {
         let url = if is_url { source } else { endpoint.text("url") };
         let mut http = Http::text("", url, String::new());
         http.add_endpoint(endpoint);
-        let client = self.clients.client(&http, endpoint)?;
+        let client = self.client(&http, endpoint).await?;
         let mut request = http::build(&client, http)?;
         *request.method_mut() = reqwest::Method::GET;
         *request.body_mut() = None;
@@ -123,7 +130,10 @@ impl Services {
     }
 
     /// The client and request for an `httpPost` node.
-    pub(crate) fn of_node(&self, request: HttpPost) -> Result<(reqwest::Client, Http), String> {
+    pub(crate) async fn of_node(
+        &self,
+        request: HttpPost,
+    ) -> Result<(reqwest::Client, Http), String> {
         let mut http = Http::text("", &request.url, request.body);
         if let Some(kind) = request.content_type {
             http = http.header("Content-Type", kind);
@@ -139,6 +149,6 @@ impl Services {
         http.add_endpoint(endpoint);
         http = request.headers.iter().fold(http, |http, (name, value)| http.header(name, value));
         http.timeout = request.timeout;
-        Ok((self.clients.client(&http, endpoint)?, http))
+        Ok((self.client(&http, endpoint).await?, http))
     }
 }

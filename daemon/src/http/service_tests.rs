@@ -93,7 +93,7 @@ pub(crate) async fn run(
 
 /// Pings an `[[influxdb]]`. An empty name means the default one.
 async fn ask_influxdb(app: &App, name: &str) -> Result<(), String> {
-    let clients = Clients::open(&app.overrides.in_effect().influxdb, &app.services.guard);
+    let clients = Clients::open(&app.overrides.in_effect().influxdb);
     let clients = clients.map_err(|e| e.to_string())?;
     let unknown = || format!("cluster {name:?} is not enabled or does not exist");
     let (_, client) = clients.get(name).ok_or_else(unknown)?;

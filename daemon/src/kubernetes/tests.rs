@@ -38,7 +38,7 @@ async fn api_server() -> (String, Arc<Mutex<Vec<String>>>) {
 fn cluster(id: &str, servers: &[&str]) -> Kubernetes {
     let servers = servers.iter().map(|url| (*url).to_owned()).collect();
     let account = Account::Token { servers, token: Secret::new("t0k"), ca: None };
-    Kubernetes { id: id.to_owned(), account }
+    Kubernetes { id: id.to_owned(), account, guard: connect::Guard::default() }
 }
 
 fn question(kind: &str, name: &str, replicas: Option<i64>) -> Scale {
@@ -61,7 +61,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
             Err("the API server returned 403: bot cannot get scale".to_owned()),
         ),
     ] {
-        assert_eq!(scale(&all, &question, &Guard::default()).await, expect, "{question:?}");
+        assert_eq!(scale(&all, &question).await, expect, "{question:?}");
     }
     assert_eq!(
         *asked.lock().expect("no panic"),
@@ -75,7 +75,7 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
     );
     let (away, question) =
         ([cluster("", &["http://127.0.0.1:1"])], question("deployments", "web", None));
-    let error = scale(&away, &question, &Guard::default()).await.expect_err("no server");
+    let error = scale(&away, &question).await.expect_err("no server");
     assert!(error.starts_with("no response from the API server: "), "{error}");
 }
 

@@ -50,9 +50,7 @@ use crate::recordings::Recordings;
 use crate::replays::Replays;
 use crate::sideload::Sideloads;
 use crate::store::Store;
-use crate::subscribe::{
-    LocalEndpoint, SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens,
-};
+use crate::subscribe::{SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens};
 use crate::task_host::TaskHost;
 use crate::tasks::shared::SharedChanges;
 use crate::tasks::snapshots::SnapshotFiles;
@@ -231,13 +229,11 @@ impl Base {
         });
         let Caller { credentials, refused } = dialer.caller.clone();
         let packets = UdpInputs::new(ingest.clone());
-        let here =
-            LocalEndpoint { hostname: config.hostname.clone(), port, guard: config.guard.clone() };
         let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
         let subscription_syncs = SubscriptionSyncs::new(
             subscriptions.clone(),
             self.influxdbs,
-            here,
+            port,
             tokens,
             packets.clone(),
         );
@@ -293,9 +289,8 @@ fn services(
     let scheme = if config.http.https.is_some() { "https" } else { "http" };
     Ok(Arc::new(Services {
         overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
-        clients: Clients::new(&config.guard, write_log.clone())?,
+        clients: Clients::new(write_log.clone()),
         write_log,
-        guard: config.guard.clone(),
         hostname: config.hostname.clone(),
         kafka: Producers::default(),
         mqtt: Publisher::default(),

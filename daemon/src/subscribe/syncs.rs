@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{LocalEndpoint, MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
+use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
 use crate::config::InfluxDb;
 use crate::influxdb::{Clients, InfluxDbs};
 use crate::udp::UdpInputs;
@@ -21,7 +21,8 @@ const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct SubscriptionSyncs {
     all: Arc<Subscriptions>,
     influxdbs: Arc<InfluxDbs>,
-    here: LocalEndpoint,
+    /// The default destination port of subscriptions.
+    api_port: u16,
     tokens: Tokens,
     packets: Arc<UdpInputs>,
     tasks: Mutex<Tasks>,
@@ -69,16 +70,16 @@ impl SubscriptionSyncs {
     pub(crate) fn new(
         all: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
-        here: LocalEndpoint,
+        api_port: u16,
         tokens: Tokens,
         packets: Arc<UdpInputs>,
     ) -> Self {
-        Self { all, influxdbs, here, tokens, packets, tasks: Mutex::default() }
+        Self { all, influxdbs, api_port, tokens, packets, tasks: Mutex::default() }
     }
 
     /// Validates `configs` and plans the change, without applying it.
     pub(crate) fn prepare(&self, configs: &[InfluxDb]) -> Result<Change, anyhow::Error> {
-        let clients = Clients::open(configs, &self.here.guard)?;
+        let clients = Clients::open(configs)?;
         let running = &self.tasks().running;
         let is_same = |config: &&InfluxDb| {
             running.get(&config.name).is_some_and(|running| running.config == **config)
@@ -88,7 +89,7 @@ impl SubscriptionSyncs {
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
             let (config, client, tokens) = (config.clone(), client.clone(), self.tokens.clone());
-            Some(SubscriptionSync::new(config, client, &self.here, tokens, &self.packets))
+            Some(SubscriptionSync::new(config, client, self.api_port, tokens, &self.packets))
         };
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);

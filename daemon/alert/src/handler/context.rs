@@ -111,7 +111,7 @@ impl<'a> Context<'a> {
 }
 
 /// Scheme, host and port of a URL, as written.
-fn origin(url: &str) -> &str {
+pub fn origin(url: &str) -> &str {
     let host = url.find("://").map_or(0, |at| at + 3);
     let end = url[host..].find(['/', '?', '#']).unwrap_or(url.len() - host);
     &url[..host + end]

@@ -5,29 +5,9 @@ use alert::handler::Options;
 use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use serde_json::{Map, Value as Json};
 
+use super::addresses::ADDRESSES;
 use crate::config::schema::api_name;
 use crate::config::values::is_empty;
-
-/// Options that determine where the secrets and data of a section go, or who can read them in transit.
-const ADDRESSES: [&str; 17] = [
-    "addr",
-    "api-servers",
-    "brokers",
-    "ca-path",
-    "channel-url",
-    "host",
-    "http-port",
-    "insecure-skip-verify",
-    "kapacitor-hostname",
-    "no-verify",
-    "port",
-    "recovery_url",
-    "ssl-ca",
-    "subscription-path",
-    "url",
-    "urls",
-    "use-ssl",
-];
 
 /// Fails if `options` change an address of the element but keep one of its secrets.
 pub(super) fn check(

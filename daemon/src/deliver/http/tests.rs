@@ -30,7 +30,7 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
     let root = format!("http://{}", listener.local_addr().unwrap());
     let router = Router::new().fallback(answer).with_state(heard.clone());
     tokio::spawn(axum::serve(listener, router).into_future());
-    let clients = Clients::new(&Guard::default(), Arc::default()).unwrap();
+    let client = open(&Tls::default(), &Guard::default(), &Arc::default(), 0).unwrap();
     let moved =
         format!("failed to POST to 127.0.0.1: error following redirect: moved to {root}/new");
     for (path, body, instead, expect, arrived) in [
@@ -49,7 +49,7 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
         let plain = |words| (words, Box::new(Http::text("", &url, "plain".to_owned())));
         let request =
             Http { refusal, instead: instead.map(plain), ..Http::text("", &url, body.to_owned()) };
-        let error = match attempt(&clients.trusting_the_system, request).await {
+        let error = match attempt(&client, request).await {
             Outcome::Delivered => String::new(),
             Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => text,
         };
