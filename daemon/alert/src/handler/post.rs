@@ -76,6 +76,29 @@ fn check(options: &Options) -> Result<(), String> {
     if options.duration("timeout").0 < 0 {
         return refuse("post timeout must not be negative");
     }
+    check_use_of_endpoint(options)
+}
+
+/// An endpoint's credentials are for its server, so a handler must not change who receives them.
+fn check_use_of_endpoint(options: &Options) -> Result<(), String> {
+    if options.text("endpoint").is_empty() {
+        return Ok(());
+    }
+    if options.flag("skip-ssl-verification") {
+        return Err("cannot skip SSL verification with an endpoint".to_owned());
+    }
+    options.map("headers").try_for_each(|(name, _)| check_header_for_endpoint(name))
+}
+
+/// Fails for a header by which a proxy may route a request to another server.
+pub fn check_header_for_endpoint(name: &str) -> Result<(), String> {
+    let lower = name.to_ascii_lowercase().replace('_', "-");
+    let routes = matches!(&*lower, "host" | "x-host" | "forwarded" | "x-rewrite-url")
+        || lower.starts_with("x-forwarded-")
+        || lower.starts_with("x-original-");
+    if routes {
+        return Err(format!("cannot set '{name}' header with an endpoint; set it in [[httppost]]"));
+    }
     Ok(())
 }
 
@@ -106,6 +129,8 @@ fn check_endpoint(element: &Options) -> Result<(), String> {
 }
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    // The options of a service test have not been checked.
+    check_use_of_endpoint(c.options)?;
     let data = AlertData(Arc::clone(c.event));
     // The endpoint's URL takes precedence, so that its credentials go nowhere else.
     let url = [c.section, c.options].map(|from| from.text("url"));

@@ -149,6 +149,21 @@ fn options_are_strict() {
             json!({"path": "/x", "mode": 0o444}),
             "invalid file mode -r--r--r--, must be user writable",
         ),
+        (
+            "post",
+            json!({"endpoint": "e", "headers": {"hOst": "x"}}),
+            "cannot set 'hOst' header with an endpoint; set it in [[httppost]]",
+        ),
+        (
+            "post",
+            json!({"endpoint": "e", "headers": {"X-Forwarded-Host": "x"}}),
+            "cannot set 'X-Forwarded-Host' header with an endpoint; set it in [[httppost]]",
+        ),
+        (
+            "post",
+            json!({"endpoint": "e", "skip-ssl-verification": true}),
+            "cannot skip SSL verification with an endpoint",
+        ),
         ("post", json!({}), "Either URL or endpoint must be non-empty"),
         (
             "post",

@@ -4,6 +4,7 @@
 //! still passed on. `codeField` adds the status, or 0 if there was no response.
 
 use alert::RowTemplate;
+use alert::handler::post::check_header_for_endpoint;
 use model::{Batch, Duration, Group, Str, Value};
 use tick::{ArgType, Signature};
 
@@ -48,6 +49,9 @@ impl NodeDefinition for Definition {
         ensure(endpoints <= 1, format!("httpPost expects 0 or 1 endpoints, got {endpoints}"))?;
         ensure(urls + endpoints > 0, "must provide url or endpoint")?;
         ensure(urls + endpoints == 1, "only one endpoint and url may be specified")?;
+        if endpoints > 0 {
+            self.headers.iter().try_for_each(|(name, _)| check_header_for_endpoint(name))?;
+        }
         let is_reserved = |(name, _): &(Str, Str)| name.eq_ignore_ascii_case("authenticate");
         ensure(!self.headers.iter().any(is_reserved), "cannot set 'authenticate' header")
     }

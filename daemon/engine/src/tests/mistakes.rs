@@ -36,6 +36,10 @@ fn scripts_with_mistakes_are_refused_in_the_words_users_know() {
         ("|httpPost('a', 'b')", "httpPost expects 0 or 1 arguments, got 2"),
         ("|httpPost('a').endpoint('b')", "only one endpoint and url may be specified"),
         ("|httpPost().endpoint('b')", "endpoint 'b' does not exist"),
+        (
+            "|httpPost().endpoint('e').header('Host', 'x')",
+            "cannot set 'Host' header with an endpoint; set it in [[httppost]]",
+        ),
         ("|httpPost('a').header('Authenticate', 'x')", "cannot set 'authenticate' header"),
         ("|httpOut('o')|httpOut('o')", "http: multiple registrations for /tasks/t/o"),
         (

@@ -2,6 +2,7 @@
 //! a new address.
 
 use alert::handler::Options;
+use alert::handler::post::check_header_for_endpoint;
 use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use serde_json::{Map, Value as Json};
 
@@ -25,7 +26,12 @@ pub(super) fn check(
     let is_kept = |key: &&ConfigKey| {
         !is_empty(key, &current.0[key.name]) && !given(key).is_some_and(|new| replaces(key, new))
     };
-    let address = section.keys.iter().filter(|key| is_address(key)).find(is_changed);
+    let reroutes = |key: &ConfigKey| {
+        let mut names = given(key).and_then(Json::as_object).into_iter().flat_map(Map::keys);
+        key.name == "headers" && names.any(|name| check_header_for_endpoint(name).is_err())
+    };
+    let mut addresses = section.keys.iter().filter(|key| is_address(key) || reroutes(key));
+    let address = addresses.find(is_changed);
     let secret = section.keys.iter().filter(|key| is_secret(key)).find(is_kept);
     let Some((address, secret)) = address.zip(secret).map(|(a, s)| (a.name, s.name)) else {
         return Ok(());
