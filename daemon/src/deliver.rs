@@ -9,6 +9,7 @@ pub(crate) mod log;
 mod mail;
 pub(crate) mod mqtt;
 mod relay;
+pub(crate) mod secrets;
 pub(crate) mod services;
 mod tcp;
 mod udp;

@@ -17,7 +17,7 @@ use model::Value;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::runtime::Handle;
 
-use crate::deliver::http::causes;
+use crate::deliver::secrets::Secrets;
 use crate::deliver::services::Services;
 
 /// Values by file and key.
@@ -165,7 +165,8 @@ impl Sideloads {
     async fn ask(&self, source: &str) -> Result<Values, String> {
         let exchange = async {
             let (http, request) = self.services.get(source).await?;
-            let response = connect::send(&http, request).await.map_err(causes)?;
+            let secrets = Secrets::default().with_request(&request);
+            let response = connect::send(&http, request).await.map_err(|e| secrets.describe(e))?;
             if !response.status().is_success() {
                 return Err(format!("{source} returned {}", response.status()));
             }

@@ -13,7 +13,8 @@ use model::{Str, Time};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use crate::deliver::http::{CAPTURE_LIMIT, build, causes, limit};
+use crate::deliver::http::{CAPTURE_LIMIT, build, limit};
+use crate::deliver::secrets::Secrets;
 use crate::deliver::services::Services;
 use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
@@ -159,10 +160,13 @@ async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> 
     let (client, http) = services.of_node(request).await?;
     let limit = limit(&http);
     let exchange = async {
-        let mut response = connect::send(&client, build(&client, http)?).await.map_err(causes)?;
+        let request = build(&client, http)?;
+        let secrets = Secrets::default().with_request(&request);
+        let mut response =
+            connect::send(&client, request).await.map_err(|e| secrets.describe(e))?;
         let status = response.status().as_u16();
         let body = head(&mut response, CAPTURE_LIMIT).await;
-        let body = String::from_utf8_lossy(&body).into_owned();
+        let body = secrets.screen(&String::from_utf8_lossy(&body));
         Ok(Answer::Http { status, body })
     };
     let late = |_| Err(format!("no answer within {limit:?}"));

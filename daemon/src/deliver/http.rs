@@ -16,6 +16,7 @@ use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use tower::BoxError;
 use tower::util::MapFutureLayer;
 
+use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, permanent, retryable, within};
 use crate::clock;
 use crate::tls::{UNUSABLE, read_pem};
@@ -129,12 +130,12 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
 }
 
 /// Any 2xx status is success. A 4xx status other than 408, 425 and 429 is a permanent failure.
-pub(super) async fn attempt(client: &reqwest::Client, mut http: Http) -> Outcome {
+pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let instead = http.instead.take();
-    let outcome = within(limit(&http), send(client, http)).await;
+    let outcome = within(limit(&http), send(client, http, secrets.clone())).await;
     match (instead, &outcome) {
         (Some((words, other)), Outcome::Failed { text, .. }) if text.contains(words) => {
-            within(limit(&other), send(client, *other)).await
+            within(limit(&other), send(client, *other, secrets)).await
         }
         _ => outcome,
     }
@@ -145,12 +146,13 @@ pub(crate) fn limit(http: &Http) -> Duration {
     if http.timeout.0 > 0 { http.timeout.to_std() } else { ATTEMPT_LIMIT }
 }
 
-async fn send(client: &reqwest::Client, http: Http) -> Result<(), Outcome> {
+async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<(), Outcome> {
     let (service, refusal) = (http.service, http.refusal);
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
+    let secrets = secrets.with_request(&request);
     // Errors contain only the host, because path and query may contain a token.
     let host = request.url().host_str().unwrap_or_default().to_owned();
-    let failed = |e| retryable(format!("failed to POST to {host}: {}", causes(e)));
+    let failed = |e| retryable(format!("failed to POST to {host}: {}", secrets.describe(e)));
     let mut response = connect::send(client, request).await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {
@@ -159,7 +161,7 @@ async fn send(client: &reqwest::Client, http: Http) -> Result<(), Outcome> {
     let after =
         response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
     let body = head(&mut response, CAPTURE_LIMIT).await;
-    let text = refusal(service, status.as_u16(), &String::from_utf8_lossy(&body));
+    let text = refusal(service, status.as_u16(), &secrets.screen(&String::from_utf8_lossy(&body)));
     Err(match after {
         Some(seconds) if matches!(status.as_u16(), 429 | 503) => {
             Outcome::Busy { after: Duration::from_secs(seconds), text }

@@ -10,6 +10,7 @@ use super::crash_guard::CrashGuard;
 use super::http::Clients;
 use super::kafka::Producers;
 use super::mqtt::Publisher;
+use super::secrets::Secrets;
 use super::{exec, http, log, mail, permanent, tcp, udp};
 use crate::fault;
 use crate::history::Recorder;
@@ -53,7 +54,8 @@ impl Services {
                 return Err(format!("{} sends nothing", kind.name));
             };
             let request = render(&Context { event, options, section, api: &self.api })?;
-            self.send(request, section, privileged).await
+            let secrets = Secrets::of_handler(kind, options, section);
+            self.send(request, section, secrets, privileged).await
         };
         attempt.await.unwrap_or_else(permanent)
     }
@@ -63,12 +65,13 @@ impl Services {
         &self,
         request: HandlerRequest,
         section: &Options,
+        secrets: Secrets,
         privileged: bool,
     ) -> Result<Outcome, String> {
         let guard = &self.overrides.guard_for(section, None);
         Ok(match request {
             HandlerRequest::Http(request) => {
-                http::attempt(&self.client(&request, section).await?, request).await
+                http::attempt(&self.client(&request, section).await?, request, secrets).await
             }
             HandlerRequest::Tcp { address, data, answer } => {
                 guard.check_address(&address).await?;

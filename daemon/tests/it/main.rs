@@ -13,6 +13,7 @@ mod join;
 mod limits;
 mod load;
 mod managed;
+mod outgoing;
 mod permission;
 mod problems;
 mod restart;

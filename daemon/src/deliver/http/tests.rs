@@ -49,7 +49,7 @@ async fn a_request_arrives_as_it_is_or_has_failed() {
         let plain = |words| (words, Box::new(Http::text("", &url, "plain".to_owned())));
         let request =
             Http { refusal, instead: instead.map(plain), ..Http::text("", &url, body.to_owned()) };
-        let error = match attempt(&client, request).await {
+        let error = match attempt(&client, request, Secrets::default()).await {
             Outcome::Delivered => String::new(),
             Outcome::Failed { text, .. } | Outcome::Busy { text, .. } => text,
         };

@@ -1,0 +1,134 @@
+//! Keeps the secrets of a request out of error messages, which everyone who may read alerts can see.
+//!
+//! Servers quote requests in many ways: in part, escaped, or in another case. Replacing exact copies
+//! would miss those, so a text that shares a piece with a secret is withheld as a whole.
+
+use alert::REDACTED;
+use alert::handler::{HandlerKind, Options, origin};
+use reqwest::Request;
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use serde_json::Value;
+
+/// Shorter secrets would match ordinary text.
+const MIN_SECRET_BYTES: usize = 4;
+
+/// The same for the runs of letters and digits within a secret, which survive escaping.
+const MIN_WORD_BYTES: usize = 6;
+
+/// Of a longer run, this many consecutive bytes count as a quotation.
+const PIECE_BYTES: usize = 8;
+
+/// Secrets that a request contains.
+#[derive(Clone, Default)]
+pub(crate) struct Secrets(Vec<String>);
+
+impl Secrets {
+    /// The values of a section's secret keys, and of the handler's options that replace them.
+    pub(super) fn of_handler(kind: &HandlerKind, options: &Options, element: &Options) -> Self {
+        let keys = kind.section.iter().flat_map(|section| section.keys);
+        let names = keys.filter(|key| key.is_secret()).map(|key| key.name);
+        let values = names.flat_map(|name| [options.get(name), element.get(name)]).flatten();
+        // `basic-auth` is a table.
+        let texts = values.map(|value| value.get("password").unwrap_or(value));
+        let mut secrets = Self::default();
+        texts.filter_map(Value::as_str).for_each(|text| secrets.add(text));
+        secrets
+    }
+
+    /// Adds the URL and the headers of a request, including its login.
+    pub(crate) fn with_request(mut self, request: &Request) -> Self {
+        let url = request.url();
+        self.add(url.path());
+        self.add(url.query().unwrap_or_default());
+        url.query_pairs().for_each(|(_, value)| self.add(&value));
+        for (name, value) in request.headers() {
+            let value = String::from_utf8_lossy(value.as_bytes());
+            match value.split_once(' ') {
+                _ if name == CONTENT_TYPE || name == ACCEPT => {}
+                Some((_scheme, credentials)) if name == AUTHORIZATION => self.add(credentials),
+                _ => self.add(&value),
+            }
+        }
+        self
+    }
+
+    /// The host of a URL may be shown.
+    fn add(&mut self, secret: &str) {
+        let is_url = secret.starts_with("http://") || secret.starts_with("https://");
+        let start = if is_url { origin(secret).len() } else { 0 };
+        self.0.push(secret[start..].to_ascii_lowercase());
+    }
+
+    /// Returns a text from the server, or a note if it may quote a secret.
+    pub(crate) fn screen(&self, text: &str) -> String {
+        let lower = text.to_ascii_lowercase();
+        if self.0.iter().flat_map(|secret| pieces(secret)).any(|piece| lower.contains(piece)) {
+            return format!("{REDACTED}, because it quotes the URL or a secret of the request");
+        }
+        text.to_owned()
+    }
+
+    /// Describes a failed request. The server chooses the address that a redirect names.
+    pub(crate) fn describe(&self, error: reqwest::Error) -> String {
+        if !error.is_redirect() {
+            return super::http::causes(error);
+        }
+        let text = super::http::causes(error);
+        let (shown, path) = text.split_at(origin(&text).len());
+        match self.screen(path) {
+            screened if screened == path => text,
+            _ => format!("{shown}/…"),
+        }
+    }
+}
+
+/// The parts of a secret that must not be shown.
+fn pieces(secret: &str) -> impl Iterator<Item = &str> {
+    let words = secret.split(|c: char| !c.is_ascii_alphanumeric());
+    let parts = words.filter(|word| word.len() >= MIN_WORD_BYTES).flat_map(|word| {
+        let length = word.len().min(PIECE_BYTES);
+        (0..=word.len() - length).map(move |at| &word[at..at + length])
+    });
+    parts.chain(Some(secret).filter(|secret| secret.len() >= MIN_SECRET_BYTES))
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::handler::Action;
+    use reqwest::Method;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_response_that_quotes_a_secret_in_any_form_is_withheld() {
+        let options = json!({"routing-key": "key0fHandler"});
+        let action = Action::parse("pagerduty2", options.as_object().expect("an object"));
+        let Action { kind, options } = action.expect("valid");
+        let element = Options::of_section([("routing-key", json!("r-o-u-t"))].into());
+        let url = "http://example.com/hook/T0123456789abcdef?sig=a%2Bb-c".parse().expect("a URL");
+        let mut request = Request::new(Method::POST, url);
+        for (name, value) in [
+            ("authorization", "Bearer dG9rZW4xMjM="),
+            ("x-api-key", "opensesame"),
+            ("content-type", "application/json"),
+        ] {
+            request.headers_mut().insert(name, value.parse().expect("a value"));
+        }
+        let secrets = Secrets::of_handler(kind, &options, &element).with_request(&request);
+        for (text, is_shown) in [
+            ("channel_not_found", true),
+            ("example.com expects application/json and a bearer token for this hook", true),
+            ("Cannot POST /hook/T0123456789abcdef", false),
+            ("no route for %2Fhook%2Ft0123456789ABCDEF", false),
+            ("Cannot POST &#x2F;hook&#x2F;T01234567...", false),
+            ("bad signature a+b-c", false),
+            ("unknown token dG9rZW4xMjM\\u003d", false),
+            ("X-Api-Key: opensesame", false),
+            ("invalid routing key 'key0fHandler'", false),
+            ("invalid routing key 'r-o-u-t'", false),
+        ] {
+            assert_eq!(secrets.screen(text) == text, is_shown, "{text}");
+        }
+    }
+}
