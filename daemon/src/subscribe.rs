@@ -420,7 +420,7 @@ impl SubscriptionSync {
     fn desired(&self, names: SubscriberIdentity) -> DesiredSubscriptions {
         let id = match self.config.subscription_mode {
             Mode::Cluster if !names.in_cluster => names.cluster.to_string(),
-            Mode::Cluster | Mode::Server => names.member.to_string(),
+            Mode::Cluster | Mode::Server | Mode::None => names.member.to_string(),
         };
         DesiredSubscriptions {
             name: format!("kapacitor-{id}"),

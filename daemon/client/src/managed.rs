@@ -39,8 +39,10 @@ pub struct ManagedState {
     pub error: String,
     /// The number of alerts that are not OK: those of a task, or those in the topic of a handler.
     pub firing: usize,
-    /// The databases that a task reads.
+    /// The databases whose points a stream task gets.
     pub databases: Vec<String>,
+    /// [`ManagedTask::influxdb`], if the task queries or writes.
+    pub influxdb: Option<String>,
 }
 
 /// Creates, replaces or deletes a definition.
@@ -67,6 +69,8 @@ pub struct ManagedTask {
     /// Put before the topics and categories in the script. A task with a prefix cannot use `kapacitorLoopback` or
     /// `k8sAutoscale`.
     pub prefix: String,
+    /// The only `[[influxdb]]` through which a task with a prefix queries and writes. Without one, it can do neither.
+    pub influxdb: Option<String>,
     /// The template that `script` comes from, if any.
     pub template_id: String,
     pub script: String,

@@ -130,6 +130,24 @@ impl Plan {
         self
     }
 
+    /// The InfluxDB that each `query` and `influxDBOut` node names; empty for the default one.
+    pub fn influxdbs(&self) -> impl Iterator<Item = &Str> {
+        let queried = self.all::<QueryDefinition>().map(|node| &node.cluster);
+        queried.chain(self.all::<InfluxDbOut>().map(|node| &node.cluster))
+    }
+
+    /// Sends all queries and writes to this InfluxDB. Call it before the plan is cloned or started.
+    pub fn with_influxdb(mut self, name: &str) -> Self {
+        for node in Arc::get_mut(&mut self.nodes).expect("the plan is not shared yet") {
+            if let Some(query) = node.get_mut::<QueryDefinition>() {
+                query.cluster = name.into();
+            } else if let Some(out) = node.get_mut::<InfluxDbOut>() {
+                out.cluster = name.into();
+            }
+        }
+        self
+    }
+
     /// True if it has a `kapacitorLoopback` node.
     pub fn loops_back(&self) -> bool {
         self.all::<Loopback>().next().is_some()

@@ -27,7 +27,8 @@ pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
     let wrong = if https { Protocol::Http } else { Protocol::Https };
     let is_mismatched = |it: &&InfluxDb| {
         let is_direct = it.kapacitor_hostname == config.hostname && it.http_port.is_none();
-        it.enabled && !it.disable_subscriptions && is_direct && it.subscription_protocol == wrong
+        let subscribes = !it.disable_subscriptions && it.subscription_mode != Mode::None;
+        it.enabled && subscribes && is_direct && it.subscription_protocol == wrong
     };
     let warning = |it: &InfluxDb| {
         let (name, protocol) = (&it.name, wrong.as_str());
@@ -90,7 +91,11 @@ fn build_one(v: &Element<'_>, hostname: &str) -> InfluxDb {
             format!("Invalid compression, must be one of 'gzip' or 'none', got {compression}");
         v.report("compression", "", text);
     }
-    let mode = if v.text("subscription-mode") == "server" { Mode::Server } else { Mode::Cluster };
+    let mode = match v.text("subscription-mode") {
+        "server" => Mode::Server,
+        "none" => Mode::None,
+        _ => Mode::Cluster,
+    };
     let host = Some(v.text("kapacitor-hostname")).filter(|host| !host.is_empty());
     let sync_interval = v.nonzero_duration("subscriptions-sync-interval");
     InfluxDb {

@@ -211,6 +211,8 @@ pub enum Mode {
     Cluster,
     /// `kapacitor-<server id>`, one per member.
     Server,
+    /// The member neither lists, creates nor drops subscriptions.
+    None,
 }
 
 /// A UDP socket for line protocol: a `[[udp]]` or a subscription.

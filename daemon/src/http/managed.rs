@@ -52,6 +52,7 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
             error: String::new(),
             firing: 0,
             databases: Vec::new(),
+            influxdb: None,
         })
     }));
     // Reversed, so that the worst problem of a subject wins.

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{MAX_REQUESTS, SubscriptionSync, Subscriptions, SyncRequest, Tokens};
-use crate::config::InfluxDb;
+use crate::config::{InfluxDb, Mode};
 use crate::influxdb::{Clients, InfluxDbs};
 use crate::udp::UdpInputs;
 
@@ -84,8 +84,9 @@ impl SubscriptionSyncs {
         let is_same = |config: &&InfluxDb| {
             running.get(&config.name).is_some_and(|running| running.config == **config)
         };
-        let enabled = configs.iter().filter(|config| config.enabled);
-        let (same, new): (Vec<_>, Vec<_>) = enabled.partition(is_same);
+        let subscribing =
+            configs.iter().filter(|it| it.enabled && it.subscription_mode != Mode::None);
+        let (same, new): (Vec<_>, Vec<_>) = subscribing.partition(is_same);
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
             let (config, client, tokens) = (config.clone(), client.clone(), self.tokens.clone());

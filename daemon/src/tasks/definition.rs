@@ -57,6 +57,9 @@ pub(crate) struct Management {
     pub(crate) revision: String,
     /// Put before the topics and categories in the script.
     pub(crate) prefix: String,
+    /// The only `[[influxdb]]` that a task with a prefix may use. `None` if it may use none, or needs none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) influxdb: Option<String>,
 }
 
 impl Management {
@@ -71,6 +74,11 @@ impl Management {
 impl TaskDefinition {
     pub(crate) fn prefix(&self) -> &str {
         self.managed.as_ref().map_or("", |managed| &managed.prefix)
+    }
+
+    /// See [`Management::influxdb`].
+    pub(super) fn influxdb(&self) -> Option<&str> {
+        self.managed.as_ref()?.influxdb.as_deref()
     }
 
     /// Returns a hash of the script and the vars.

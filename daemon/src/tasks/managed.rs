@@ -4,10 +4,13 @@ use client::managed::{
     DefinitionKey, DefinitionKind, ManagedChange, ManagedState, ManagedTask, Rejection,
     RejectionKind,
 };
+use engine::Plan;
 use serde_json::{Map, Value as Json, json};
 use tick::VarType;
 
-use super::definition::{Dbrp, Management, TaskDefinition, TaskRequest, TaskStatus, check_id};
+use super::definition::{
+    Dbrp, Management, TaskDefinition, TaskKind, TaskRequest, TaskStatus, check_id,
+};
 use super::{Edit, TaskError, TaskResult, Tasks, script};
 use crate::auth::host::HostRight;
 
@@ -21,6 +24,7 @@ impl Tasks {
             error: String::new(),
             firing: 0,
             databases: Vec::new(),
+            influxdb: management.influxdb.clone(),
         };
         let known = self.known.lock();
         let templates = known.templates.values();
@@ -29,10 +33,11 @@ impl Tasks {
         let tasks = known.tasks.values().filter_map(|(task, run)| {
             let state = state(DefinitionKind::Task, &task.id, task.managed.as_ref()?);
             let error = self.run_error(&task.id, run).unwrap_or_default();
+            let streams = task.dbrps.iter().filter(|_| task.kind == TaskKind::Stream);
             Some(ManagedState {
                 is_ready: task.status == TaskStatus::Disabled
                     || run.is_started() && error.is_empty(),
-                databases: task.dbrps.iter().map(|dbrp| dbrp.db.clone()).collect(),
+                databases: streams.map(|dbrp| dbrp.db.clone()).collect(),
                 error,
                 ..state
             })
@@ -84,7 +89,7 @@ impl Tasks {
                     ));
                 }
                 new.created = self.template(&id).map_or(new.created, |old| old.created);
-                new.managed = Some(Management { revision, prefix: String::new() });
+                new.managed = Some(Management { revision, prefix: String::new(), influxdb: None });
                 Edit::PutTemplate(new)
             }
             ManagedChange::Task(task) => Edit::PutTask(self.build_managed(task, right)?),
@@ -98,7 +103,17 @@ impl Tasks {
     }
 
     fn build_managed(&self, task: ManagedTask, right: &HostRight) -> TaskResult<TaskDefinition> {
-        let ManagedTask { id, revision, prefix, template_id, script, vars, dbrps, enabled } = task;
+        let ManagedTask {
+            id,
+            revision,
+            prefix,
+            influxdb,
+            template_id,
+            script,
+            vars,
+            dbrps,
+            enabled,
+        } = task;
         check_id("task", &id)?;
         let request = TaskRequest {
             id,
@@ -108,22 +123,19 @@ impl Tasks {
             status: Some(if enabled { TaskStatus::Enabled } else { TaskStatus::Disabled }),
             ..TaskRequest::default()
         };
-        let managed = Some(Management { revision, prefix });
-        let mut new = TaskDefinition { template_id, managed, ..self.build(request, right)? };
-        if !new.prefix().is_empty() {
-            let plan = self.check_script(&new)?.plan;
-            if plan.loops_back() || plan.has_sideload() || plan.kubernetes().next().is_some() {
-                let text = "kapacitorLoopback, sideload and k8sAutoscale are allowed only in the cluster's namespace";
-                return Err(TaskError::Forbidden(text.into()));
-            }
-        }
+        let mut new = TaskDefinition { template_id, ..self.build(request, right)? };
+        let plan = self.check_script(&new)?.plan;
+        let influxdb = influxdb.filter(|_| plan.influxdbs().next().is_some());
+        new.managed = Some(Management { revision, prefix, influxdb });
+        confine(plan, &new)?;
         if enabled {
             self.runner.check(&new)?;
         }
         if let Some((old, _)) = self.task(&new.id) {
             new.created = old.created;
             let is_same = (old.version(), &old.dbrps, old.prefix(), old.status, old.privileged)
-                == (new.version(), &new.dbrps, new.prefix(), new.status, new.privileged);
+                == (new.version(), &new.dbrps, new.prefix(), new.status, new.privileged)
+                && old.influxdb() == new.influxdb();
             // A new `last_enabled` restarts the task on all members.
             if is_same || !enabled {
                 new.last_enabled = old.last_enabled;
@@ -155,6 +167,33 @@ impl Tasks {
         };
         vars.into_iter().map(convert).collect()
     }
+}
+
+/// Keeps a task with a prefix within the topics and the InfluxDB of its namespace. InfluxDB then decides, by the login,
+/// what the task may read and write.
+pub(super) fn confine(plan: Plan, task: &TaskDefinition) -> TaskResult<Plan> {
+    if task.prefix().is_empty() {
+        return Ok(plan);
+    }
+    if plan.loops_back() || plan.has_sideload() || plan.kubernetes().next().is_some() {
+        let text = "kapacitorLoopback, sideload and k8sAutoscale are allowed only in the cluster's namespace";
+        return Err(TaskError::Forbidden(text.into()));
+    }
+    let plan = plan.with_prefix(task.prefix());
+    let Some(own) = task.influxdb() else {
+        if plan.influxdbs().next().is_none() {
+            return Ok(plan);
+        }
+        let text = "query and influxDBOut need an InfluxDB login for this namespace: \
+                    add it to spec.influxdb[].namespaces of the cluster";
+        return Err(TaskError::Forbidden(text.into()));
+    };
+    if let Some(other) = plan.influxdbs().find(|name| !name.is_empty() && ***name != *own) {
+        return Err(TaskError::Forbidden(format!(
+            "this namespace may use only InfluxDB {own:?}: remove .cluster('{other}')"
+        )));
+    }
+    Ok(plan.with_influxdb(own))
 }
 
 pub(crate) fn conflict(key: DefinitionKey) -> Rejection {

@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::definition::TaskDefinition;
 use super::snapshots::SnapshotFiles;
 use super::takeover::Takeovers;
-use super::{TaskError, TaskResult, script};
+use super::{TaskError, TaskResult, managed, script};
 use crate::clock;
 use crate::config::Deadman;
 use crate::deliver::services::Services;
@@ -216,7 +216,7 @@ impl Runner {
         let (functions, deadman) = (self.common.functions.known(), self.common.deadman.global);
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
         let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
-        Ok(checked.plan.with_prefix(task.prefix()))
+        managed::confine(checked.plan, task)
     }
 
     pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {

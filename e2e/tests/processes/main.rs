@@ -20,5 +20,6 @@ mod rules;
 mod sealed;
 mod spread;
 mod state;
+mod teams;
 mod udf;
 mod upgrade;

@@ -51,7 +51,7 @@ const MAX_REQUEST_BYTES: usize = 4 << 20;
 #[derive(Clone, Default)]
 pub(crate) struct InfluxDbOut {
     /// Empty for the default InfluxDB.
-    cluster: Str,
+    pub(crate) cluster: Str,
     pub(crate) database: Str,
     retention_policy: Str,
     measurement: Str,

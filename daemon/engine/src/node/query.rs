@@ -56,7 +56,7 @@ pub(crate) struct QueryDefinition {
     offset: Duration,
     fill: Option<Value>,
     /// Empty for the default InfluxDB.
-    cluster: Str,
+    pub(crate) cluster: Str,
     align: bool,
     align_group: bool,
     by: Vec<Value>,

@@ -33,7 +33,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "subscription-protocol" = Text("http");
         /// Name subscriptions after the cluster ID (cluster) or the member ID (server). With more
         /// than one member, cluster works like server, so that every member receives every write.
-        "subscription-mode" = Choice(&["cluster", "server"]);
+        /// With none, the member leaves subscriptions alone, so its login need not be an admin.
+        "subscription-mode" = Choice(&["cluster", "server", "none"]);
         /// Databases and their retention policies to subscribe to. Empty: all.
         "subscriptions" = Lists(&[]);
         /// Databases and their retention policies never to subscribe to.
