@@ -143,6 +143,8 @@ resources() {
     kubectl create namespace team --dry-run=client -o yaml | kubectl apply -f - &&
         resource team Task load '{template: limit, vars: {limit: 5}, dbrps: [{db: smoke}]}' &&
         resource team Task nosy '{template: limit, vars: {limit: 5}, dbrps: [{db: private}]}' &&
+        resource team Task writer '{script: "stream|from()|influxDBOut()", dbrps: [{db: smoke}]}' &&
+        resource $ns Handler thief '{topic: none, kind: post, options: {url: {secretKeyRef: {name: demo-cluster-keys, key: keys}}}}' &&
         resource team Handler hook '{topic: load, kind: post, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
         resource $ns Task load '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
         resource $ns Task hot '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
@@ -233,7 +235,9 @@ check "no cluster selects the team" 5 shows team kt/load 'False +NotSelected'
 check "the cluster selects the team" 1 select_team
 check "its task of the same name runs, too" 10 shows team kt/load 'True +InSync +3/3'
 check "but not on another database" 5 shows team kt/nosy 'False +Forbidden'
-check "its handler is ready" 10 shows team kh/hook 'True +InSync +3/3'
+check "and it cannot write without a login" 10 shows team kt/writer 'False +Forbidden'
+check "no handler gets the cluster's keys" 5 shows $ns kh/thief 'False +Forbidden'
+check "the team's handler is ready" 10 shows team kh/hook 'True +InSync +3/3'
 check "the task is disabled by hand" 5 k exec demo-1 -- kapacitor disable team.load
 check "the Secret is corrected" 1 team_secret 18997
 check "both take effect: the team gets its alert" 30 team_alert

@@ -23,6 +23,9 @@ enum Command {
     Run(Flags),
     /// Print the name of the leading operator; fail if there is none
     Check(Flags),
+    /// Check the task, template or handler on standard input; `run` starts this for each resource
+    #[command(hide = true)]
+    CheckSpec,
     /// Print the CustomResourceDefinitions as YAML
     Crds,
     /// Print the version
@@ -62,6 +65,7 @@ pub fn run() -> ExitCode {
     let result = match Command::parse() {
         Command::Run(flags) => with_context(&flags, operate),
         Command::Check(flags) => with_context(&flags, check),
+        Command::CheckSpec => definitions::run_as_child().and_then(|result| print(&result)),
         Command::Crds => print(&crd::files().map(|(_, yaml)| yaml).join("---\n")),
         Command::Version => print(concat!("kapacitor-operator ", env!("CARGO_PKG_VERSION"), "\n")),
     };
@@ -129,7 +133,7 @@ async fn lead(lease_name: &str, health: &Health, context: &Arc<Context>) -> anyh
     context.metrics.leader.set(1);
     tokio::select! {
         () = controller::run(context) => {}
-        // A separate task, so that checking many scripts does not delay the clusters or the probes.
+        // A separate task, so that many resources do not delay the clusters or the probes.
         ended = tokio::spawn(definitions::run(context.clone())) => ended.context("failed to manage definitions")?,
         _ = terminate.recv() => {}
         () = leadership.lost() => bail!("lost lease {lease_name} to another operator"),

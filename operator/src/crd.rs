@@ -37,6 +37,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub use alert::{Alert, Cluster, Http};
+pub(crate) use bounded::value as bounded_value;
 pub use bounded::{MAX_VALUES, TOO_LARGE};
 pub use cleanup::{Cleanup, CleanupPolicy};
 pub use definitions::{
@@ -157,7 +158,9 @@ pub struct KapacitorClusterSpec {
     #[x_kube(
         merge_strategy = ListMerge::Map(vec!["name".into()]),
         validation = Rule::new("self.size() <= 1 || self.exists_one(i, i.default)")
-            .message("exactly one influxdb must have default: true")
+            .message("exactly one influxdb must have default: true"),
+        validation = Rule::new("self.all(i, !has(i.namespaces) || i.namespaces.size() == 0 || (self.size() > 1 && !i.default))")
+            .message("the default influxdb cannot have namespaces: add an entry with their own login")
     )]
     pub influxdb: Vec<Influxdb>,
 
@@ -179,8 +182,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace_selector: Option<LabelSelector>,
 
-    /// The databases that the tasks of each other namespace may read, such as `team-a: [telegraf]`. `*` stands for
-    /// all namespaces, or for all databases. The cluster's own namespace may read all.
+    /// The databases whose points the stream tasks of each other namespace get, such as `team-a: [telegraf]`. `*`
+    /// stands for all namespaces, or for all databases. For queries and writes, see `influxdb[].namespaces`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub namespace_databases: BTreeMap<String, Vec<String>>,
 

@@ -1,7 +1,7 @@
 //! Keeps the tasks, templates and handlers of each cluster equal to the resources that it selects.
 //!
 //! ```text
-//! watch resources → for each cluster: select → compare with its members → send changes → write statuses
+//! watch resources → check each → for each cluster: select → compare with its members → send changes → write statuses
 //! ```
 //!
 //! Each cluster has a separate loop ([`sync`]), so one that hangs delays no other. Members remember which definitions
@@ -9,6 +9,8 @@
 //! managed definitions that have no resource.
 
 mod cache;
+mod check;
+mod cluster_secrets;
 mod resource;
 mod selection;
 mod status;
@@ -30,6 +32,7 @@ use tokio::task::JoinHandle;
 use crate::context::{Context, Object};
 use crate::crd::{KapacitorCluster, KapacitorHandler, KapacitorTask, KapacitorTemplate};
 use cache::{Cache, ObjectKey};
+pub(crate) use check::{check_in_child, run_as_child};
 use resource::Definition;
 pub(crate) use resource::DefinitionSpec;
 pub(crate) use selection::Selection;
@@ -89,7 +92,11 @@ pub async fn run(context: Arc<Context>) {
     let work = async {
         // With an incomplete list, definitions would be deleted from the members.
         let _ = shared.changed.subscribe().wait_for(|()| shared.is_complete()).await;
-        tokio::join!(supervise(&shared), status::keep_current(&shared));
+        tokio::join!(
+            check::keep_checking(&shared),
+            supervise(&shared),
+            status::keep_current(&shared)
+        );
     };
     tokio::join!(join_all(watches), work);
 }

@@ -2,13 +2,17 @@
 //!
 //! Every operator serves it, not only the leader. They share a self-signed certificate in a Secret, and write it into
 //! the ValidatingWebhookConfiguration. The Secret, the configuration and the Service have the same name.
+//!
+//! Any pod can call it, so each step has a limit. Kubernetes accepts a resource if the webhook gives up, and its status
+//! then shows the mistake.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use axum::body::Bytes;
+use axum::body::{Body, to_bytes};
+use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Json, Router};
 use hyper::server::conn::http1;
@@ -21,20 +25,52 @@ use kube::api::{Patch, PatchParams, PostParams};
 use kube::{Api, Client, Resource as _};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::definitions::DefinitionSpec;
+use crate::crd::{MAX_VALUES, TOO_LARGE, bounded_value};
+use crate::definitions::{DefinitionSpec, check_in_child};
 
 const MAX_CONNECTIONS: usize = 128;
+/// The read buffer of a connection, which must hold the headers.
+const MAX_BUFFER_BYTES: usize = 16 << 10;
+/// A review has the old and the new resource, each with a copy of its spec in an annotation.
+const MAX_REVIEW_BYTES: usize = 1 << 20;
+/// Reviews in memory. Further ones wait before their bodies are read.
+const MAX_REVIEWS: usize = 4;
+/// The same as `timeoutSeconds` in the chart.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(3);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between checks of the certificate, and after an error.
 const REFRESH: Duration = Duration::from_mins(1);
 const RETRY: Duration = Duration::from_secs(1);
+
+static REVIEWS: Semaphore = Semaphore::const_new(MAX_REVIEWS);
+
+/// The parts of an AdmissionReview that matter. All others are skipped without taking memory.
+#[derive(Deserialize)]
+struct Review {
+    request: ReviewRequest,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ReviewRequest {
+    uid: String,
+    object: ReviewedObject,
+    old_object: Option<ReviewedObject>,
+}
+
+#[derive(Deserialize)]
+struct ReviewedObject {
+    kind: String,
+    #[serde(default, deserialize_with = "bounded_value")]
+    spec: Value,
+}
 
 /// Returns only if it cannot listen.
 pub(crate) async fn serve(client: &Client, name: &str, address: SocketAddr) -> std::io::Result<()> {
@@ -77,28 +113,47 @@ pub(crate) async fn serve(client: &Client, name: &str, address: SocketAddr) -> s
 async fn respond(acceptor: TlsAcceptor, stream: TcpStream) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     let stream = TokioIo::new(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??);
-    // Compiling a script can take long, and must not hold up the controllers.
-    let validate = async |body: Bytes| {
-        let review = move || review(&serde_json::from_slice(&body).unwrap_or_default());
-        Json(tokio::task::spawn_blocking(review).await.unwrap_or_default())
+    let validate = async |body: Body| match timeout(REVIEW_TIMEOUT, review(body)).await {
+        Ok(Ok(response)) => Ok(Json(response)),
+        Ok(Err(error)) => Err((StatusCode::BAD_REQUEST, format!("{error:#}"))),
+        Err(_) => Err((StatusCode::SERVICE_UNAVAILABLE, "the webhook is busy".to_owned())),
     };
     let service = TowerToHyperService::new(Router::new().route("/validate", post(validate)));
-    Ok(http1::Builder::new().timer(TokioTimer::new()).serve_connection(stream, service).await?)
+    let mut server = http1::Builder::new();
+    server.timer(TokioTimer::new()).max_buf_size(MAX_BUFFER_BYTES);
+    Ok(server.serve_connection(stream, service).await?)
 }
 
 /// Responds to an AdmissionReview.
-fn review(review: &Value) -> Value {
-    let request = &review["request"];
-    let object = &request["object"];
-    // The labels and finalizers of an invalid resource can still be changed.
-    let is_changed = object["spec"] != request["oldObject"]["spec"];
-    let spec = DefinitionSpec::deserialize(object).ok().filter(|_| is_changed);
-    let mistake = spec.and_then(|spec| spec.check().err());
-    let mut response = json!({"uid": request["uid"], "allowed": mistake.is_none()});
+async fn review(body: Body) -> anyhow::Result<Value> {
+    let _slot = REVIEWS.acquire().await?;
+    let Review { request } = serde_json::from_slice(&to_bytes(body, MAX_REVIEW_BYTES).await?)?;
+    let mistake = match request.changed_spec() {
+        Ok(Some(spec)) => check_in_child(&spec).await?.err(),
+        Ok(None) => None,
+        Err(mistake) => Some(mistake),
+    };
+    let mut response = json!({"uid": request.uid, "allowed": mistake.is_none()});
     if let Some(message) = mistake {
         response["status"] = json!({"code": 400, "message": message});
     }
-    json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response})
+    Ok(
+        json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response}),
+    )
+}
+
+impl ReviewRequest {
+    /// Returns the spec if it needs a check. The labels and finalizers of an invalid resource can still be changed.
+    fn changed_spec(&self) -> Result<Option<DefinitionSpec>, String> {
+        let ReviewedObject { kind, spec } = &self.object;
+        if self.old_object.as_ref().is_some_and(|old| old.spec == *spec) {
+            return Ok(None);
+        }
+        if *spec == TOO_LARGE {
+            return Err(format!("spec is too deep, or has over {MAX_VALUES} values"));
+        }
+        Ok(DefinitionSpec::deserialize(json!({"kind": kind, "spec": spec})).ok())
+    }
 }
 
 /// Reads or creates the certificate, and makes Kubernetes trust it.
@@ -134,33 +189,4 @@ async fn certificate(client: &Client, name: &str) -> anyhow::Result<TlsAcceptor>
     let chain = vec![CertificateDer::from_pem_slice(&certificate.0)?];
     let config = rustls::ServerConfig::builder().with_no_client_auth();
     Ok(Arc::new(config.with_single_cert(chain, PrivateKeyDer::from_pem_slice(&key.0)?)?).into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_new_mistake_is_refused_and_an_old_one_is_not() {
-        let template = |script: &str| json!({"kind": "KapacitorTemplate", "metadata": {"name": "a"}, "spec": {"script": script}});
-        let (good, bad) = (template("stream|from()"), template("stream\n  |form()"));
-        for (object, old, allowed) in [
-            (&good, &bad, true),
-            (&bad, &Value::Null, false),
-            (&bad, &good, false),
-            (&bad, &bad, true),
-        ] {
-            let got = review(&json!({"request": {"uid": "1", "object": object, "oldObject": old}}));
-            assert_eq!(
-                (&got["response"]["uid"], &got["response"]["allowed"]),
-                (&json!("1"), &json!(allowed))
-            );
-            let message = got["response"]["status"]["message"].as_str().unwrap_or_default();
-            assert_eq!(
-                message.starts_with("spec.script: line 2, column 4: "),
-                !allowed,
-                "{message}"
-            );
-        }
-    }
 }

@@ -467,6 +467,16 @@ spec:
                       maxLength: 100
                       pattern: ^[-._a-zA-Z0-9]+$
                       type: string
+                    namespaces:
+                      description: |-
+                        Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login
+                        what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 1000
+                      type: array
                     subscriptionProtocol:
                       description: How an InfluxDB sends points.
                       enum:
@@ -557,6 +567,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'exactly one influxdb must have default: true'
                   rule: self.size() <= 1 || self.exists_one(i, i.default)
+                - message: 'the default influxdb cannot have namespaces: add an entry with their own login'
+                  rule: self.all(i, !has(i.namespaces) || i.namespaces.size() == 0 || (self.size() > 1 && !i.default))
               load:
                 description: ConfigMaps with tasks, templates and handlers for all members.
                 items:
@@ -644,8 +656,8 @@ spec:
                     type: string
                   type: array
                 description: |-
-                  The databases that the tasks of each other namespace may read, such as `team-a: [telegraf]`. `*` stands for
-                  all namespaces, or for all databases. The cluster's own namespace may read all.
+                  The databases whose points the stream tasks of each other namespace get, such as `team-a: [telegraf]`. `*`
+                  stands for all namespaces, or for all databases. For queries and writes, see `influxdb[].namespaces`.
                 type: object
               namespaceLimit:
                 default: 200

@@ -60,7 +60,12 @@ pub struct Children {
 }
 
 /// Builds all objects. `admin_key` is the public half of the operator's key; `size` is the number of pods.
-pub fn children(desired: &Desired, admin_key: &str, size: i32) -> Children {
+pub fn children(
+    desired: &Desired,
+    admin_key: &str,
+    size: i32,
+    operator_namespace: &str,
+) -> Children {
     let config = config::config_map(desired, admin_key);
     // Running members reload the other files, so those must not roll the pods.
     let content = hash(&config.data.as_ref().and_then(|files| files.get(config::FILE)));
@@ -70,7 +75,7 @@ pub fn children(desired: &Desired, admin_key: &str, size: i32) -> Children {
         headless: with_hash(services::headless(desired)),
         service: with_hash(services::service(desired)),
         budget: budget::budget(desired).map(with_hash),
-        network_policy: network_policy::network_policy(desired).map(with_hash),
+        network_policy: network_policy::network_policy(desired, operator_namespace).map(with_hash),
         certificate: certificate::certificate(desired).map(with_hash),
         pod_monitor: pod_monitor::pod_monitor(desired).map(with_hash),
         set: with_hash(set::stateful_set(desired, size, &content)),

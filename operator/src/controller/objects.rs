@@ -38,7 +38,9 @@ impl Reconciler<'_> {
             self.create_secret(&self.names.cluster_keys(), build).await?;
         }
         let admin_key = member::admin_key(self.context, &self.cluster).await?.public();
-        let children = build::children(desired, &admin_key, snapshot.next_size());
+        let operator_namespace = self.context.client.default_namespace();
+        let children =
+            build::children(desired, &admin_key, snapshot.next_size(), operator_namespace);
         self.apply(&children.account).await?;
         self.apply(&children.headless).await?;
         self.apply(&children.service).await?;

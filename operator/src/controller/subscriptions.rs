@@ -47,7 +47,8 @@ impl Reconciler<'_> {
     }
 
     fn influxdbs(&self) -> impl Iterator<Item = &Influxdb> {
-        self.cluster.spec.influxdb.iter().filter(|it| it.cleanup.policy != CleanupPolicy::Skip)
+        let subscribed = self.cluster.spec.influxdb.iter().filter(|it| it.subscribes());
+        subscribed.filter(|it| it.cleanup.policy != CleanupPolicy::Skip)
     }
 
     /// Drops the subscriptions of members that no longer run. On success, deletes removed members from `members` and

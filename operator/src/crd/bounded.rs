@@ -16,7 +16,7 @@ const MAX_DEPTH: usize = 32;
 pub const TOO_LARGE: Value = Value::Bool(false);
 
 /// Reads any JSON, or [`TOO_LARGE`]. An error would stop the watch of all resources.
-pub(super) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
+pub(crate) fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Value, D::Error> {
     let mut left = MAX_VALUES;
     let read = Bounded(&mut left, 0).deserialize(from)?;
     Ok(if left == 0 { TOO_LARGE } else { read })

@@ -33,6 +33,11 @@ pub struct Influxdb {
     /// `influxdb-token`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_secret_ref: Option<SecretRef>,
+    /// Other namespaces whose tasks query and write only through this entry, so that InfluxDB decides by its login
+    /// what they may do. `*` stands for all that no entry names. Members do not subscribe through such an entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000), inner(length(min = 1, max = 63)))]
+    pub namespaces: Vec<String>,
     /// CA and client certificate for https.
     #[serde(default)]
     pub tls: InfluxdbTls,
@@ -67,6 +72,13 @@ pub struct Influxdb {
     /// Cleanup of the subscriptions of removed members.
     #[serde(default)]
     pub cleanup: Cleanup,
+}
+
+impl Influxdb {
+    /// False for the entry of other namespaces: only an admin of InfluxDB may subscribe.
+    pub fn subscribes(&self) -> bool {
+        self.namespaces.is_empty()
+    }
 }
 
 /// TLS settings for an InfluxDB.

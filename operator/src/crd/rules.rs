@@ -165,6 +165,12 @@ fn rule_5_one_influxdb_is_the_default() {
     check(two(true, false), None);
     check(two(false, false), Some("exactly one influxdb must have default: true"));
     check(two(true, true), Some("exactly one influxdb must have default: true"));
+    let mut teams = two(true, false);
+    teams["influxdb"][1]["namespaces"] = json!(["billing"]);
+    check(teams.clone(), None);
+    teams["influxdb"][0]["namespaces"] = json!(["*"]);
+    check(teams, Some("the default influxdb cannot have namespaces"));
+    check(influxdb(json!({"namespaces": ["a"]})), Some("cannot have namespaces"));
     check(influxdb(json!({"name": "a.B_c-9"})), None);
     check(influxdb(json!({"name": "a b"})), Some("pattern"));
     check(influxdb(json!({"name": ""})), Some("pattern"));

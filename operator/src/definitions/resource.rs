@@ -1,7 +1,7 @@
 //! A task, template or handler resource, and the checks that need no cluster. The webhook runs the same checks.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use alert::handler::KindError;
 use alert::{Handler, HandlerError, HandlerSpec};
@@ -12,7 +12,7 @@ use kube::api::ApiResource;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use tick::Diagnostic;
+use tick::{Diagnostic, TaskType};
 
 use super::Labels;
 use crate::context::Object;
@@ -39,8 +39,10 @@ pub(crate) enum DefinitionSpec {
 }
 
 /// The things that a valid spec uses.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Needs {
+    /// True if it has a script that reads a stream.
+    pub(super) is_stream: bool,
     pub(super) databases: Vec<String>,
     pub(super) secrets: Vec<SecretKeyRef>,
 }
@@ -56,7 +58,8 @@ pub(super) struct Definition {
     pub(super) labels: Labels,
     pub(super) spec: DefinitionSpec,
     pub(super) bytes: usize,
-    pub(super) checked: Result<Needs, String>,
+    /// Empty until it has had its turn in [`super::check`].
+    pub(super) checked: OnceLock<Result<Needs, String>>,
     /// The status that was written last. All generations share it, since the watch lags behind the writes.
     pub(super) status: Arc<Mutex<DefinitionStatus>>,
 }
@@ -86,7 +89,7 @@ impl Definition {
             created: object.creation_timestamp().map(|time| time.0),
             labels: labels.clone(),
             bytes: spec.bytes(),
-            checked: spec.check(),
+            checked: OnceLock::new(),
             spec,
             status: old.map_or_else(stored, |old| old.status.clone()),
         })
@@ -111,13 +114,14 @@ impl DefinitionSpec {
         }
     }
 
-    /// Returns the first mistake, with the field that contains it.
+    /// Returns the first mistake, with the field that contains it. This can take much memory and time, so the operator
+    /// calls it only through [`super::check_in_child`].
     pub(crate) fn check(&self) -> Result<Needs, String> {
         if self.bytes() > MAX_BYTES {
             return Err(format!("spec is larger than {} KiB", MAX_BYTES >> 10));
         }
         let declared = self.script().map(check_script).transpose();
-        let mut databases = declared.map_err(|e| format!("spec.script: {e}"))?.unwrap_or_default();
+        let mut needs = declared.map_err(|e| format!("spec.script: {e}"))?.unwrap_or_default();
         match self {
             Self::Template(_) => {}
             Self::Handler(handler) => return check_handler(handler),
@@ -125,28 +129,31 @@ impl DefinitionSpec {
                 return Err(format!("spec.vars is too deep, or has over {MAX_VALUES} values"));
             }
             Self::Task(task) => {
-                if task.script.is_some() && databases.is_empty() == task.dbrps.is_empty() {
+                if task.script.is_some() && needs.databases.is_empty() == task.dbrps.is_empty() {
                     return Err("set either spec.dbrps, or dbrp statements in the script".into());
                 }
-                databases.extend(task.dbrps.iter().map(|dbrp| dbrp.db.clone()));
+                needs.databases.extend(task.dbrps.iter().map(|dbrp| dbrp.db.clone()));
             }
         }
-        Ok(Needs { databases, secrets: Vec::new() })
+        Ok(needs)
     }
 }
 
-/// Returns the databases that the script declares. Members check the values of vars.
-fn check_script(script: &str) -> Result<Vec<String>, String> {
+/// Members check the values of vars.
+fn check_script(script: &str) -> Result<Needs, String> {
     let program = tick::parse(script).map_err(describe)?;
     let task_type = program.task_type().ok_or("expected either stream or batch as the source")?;
+    let databases = program.dbrps().into_iter().map(|(database, _)| database.to_string()).collect();
     // Only members know the options of user-defined functions.
     if program.udfs().is_empty() {
+        // The plan parses the script again.
+        drop(program);
         let (vars, functions) = (&BTreeMap::new(), &BTreeMap::new());
         let inputs =
             engine::Definition { task_type, vars, template: true, functions, deadman: None };
         Plan::build(script, inputs).map_err(|error| describe(error.0))?;
     }
-    Ok(program.dbrps().into_iter().map(|(database, _)| database.to_string()).collect())
+    Ok(Needs { is_stream: task_type == TaskType::Stream, databases, secrets: Vec::new() })
 }
 
 fn describe(Diagnostic { message, line, column }: Diagnostic) -> String {
@@ -183,7 +190,7 @@ fn check_handler(handler: &KapacitorHandlerSpec) -> Result<Needs, String> {
         Err(error @ HandlerError::Match(_)) => return Err(format!("spec.match: {error}")),
         Err(error) => return Err(format!("spec.options: {error}")),
     }
-    Ok(Needs { databases: Vec::new(), secrets })
+    Ok(Needs { secrets, ..Needs::default() })
 }
 
 /// Converts a handler to the form of the API. `read` returns the value for each `secretKeyRef`.

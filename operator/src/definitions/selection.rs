@@ -27,6 +27,8 @@ pub(crate) struct Selection {
     /// `None` selects no other namespace.
     namespaces: Option<Selector>,
     databases: BTreeMap<String, Vec<String>>,
+    /// The name of an entry of `spec.influxdb`, by namespace.
+    influxdbs: BTreeMap<String, String>,
     limit: usize,
     /// True if a selector is invalid. Nothing is changed then, so that a typo deletes no tasks.
     pub(super) is_invalid: bool,
@@ -39,12 +41,16 @@ pub(super) struct Entry {
     pub(super) definition: Arc<Definition>,
     pub(super) key: DefinitionKey,
     prefix: String,
+    /// The InfluxDB of its namespace.
+    pub(super) influxdb: Option<String>,
     /// The ID and the resource of a task's template.
     template: Option<(String, Arc<Definition>)>,
     /// Changes whenever the definition must be sent again.
     pub(super) revision: String,
     /// The reason why it cannot be sent.
     pub(super) obstacle: Option<Verdict>,
+    /// False until the resource and its template are checked. Until then, its status stays as it is.
+    pub(super) is_checked: bool,
 }
 
 impl Selection {
@@ -67,8 +73,20 @@ impl Selection {
                 "spec.namespaceSelector is ignored: add {namespace} to sharedClusterNamespaces in the operator's chart"
             ));
         }
+        let mut influxdbs = BTreeMap::new();
+        for influxdb in &spec.influxdb {
+            for name in &influxdb.namespaces {
+                let first = influxdbs.entry(name.clone()).or_insert_with(|| influxdb.name.clone());
+                if *first != influxdb.name {
+                    mistake = Some(format!(
+                        "spec.influxdb: namespace {name} is in both {first} and {}: remove it from one",
+                        influxdb.name
+                    ));
+                }
+            }
+        }
         let (databases, limit) = (spec.namespace_databases.clone(), spec.namespace_limit as usize);
-        Self { namespace, labels, namespaces, databases, limit, is_invalid, mistake }
+        Self { namespace, labels, namespaces, databases, influxdbs, limit, is_invalid, mistake }
     }
 
     pub(super) fn selects(
@@ -81,9 +99,17 @@ impl Selection {
         is_in_scope && self.labels.matches(&definition.labels)
     }
 
-    pub(super) fn may_read(&self, namespace: &str, database: &str) -> bool {
+    /// True if the stream tasks of a namespace may get the points of a database. These arrive through the cluster's
+    /// subscriptions, so InfluxDB cannot decide this.
+    pub(super) fn may_stream(&self, namespace: &str, database: &str) -> bool {
         let lists = [namespace, "*"].into_iter().filter_map(|key| self.databases.get(key));
         namespace == self.namespace || lists.flatten().any(|it| it == database || it == "*")
+    }
+
+    /// The only InfluxDB that the tasks of another namespace may query and write to.
+    fn influxdb(&self, namespace: &str) -> Option<String> {
+        let name = self.influxdbs.get(namespace).or(self.influxdbs.get("*"));
+        name.filter(|_| namespace != self.namespace).cloned()
     }
 
     fn prefix(&self, namespace: &str) -> String {
@@ -132,10 +158,22 @@ impl Selection {
             } else {
                 self.check(definition, template, found.map(|it| &**it)).err()
             };
-            let revision = definition.revision() + &found.map_or(String::new(), |it| it.revision());
-            let template = found.map(|it| (self.prefix(&it.namespace) + &it.name, it.clone()));
-            let definition = definition.clone();
-            entries.push(Entry { definition, key, prefix, template, revision, obstacle });
+            let is_checked =
+                found.into_iter().chain([definition]).all(|it| it.checked.get().is_some());
+            let influxdb = self.influxdb(namespace).filter(|_| kind == DefinitionKind::Task);
+            let mut revision = definition.revision();
+            revision.extend(found.map(|it| it.revision()));
+            revision.extend(influxdb.iter().map(|name| format!("@{name}")));
+            entries.push(Entry {
+                definition: definition.clone(),
+                key,
+                prefix,
+                influxdb,
+                template: found.map(|it| (self.prefix(&it.namespace) + &it.name, it.clone())),
+                revision,
+                obstacle,
+                is_checked,
+            });
         }
         entries
     }
@@ -146,20 +184,22 @@ impl Selection {
         template_name: Option<&str>,
         template: Option<&Definition>,
     ) -> Result<(), Verdict> {
-        let needs = definition.checked.as_ref();
+        let unchecked = || DefinitionReason::Pending.because("waiting to be checked");
+        let needs = definition.checked.get().ok_or_else(unchecked)?.as_ref();
         let needs = needs.map_err(|mistake| DefinitionReason::InvalidSpec.because(mistake))?;
-        let mut databases: Vec<&String> = needs.databases.iter().collect();
+        let mut of_script = needs;
         if let Some(name) = template_name {
             let waiting = |why| {
                 DefinitionReason::MissingDependency
                     .because(format!("KapacitorTemplate {name} {why}"))
             };
             let template = template.ok_or_else(|| waiting("does not exist, or is not selected"))?;
-            let needs = template.checked.as_ref().map_err(|_| waiting("is invalid"))?;
-            databases.extend(&needs.databases);
+            let checked = template.checked.get().ok_or_else(unchecked)?;
+            of_script = checked.as_ref().map_err(|_| waiting("is invalid"))?;
         }
         let namespace = &definition.namespace;
-        match databases.into_iter().find(|database| !self.may_read(namespace, database)) {
+        let mut databases = needs.databases.iter().chain(&of_script.databases);
+        match databases.find(|it| of_script.is_stream && !self.may_stream(namespace, it)) {
             None => Ok(()),
             Some(database) => Err(DefinitionReason::Forbidden.because(format!(
                 "namespace {namespace} may not read database {database:?}: add it to spec.namespaceDatabases of the cluster"
@@ -175,6 +215,14 @@ impl Entry {
         !matches!(reason, Some(DefinitionReason::LimitExceeded | DefinitionReason::Conflict))
     }
 
+    /// The Secrets that an entry without an obstacle needs.
+    pub(super) fn secrets(&self) -> &[SecretKeyRef] {
+        match (self.definition.checked.get(), &self.obstacle) {
+            (Some(Ok(needs)), None) => &needs.secrets,
+            _ => &[],
+        }
+    }
+
     /// The request that defines an entry without an obstacle. `read` returns the values from Secrets.
     pub(super) fn change(&self, read: impl Fn(&SecretKeyRef) -> String) -> ManagedChange {
         let (id, revision) = (self.key.id.clone(), self.revision.clone());
@@ -187,6 +235,7 @@ impl Entry {
                 revision,
                 script,
                 prefix: self.prefix.clone(),
+                influxdb: self.influxdb.clone(),
                 template_id: self.template.as_ref().map(|(id, _)| id.clone()).unwrap_or_default(),
                 vars: task.vars.as_object().cloned().unwrap_or_default(),
                 dbrps: task

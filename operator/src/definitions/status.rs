@@ -100,11 +100,11 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
         let revision = definition.revision();
         let selecting = clusters.iter().filter(|(_, it)| shared.selects(it, &definition));
         let verdicts = selecting.map(|(key, _)| Some((key, reports.get(key)?.get(&revision)?)));
-        let verdict = match (&definition.checked, verdicts.collect::<Option<Vec<_>>>()) {
-            (Err(mistake), _) => DefinitionReason::InvalidSpec.because(mistake),
-            (Ok(_), Some(verdicts)) => combine(&verdicts),
-            // A cluster has not reported on this generation yet.
-            (Ok(_), None) => continue,
+        let verdict = match (definition.checked.get(), verdicts.collect::<Option<Vec<_>>>()) {
+            (Some(Err(mistake)), _) => DefinitionReason::InvalidSpec.because(mistake),
+            (Some(Ok(_)), Some(verdicts)) => combine(&verdicts),
+            // This generation is not checked yet, or a cluster has not reported on it.
+            _ => continue,
         };
         let old = definition.status.lock().clone();
         let status = next(&old, definition.generation, &verdict, now);

@@ -14,11 +14,11 @@ use kube::ResourceExt as _;
 use kube::api::ListParams;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::Shared;
 use super::cache::ObjectKey;
 use super::resource::DefinitionSpec;
 use super::selection::{Entry, Selection};
 use super::status::{DefinitionReason, Report, Verdict};
+use super::{Shared, cluster_secrets};
 use crate::context::Context;
 use crate::crd::{KapacitorCluster, SecretKeyRef};
 use crate::key::AdminKey;
@@ -73,11 +73,13 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
         let selection = Selection::of(&cluster, &shared.context.options);
         let mut selected = shared.definitions();
         selected.retain(|definition| shared.selects(&selection, definition));
-        let entries = selection.plan(selected);
-        let revisions: Vec<String> = entries.iter().map(|entry| entry.revision.clone()).collect();
+        let mut entries = selection.plan(selected);
+        let revisions: Vec<_> =
+            entries.iter().map(|it| (it.revision.clone(), it.is_checked)).collect();
         let inputs = Some((cluster.resource_version(), revisions));
         // Most changes concern other clusters.
         if inputs != last_inputs || Instant::now() >= due {
+            cluster_secrets::protect(&shared.clusters.all(), &mut entries);
             let (report, wait) = sync.pass(&shared.context, &cluster, &selection, entries).await;
             if let Some(report) = report {
                 shared.reports.lock().insert(key.clone(), Arc::new(report));
@@ -111,7 +113,7 @@ impl ClusterSync {
             return (None, POLL / 5);
         }
         let mut report = Report::new();
-        for entry in &entries {
+        for entry in entries.iter().filter(|entry| entry.is_checked) {
             let verdict = entry.obstacle.clone().or_else(|| match &result {
                 Ok((inventories, _)) => self.verdict(entry, inventories),
                 Err(error) => Some(DefinitionReason::Pending.because(error.to_string())),
@@ -264,7 +266,10 @@ pub(super) fn obsolete(
         // A handler that moves to another topic stays until its successor is in place.
         let has_moved = owner.key != state.key && current(owner, inventory).is_some();
         let namespace = &owner.definition.namespace;
-        has_moved || state.databases.iter().any(|it| !selection.may_read(namespace, it))
+        let has_lost_database =
+            state.databases.iter().any(|it| !selection.may_stream(namespace, it));
+        let has_lost_login = state.influxdb.is_some() && state.influxdb != owner.influxdb;
+        has_moved || has_lost_database || has_lost_login
     };
     inventory.values().filter(is_obsolete).map(|state| state.key.clone()).collect()
 }
@@ -316,8 +321,7 @@ fn secret_key(entry: &Entry, reference: &SecretKeyRef) -> SecretKey {
 }
 
 fn secret_keys(entry: &Entry) -> Vec<SecretKey> {
-    let needs = entry.definition.checked.iter().filter(|_| entry.obstacle.is_none());
-    needs.flat_map(|needs| &needs.secrets).map(|reference| secret_key(entry, reference)).collect()
+    entry.secrets().iter().map(|reference| secret_key(entry, reference)).collect()
 }
 
 async fn read_secret(context: &Context, place: &SecretKey) -> anyhow::Result<SecretValue> {

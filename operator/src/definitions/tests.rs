@@ -14,7 +14,10 @@ use crate::crd::DefinitionStatus;
 
 const TASK: &str = "{script: 'stream|from()', dbrps: [{db: telegraf}]}";
 const SHARED: &str = "{namespaceSelector: {matchLabels: {alerts: shared}}, namespaceLimit: 3, \
-                      namespaceDatabases: {'*': [telegraf], a: [billing]}}";
+                      namespaceDatabases: {'*': [telegraf], a: [billing]}, \
+                      influxdb: [{name: main, urls: [], default: true}, \
+                                 {name: guests, urls: [], namespaces: ['*']}, \
+                                 {name: money, urls: [], namespaces: [a]}]}";
 
 fn yaml(text: &str) -> Value {
     serde_yaml::from_str(text).expect("YAML")
@@ -25,8 +28,16 @@ fn spec(kind: &str, spec: &str) -> DefinitionSpec {
     DefinitionSpec::deserialize(resource).expect("a resource")
 }
 
-/// Resources from lines of `KIND NAMESPACE/NAME SPEC`, oldest first.
+/// Checked resources from lines of `KIND NAMESPACE/NAME SPEC`, oldest first.
 fn resources(lines: &[&str]) -> Vec<Arc<Definition>> {
+    let all = unchecked(lines);
+    for definition in &all {
+        definition.checked.get_or_init(|| definition.spec.check());
+    }
+    all
+}
+
+fn unchecked(lines: &[&str]) -> Vec<Arc<Definition>> {
     let parse = |(age, line): (usize, &&str)| {
         let [kind, key, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
             panic!("{line}")
@@ -43,15 +54,19 @@ fn resources(lines: &[&str]) -> Vec<Arc<Definition>> {
     lines.iter().enumerate().map(parse).collect()
 }
 
-fn selection(namespace: &str, spec: &str) -> Selection {
+fn cluster(namespace: &str, spec: &str) -> KapacitorCluster {
     let cluster = json!({"metadata": {"namespace": namespace, "name": "main"}, "spec": yaml(spec)});
+    serde_json::from_value(cluster).expect("a cluster")
+}
+
+fn selection(namespace: &str, spec: &str) -> Selection {
     let options = Options {
         image: String::new(),
         namespaces: Vec::new(),
         allow_unsafe_pods: false,
         shared_cluster_namespaces: vec!["ops".to_owned()],
     };
-    Selection::of(&serde_json::from_value(cluster).expect("a cluster"), &options)
+    Selection::of(&cluster(namespace, spec), &options)
 }
 
 fn plan(lines: &[&str]) -> Vec<Entry> {
@@ -158,6 +173,73 @@ fn teams_have_separate_names_databases_and_limits() {
 }
 
 #[test]
+fn a_namespace_gets_one_influxdb_which_decides_about_its_queries() {
+    let batch = r#"{script: "batch|query('SELECT v FROM hr.autogen.m')", dbrps: [{db: hr}]}"#;
+    let twice =
+        "{influxdb: [{name: x, urls: [], namespaces: [a]}, {name: y, urls: [], namespaces: [a]}]}";
+    for (cluster, namespace, influxdb, revision) in [
+        (SHARED, "a", Some("money"), "a/t/0@money"),
+        (SHARED, "b", Some("guests"), "b/t/0@guests"),
+        (SHARED, "ops", None, "ops/t/0"),
+        ("{influxdb: [{name: main, urls: []}]}", "a", None, "a/t/0"),
+        (twice, "a", Some("x"), "a/t/0@x"),
+    ] {
+        let selection = selection("ops", cluster);
+        assert_eq!(selection.mistake.is_some(), cluster == twice);
+        let entries = selection.plan(resources(&[&format!("Task {namespace}/t {batch}")]));
+        assert!(entries[0].obstacle.is_none(), "{:?}", entries[0].obstacle);
+        let ManagedChange::Task(task) = entries[0].change(|_| String::new()) else { panic!() };
+        assert_eq!((task.influxdb.as_deref(), &*task.revision), (influxdb, revision));
+    }
+}
+
+#[test]
+fn namespaces_take_turns_to_be_checked_and_nothing_is_sent_or_deleted_before() {
+    let mut all = resources(&["Task a/done -", "Task b/waits {template: new}"]);
+    all.extend(unchecked(&[
+        "Task a/1 -",
+        "Task a/2 -",
+        "Template b/new {script: 'stream|from()'}",
+    ]));
+    let round = check::next_round(all.clone());
+    assert_eq!(round.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["1", "new"]);
+    for entry in selection("ops", SHARED).plan(all) {
+        let is_done = entry.key.id == "a.done";
+        let got = (entry.is_checked, entry.obstacle.is_none(), entry.keeps_its_id());
+        assert_eq!(got, (is_done, is_done, true), "{}", entry.key.id);
+    }
+}
+
+#[test]
+fn handlers_cannot_read_the_secrets_of_a_cluster_in_their_namespace() {
+    let spec = "
+        cluster: {keysSecretRef: {name: keys, key: k}}
+        http: {usersSecretRef: {name: people}, adminKeySecretRef: {name: signer}}
+        tls: {api: {secretName: api, caSecretName: ca}}
+        influxdb: [{name: a, urls: [], credentialsSecretRef: {name: login}, tls: {clientSecretRef: {name: client}}}]
+        env: [{name: A, valueFrom: {secretKeyRef: {name: variable, key: k}}}]
+        envFrom: [{secretRef: {name: variables}}]
+        imagePullSecrets: [{name: registry}]
+        podTemplate: {spec: {volumes: [{name: slack, secret: {secretName: volume}}]}}";
+    let clusters = [Arc::new(cluster("ops", spec)), Arc::new(cluster("b", "{}"))];
+    let obstacle = |namespace: &str, secret: &str| {
+        let options = format!("{{url: {{secretKeyRef: {{name: {secret}, key: k}}}}}}");
+        let line = format!("Handler {namespace}/h {{topic: a, kind: post, options: {options}}}");
+        let mut entries = plan(&[&line]);
+        cluster_secrets::protect(&clusters, &mut entries);
+        entries[0].obstacle.as_ref().map(|it| it.reason)
+    };
+    let protected = "main-admin-key main-cluster-keys main-tls keys people signer api ca login client \
+                     variable variables registry volume";
+    for secret in protected.split(' ') {
+        assert_eq!(obstacle("ops", secret), Some(DefinitionReason::Forbidden), "{secret}");
+        assert_eq!(obstacle("a", secret), None, "{secret}");
+    }
+    assert_eq!(obstacle("b", "main-admin-key"), Some(DefinitionReason::Forbidden));
+    assert_eq!(obstacle("ops", "slack"), None);
+}
+
+#[test]
 fn handlers_get_their_secrets_and_stay_within_their_namespace() {
     let entries = plan(&[
         "Handler a/all {topic: cpu, kind: publish, options: {Topics: [b.pager]}}",
@@ -176,11 +258,13 @@ fn handlers_get_their_secrets_and_stay_within_their_namespace() {
 }
 
 #[test]
-fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database() {
+fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database_or_login() {
     let entries = plan(&[
         "Task a/broken {script: 'stream|'}",
         "Task b/revoked {script: 'stream|'}",
         "Handler a/moved {topic: new, kind: slack}",
+        "Task a/writer {script: 'stream|'}",
+        "Task b/writer {script: 'stream|'}",
     ]);
     let key = |kind: &str, id: &str, topic: &str| -> DefinitionKey {
         serde_json::from_value(json!({"kind": kind, "id": id, "topic": topic})).expect("a key")
@@ -188,11 +272,17 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database() 
     let state = |key: DefinitionKey, revision: &str, databases: &[&str]| {
         let databases = databases.iter().map(|it| (*it).to_owned()).collect();
         let (revision, error) = (revision.to_owned(), String::new());
-        (key.clone(), ManagedState { key, revision, is_ready: true, error, firing: 0, databases })
+        let influxdb = key.id.ends_with("writer").then(|| "money".to_owned());
+        (
+            key.clone(),
+            ManagedState { key, revision, is_ready: true, error, firing: 0, databases, influxdb },
+        )
     };
     let mut inventory = sync::Inventory::from([
         state(key("task", "a.broken", ""), "old", &["billing"]),
         state(key("task", "b.revoked", ""), "old", &["billing"]),
+        state(key("task", "a.writer", ""), "old", &[]),
+        state(key("task", "b.writer", ""), "old", &[]),
         state(key("task", "gone", ""), "old", &[]),
         state(key("handler", "a.moved", "a.old"), "old", &[]),
     ]);
@@ -200,9 +290,9 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database() 
         let keys = sync::obsolete(&selection("ops", SHARED), &entries, inventory);
         keys.iter().map(|key| format!("{}@{}", key.id, key.topic)).collect::<Vec<_>>()
     };
-    assert_eq!(obsolete(&inventory), ["b.revoked@", "gone@"]);
+    assert_eq!(obsolete(&inventory), ["b.revoked@", "b.writer@", "gone@"]);
     inventory.extend([state(entries[2].key.clone(), &entries[2].revision, &[])]);
-    assert_eq!(obsolete(&inventory), ["b.revoked@", "gone@", "a.moved@a.old"]);
+    assert_eq!(obsolete(&inventory), ["b.revoked@", "b.writer@", "gone@", "a.moved@a.old"]);
 }
 
 #[test]

@@ -135,14 +135,15 @@ fn cluster(desired: &Desired) -> Table {
 fn influxdb_table(desired: &Desired, index: usize, influxdb: &Influxdb) -> Table {
     let protocol =
         influxdb.subscription_protocol.unwrap_or(SubscriptionProtocol::of(&desired.spec.tls));
+    // One subscription per member, so that each receives every point.
+    let mode = if influxdb.subscribes() { "server" } else { "none" };
     let texts = |all: &[String]| Value::from(all.to_vec());
     let mut all = table(vec![
         ("enabled", true.into()),
         ("name", influxdb.name.as_str().into()),
         ("default", influxdb.default.into()),
         ("urls", texts(&influxdb.urls)),
-        // One subscription per member, so that each receives every point.
-        ("subscription-mode", "server".into()),
+        ("subscription-mode", mode.into()),
         ("subscription-protocol", protocol.as_str().into()),
         ("subscriptions-sync-interval", influxdb.subscriptions_sync_interval.as_str().into()),
         ("insecure-skip-verify", influxdb.tls.insecure_skip_verify.into()),

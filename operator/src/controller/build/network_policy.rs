@@ -1,7 +1,7 @@
 //! The NetworkPolicy: only members reach ports 9090 and 9091, and only the peers of the resource 9092.
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::super::desired::Desired;
 use crate::crd::SubscriptionProtocol;
@@ -10,10 +10,7 @@ use crate::name::{GOSSIP_PORT, HTTP_PORT, RPC_PORT};
 /// The ephemeral ports of Linux, which subscriptions over UDP use.
 const ANY_PORT: (i32, i32) = (32_768, 60_999);
 
-/// The label that the operator's own pods have, wherever they are.
-const OPERATOR: [(&str, &str); 1] = [("app.kubernetes.io/name", "kapacitor-operator")];
-
-pub(super) fn network_policy(desired: &Desired) -> Option<NetworkPolicy> {
+pub(super) fn network_policy(desired: &Desired, operator_namespace: &str) -> Option<NetworkPolicy> {
     let policy = &desired.spec.network_policy;
     policy.enabled.then(|| {
         let selector = json!({"matchLabels": desired.names.selector()});
@@ -35,10 +32,11 @@ pub(super) fn network_policy(desired: &Desired) -> Option<NetworkPolicy> {
             others["ports"].as_array_mut().expect("a list").push(any);
         }
         if !policy.peers.is_empty() {
-            let labels: Value =
-                OPERATOR.into_iter().map(|(k, v)| (k.to_owned(), json!(v))).collect();
-            let mut from =
-                vec![json!({"namespaceSelector": {}, "podSelector": {"matchLabels": labels}})];
+            // Any pod can give itself the operator's label, but Kubernetes sets that of the namespace.
+            let mut from = vec![json!({
+                "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
+                "podSelector": {"matchLabels": {"app.kubernetes.io/name": "kapacitor-operator"}},
+            })];
             from.extend(policy.peers.iter().map(|peer| json!(peer)));
             others["from"] = json!(from);
         }

@@ -35,7 +35,7 @@ fn desired() -> Desired {
 
 #[test]
 fn children_are_built_as_recorded() {
-    let children = children(&desired(), "cHVibGlj", 3);
+    let children = children(&desired(), "cHVibGlj", 3, "system");
     let yaml = |child: Value| serde_yaml::to_string(&child).expect("YAML");
     let all = [
         serde_json::to_value(&children.account),
@@ -53,16 +53,16 @@ fn children_are_built_as_recorded() {
 #[test]
 fn the_hash_changes_with_the_content() {
     let mark = |children: &Children| children.set.annotations()[HASH].clone();
-    let a = children(&desired(), "a", 3);
-    assert_eq!(mark(&a), mark(&children(&desired(), "a", 3)));
+    let a = children(&desired(), "a", 3, "system");
+    assert_eq!(mark(&a), mark(&children(&desired(), "a", 3, "system")));
     let mut other = desired();
     other.spec.alert.redundancy = 1;
-    assert_ne!(mark(&a), mark(&children(&other, "a", 3)));
+    assert_ne!(mark(&a), mark(&children(&other, "a", 3, "system")));
 }
 
 #[test]
 fn another_key_of_the_operator_reaches_the_members_without_a_restart() {
-    let [a, b] = ["a", "b"].map(|key| children(&desired(), key, 3));
+    let [a, b] = ["a", "b"].map(|key| children(&desired(), key, 3, "system"));
     assert_eq!(a.set, b.set);
     assert_ne!(a.config.annotations()[HASH], b.config.annotations()[HASH]);
 }
@@ -77,7 +77,7 @@ fn a_pod_says_by_its_volumes_whose_certificate_it_shows() {
     ] {
         let mut desired = desired();
         desired.spec.tls = serde_yaml::from_str(tls).expect("TLS");
-        let set = children(&desired, "a", 3).set.spec.expect("a spec");
+        let set = children(&desired, "a", 3, "system").set.spec.expect("a spec");
         let pod = Pod { spec: set.template.spec, ..Pod::default() };
         assert_eq!(authority(&pod).as_deref(), expect, "{tls}");
     }
@@ -91,7 +91,7 @@ fn a_pod_says_by_its_volumes_whether_it_asks_for_a_login() {
     {
         let mut desired = desired();
         desired.spec.http = serde_yaml::from_str(http).expect("an API");
-        let set = children(&desired, "a", 3).set.spec.expect("a spec");
+        let set = children(&desired, "a", 3, "system").set.spec.expect("a spec");
         let pod = Pod { spec: set.template.spec, ..Pod::default() };
         assert_eq!(requires_login(&pod), expect, "{http}");
     }
@@ -101,6 +101,6 @@ fn a_pod_says_by_its_volumes_whether_it_asks_for_a_login() {
 fn a_cluster_without_influxdb_looks_for_none() {
     let mut desired = desired();
     desired.spec.influxdb.clear();
-    let config = children(&desired, "a", 3).config.data.expect("a file");
+    let config = children(&desired, "a", 3, "system").config.data.expect("a file");
     assert!(config["kapacitor.conf"].contains("[[influxdb]]\nenabled = false"));
 }

@@ -40,7 +40,7 @@ fn lines(spec: &str) -> BTreeSet<String> {
     resource.metadata.namespace = Some("ns".to_owned());
     let desired =
         Desired::of(&resource, "kapacitord:1", true).unwrap_or_else(|error| panic!("{error}"));
-    let all = children(&desired, "key", 3);
+    let all = children(&desired, "key", 3, "system");
     let mut lines = BTreeSet::new();
     let mut put = |kind: &str, child: Value| flatten(kind, &child, &mut lines);
     let json = |child| serde_json::to_value(child).expect("JSON");

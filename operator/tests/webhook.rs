@@ -1,0 +1,126 @@
+//! The webhook of the real program: what it refuses, and how much memory a caller can make it use.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use axum::body::Bytes;
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use futures::future::join_all;
+use serde_json::{Value, json};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
+use tokio::process::{Child, Command};
+
+struct Operator {
+    process: Child,
+    url: String,
+}
+
+impl Operator {
+    async fn start() -> Self {
+        let kubeconfig = format!("{}/webhook.kubeconfig", env!("CARGO_TARGET_TMPDIR"));
+        let config = json!({
+            "current-context": "a",
+            "clusters": [{"name": "a", "cluster": {"server": start_kubernetes().await}}],
+            "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+        });
+        std::fs::write(&kubeconfig, config.to_string()).expect("written");
+        let address = listen().await.local_addr().expect("bound").to_string();
+        let process = Command::new(env!("CARGO_BIN_EXE_kapacitor-operator"))
+            .args(["run", "--listen=127.0.0.1:0", "--webhook=w", "--webhook-listen", &address])
+            .env_clear()
+            .env("KUBECONFIG", kubeconfig)
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .spawn();
+        Self { process: process.expect("it starts"), url: format!("https://{address}/validate") }
+    }
+
+    /// Returns the `response` of the review, or null if there is none.
+    async fn send(&self, body: &str) -> Value {
+        let mut curl = Command::new("curl");
+        curl.args(["-sk", "--noproxy", "*", "--data-binary", "@-", &self.url]);
+        let mut curl = curl.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("curl");
+        curl.stdin.take().expect("piped").write_all(body.as_bytes()).await.expect("written");
+        let output = curl.wait_with_output().await.expect("it ends").stdout;
+        serde_json::from_slice::<Value>(&output).unwrap_or_default()["response"].take()
+    }
+
+    /// Asks again while the operator is starting, or too slow on a busy machine.
+    async fn response_to(&self, body: &str) -> Value {
+        for _ in 0..50 {
+            let response = self.send(body).await;
+            if !response.is_null() {
+                return response;
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        panic!("no response");
+    }
+
+    fn peak_kib(&self) -> u64 {
+        let file = format!("/proc/{}/status", self.process.id().expect("it runs"));
+        let status = std::fs::read_to_string(file).expect("it runs");
+        let peak = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
+        peak.expect("it runs").parse().expect("a number")
+    }
+}
+
+async fn listen() -> TcpListener {
+    TcpListener::bind("127.0.0.1:0").await.expect("a free port")
+}
+
+/// Serves as much of Kubernetes as the webhook needs for its certificate. Returns the URL.
+async fn start_kubernetes() -> String {
+    let configuration = async || Json(json!({"metadata": {"name": "w", "uid": "1"}}));
+    let missing = json!({"status": "Failure", "reason": "NotFound", "code": 404});
+    let router = Router::new()
+        .route("/apis/{group}/v1/validatingwebhookconfigurations/w", get(configuration))
+        .route("/api/v1/namespaces/default/secrets", post(async |secret: Bytes| secret))
+        .fallback(async move || (StatusCode::NOT_FOUND, Json(missing)));
+    let listener = listen().await;
+    let url = format!("http://{}", listener.local_addr().expect("bound"));
+    tokio::spawn(async { axum::serve(listener, router).await });
+    url
+}
+
+fn review(spec: &Value, old: Option<&Value>) -> String {
+    let object = |spec| json!({"kind": "KapacitorTemplate", "spec": spec});
+    json!({"request": {"uid": "1", "object": object(spec), "oldObject": old.map(object)}})
+        .to_string()
+}
+
+#[tokio::test]
+async fn new_mistakes_are_refused_and_no_request_takes_much_memory() {
+    let operator = Operator::start().await;
+    let (good, bad) = (json!({"script": "stream|from()"}), json!({"script": "stream\n  |form()"}));
+    let with_regex = |regex: &str| json!({"script": format!("var r = /{regex}/\nstream|from()")});
+    let costly = with_regex(&r"\pL".repeat(20_000));
+    let nested = json!({"script": vec![json!({"": 0}); 100_000]});
+    for (spec, old, refusal) in [
+        (&good, Some(&bad), None),
+        (&bad, None, Some("spec.script: line 2, column 4: ")),
+        (&bad, Some(&good), Some("spec.script: line 2, column 4: ")),
+        (&bad, Some(&bad), None),
+        (&with_regex(r"^\pL{1,10}$"), None, None),
+        (&costly, None, Some("spec takes more than 32 MiB")),
+        (&nested, None, Some("spec is too deep, or has over 5000 values")),
+    ] {
+        let response = operator.response_to(&review(spec, old)).await;
+        let message = response["status"]["message"].as_str().unwrap_or_default();
+        assert!(message.starts_with(refusal.unwrap_or_default()), "{response}");
+        assert_eq!(
+            (&response["uid"], &response["allowed"]),
+            (&json!("1"), &json!(refusal.is_none()))
+        );
+    }
+
+    let before = operator.peak_kib();
+    let bodies = [review(&costly, None), review(&nested, None), review(&nested, Some(&nested))];
+    join_all(bodies.iter().cycle().take(24).map(|body| operator.send(body))).await;
+    assert_eq!(operator.response_to(&review(&good, None)).await["allowed"], true);
+    let growth = operator.peak_kib() - before;
+    assert!(growth < 24 << 10, "{growth} KiB");
+}
