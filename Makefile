@@ -57,6 +57,11 @@ check: setup ## run this while working: format, lints, unit tests, a few simulat
 test: setup ## everything in check, plus programs with a real InfluxDB, the demo, charts, a real Kubernetes
 	@e2e/test.sh
 
+.PHONY: deny
+deny: ## check the crates that we use for known holes, licences and sources (deny.toml); needs github.com
+	cargo install --quiet --locked --root target/tools cargo-deny@0.19.0
+	target/tools/bin/cargo-deny --locked check
+
 .PHONY: test-release
 test-release: ## after `make release`: publish to a registry on this machine, and install from there on a real Kubernetes
 	@e2e/release.sh

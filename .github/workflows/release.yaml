@@ -7,20 +7,43 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
-  release:
+  # Build scripts of crates run here, so this job can neither publish nor sign.
+  build:
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - name: Build, and install from a local registry
+        run: .github/debian.sh make release test-release VERSION="${GITHUB_REF_NAME#v}"
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: release
+          path: target/release-*/*
+          if-no-files-found: error
+  # Takes only the files of the release from the build, and runs none of them.
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
     permissions:
       contents: write # the release page
       packages: write # images and charts
       id-token: write # signatures
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - name: Build, and install from a local registry
-        run: .github/debian.sh make release test-release VERSION="${GITHUB_REF_NAME#v}"
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: release
+          path: ${{ runner.temp }}/built
+      - name: Take the files of this version
+        run: |
+          mkdir target
+          mv "$RUNNER_TEMP/built/release-${GITHUB_REF_NAME#v}" target/
       - name: Push and sign
         env:
           TOKEN: ${{ github.token }}

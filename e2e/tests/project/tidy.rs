@@ -18,6 +18,7 @@ const TOP: &[&str] = &[
     "LICENSE",
     "Makefile",
     "README.md",
+    "SECURITY.md",
     "charts",
     "clippy.toml",
     "crds",

@@ -1,0 +1,52 @@
+//! Rules for the GitHub workflows, which keep foreign code away from the right to publish and sign.
+
+use serde_yaml::Value as Yaml;
+
+use crate::tidy::root;
+
+/// The jobs of all workflows.
+fn jobs() -> Vec<Yaml> {
+    let files = std::fs::read_dir(root().join(".github/workflows")).expect("a folder");
+    let mut jobs = Vec::new();
+    for file in files {
+        let text = std::fs::read_to_string(file.expect("a file").path()).expect("text");
+        let workflow: Yaml = serde_yaml::from_str(&text).expect("YAML");
+        let defaults =
+            workflow["permissions"].as_mapping().expect("a workflow names its permissions");
+        assert!(defaults.values().all(|it| it == "read"), "let only single jobs write");
+        jobs.extend(workflow["jobs"].as_mapping().expect("jobs").values().cloned());
+    }
+    jobs
+}
+
+/// One field of each step that has it.
+fn steps<'a>(job: &'a Yaml, field: &'a str) -> impl Iterator<Item = &'a str> {
+    job["steps"].as_sequence().into_iter().flatten().filter_map(move |step| step[field].as_str())
+}
+
+#[test]
+fn actions_are_pinned() {
+    for action in jobs().iter().flat_map(|job| steps(job, "uses")) {
+        let (_, version) = action.split_once('@').unwrap_or_default();
+        let is_commit = version.len() == 40 && version.chars().all(|c| c.is_ascii_hexdigit());
+        assert!(is_commit, "{action}: name a commit, since a tag can move");
+    }
+}
+
+#[test]
+fn a_job_that_may_write_or_sign_builds_nothing() {
+    for job in jobs().iter().filter(|job| !job["permissions"].is_null()) {
+        for line in steps(job, "run").flat_map(str::lines) {
+            let makes = line.contains("make ") && !line.contains("make --silent publish ");
+            assert!(
+                !makes && !line.contains("cargo "),
+                "{line}: move this to a job without permissions"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_workflow_checks_the_dependencies() {
+    assert!(jobs().iter().flat_map(|job| steps(job, "run")).any(|it| it.ends_with("make deny")));
+}
