@@ -20,9 +20,10 @@ pub(crate) fn for_caches() -> usize {
 
 /// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
 pub(crate) fn resident() -> usize {
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages: usize = statm.split(' ').nth(1).and_then(|n| n.parse().ok()).unwrap_or(0);
-    pages * rustix::param::page_size()
+    // `statm` counts pages, and asking rustix for their size crashes under valgrind.
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let kilobytes = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    kilobytes.and_then(|it| it.trim_end_matches("kB").trim().parse().ok()).unwrap_or(0) << 10
 }
 
 /// Returns the bytes that the host, the cgroups and the resource limits of this process all allow.
