@@ -60,7 +60,7 @@ tls: {}
 http: {}
 
 # Secret with the keys username and password (such as one of type kubernetes.io/basic-auth): the login of Prometheus
-# and of `helm test` where http.authEnabled is set. Its user needs the permission api.
+# and of `helm test` where http.authEnabled is set. Its user needs the permission read.
 loginSecret: ""
 
 # Further options of kapacitor.conf, TOML. No secrets: it is stored in a ConfigMap.

@@ -9,6 +9,7 @@ pub(crate) mod host;
 pub(crate) mod jwt;
 pub(crate) mod origin;
 pub(crate) mod passwords;
+pub(crate) mod proxies;
 pub(crate) mod subscribers;
 pub(crate) mod users;
 
@@ -17,19 +18,24 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use self::access::Needs;
 use self::passwords::{Busy, Passwords};
+use self::proxies::Proxies;
 use self::subscribers::Subscribers;
 use self::users::Users;
 use crate::config::Config;
-use crate::config::user::User;
+use crate::config::user::{Kind, Password, Permissions, User};
 use crate::listener::rejections::Tally;
 use crate::logging::Secret;
 use crate::store::{Store, StoreError};
 use crate::watched::{POLL_INTERVAL, Watched};
 
 pub(crate) struct Auth {
-    /// `[http] auth-enabled`: true if requests need a login.
+    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of InfluxDB send theirs.
     pub(crate) required: bool,
+    /// `[auth] anonymous`.
+    pub(crate) anonymous: Arc<Permissions>,
+    pub(crate) proxies: Proxies,
     /// `None` without `[auth] enabled`.
     pub(crate) users: Option<Users>,
     pub(crate) subscribers: Arc<Subscribers>,
@@ -45,8 +51,16 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
         let auth = &config.auth;
+        if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
+            tracing::warn!(
+                service = "auth",
+                "anyone who can reach the HTTP API can read secrets and make changes without a login: see [auth] anonymous"
+            );
+        }
         Ok(Self {
             required: config.http.auth_enabled,
+            anonymous: Arc::new(auth.anonymous.clone()),
+            proxies: Proxies::new(auth),
             users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
             subscribers: Arc::new(Subscribers::open(store.clone())?),
             shared_secret: config.http.shared_secret.clone(),
@@ -61,6 +75,14 @@ impl Auth {
         self.users.as_ref()?.find(name)
     }
 
+    /// The user that a trusted proxy has logged in. One that is not known here gets no further permissions.
+    pub(crate) fn signed_on(&self, name: &str) -> Arc<User> {
+        self.user(name).unwrap_or_else(|| {
+            let (name, permissions) = (name.to_owned(), Permissions::default());
+            Arc::new(User { name, kind: Kind::Normal, permissions, password: Password::None })
+        })
+    }
+
     /// Returns the user if the password is correct. An unknown name takes as long as a wrong password.
     pub(crate) async fn log_in(
         &self,
@@ -68,7 +90,8 @@ impl Auth {
         password: Secret,
         from: IpAddr,
     ) -> Result<Option<Arc<User>>, Busy> {
-        let user = self.user(name);
+        let Some(users) = &self.users else { return Ok(None) };
+        let user = users.find(name);
         let is_correct = self.passwords.check(user.as_deref(), password, from).await?;
         Ok(user.filter(|_| is_correct))
     }

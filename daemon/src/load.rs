@@ -246,7 +246,8 @@ impl Load<'_> {
         from: SpecFile,
         file: &Path,
     ) -> anyhow::Result<()> {
-        let spec = Arc::new(HandlerSpec { privileged: true, ..spec.clone() });
+        let spec =
+            Arc::new(HandlerSpec { privileged: true, modified_by: String::new(), ..spec.clone() });
         spec.validate()?;
         alert::Handler::compile(spec.clone())?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };

@@ -53,6 +53,9 @@ pub enum Target {
 /// How long an exiting process waits for its log to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The target of the audit trail, which is written at every log level.
+pub(crate) const AUDIT: &str = "audit";
+
 /// This project's crates, which are logged at the configured level.
 const OURS: [&str; 15] = [
     "kapacitord",
@@ -248,7 +251,11 @@ impl Log {
 
     fn shows(metadata: &Metadata<'_>, level: LevelFilter) -> bool {
         let root = metadata.target().split("::").next().unwrap_or("");
-        let most = if OURS.contains(&root) { level } else { level.min(LevelFilter::WARN) };
+        let most = match root {
+            AUDIT => LevelFilter::INFO,
+            _ if OURS.contains(&root) => level,
+            _ => level.min(LevelFilter::WARN),
+        };
         metadata.is_event() && *metadata.level() <= most
     }
 }
@@ -267,7 +274,7 @@ impl<S: Subscriber> Layer<S> for Log {
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
-        Some(self.seen_level())
+        Some(self.seen_level().max(LevelFilter::INFO))
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

@@ -312,6 +312,7 @@ impl Tasks {
             status: request.status.unwrap_or(TaskStatus::Disabled),
             created: now,
             modified: now,
+            modified_by: right.author.clone(),
             last_enabled: (request.status == Some(TaskStatus::Enabled)).then_some(now),
             privileged: right.is_full,
             managed: None,
@@ -354,7 +355,11 @@ impl Tasks {
         request: TaskRequest,
         right: &HostRight,
     ) -> TaskResult<TaskDefinition> {
-        let mut new = TaskDefinition { modified: clock::now(), ..old.clone() };
+        let mut new = TaskDefinition {
+            modified: clock::now(),
+            modified_by: right.author.clone(),
+            ..old.clone()
+        };
         Management::edited(&mut new.managed);
         let template = match &*request.template_id {
             _ if !request.defines() => "",

@@ -7,6 +7,8 @@ NAMES = ['one', 'two', 'three']
 CONF = """hostname = "{host}"
 data_dir = "{dir}/data"
 
+[auth]
+  anonymous = ["all"]       # the demo listens on loopback only
 [http]
   bind-address = "{host}:{port2}"
   alert-link = 'https://grafana.example.com/d/hosts?var-host={{{{ index .Tags "host" }}}}&from={{{{ .From }}}}'

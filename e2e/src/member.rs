@@ -88,6 +88,7 @@ impl Member {
         }
         member.set("[[influxdb]]", "enabled", "false");
         // Tests have no login, but use handlers that run programs or write to any path.
+        member.set("[auth]", "anonymous", "[\"all\"]");
         member.set("[alert]", "allow-exec", "true");
         member.set("[cluster]", "keys", &format!("[{KEY:?}]"));
         Some(member)
@@ -101,6 +102,9 @@ impl Member {
 
     /// Sets an option for the next start: section header, key, value as TOML.
     pub fn set(&mut self, section: &str, key: &str, value: &str) -> &mut Self {
+        if key == "auth-enabled" {
+            self.set("[auth]", "anonymous", "[\"default\"]");
+        }
         let section = self.sections.entry(section.to_owned()).or_default();
         section.insert(key.to_owned(), value.to_owned());
         self

@@ -42,7 +42,6 @@ pub struct MemberApi {
     host: String,
     /// The CA of its certificate, in PEM; `None` without TLS.
     authority: Option<Vec<u8>>,
-    requires_login: bool,
     key: Option<Arc<AdminKey>>,
 }
 
@@ -58,31 +57,26 @@ impl MemberApi {
             Some(name) => Some(secret::read_key(context, &names.namespace, &name, "ca.crt").await?),
             None => None,
         };
-        let (host, requires_login) = (names.host(&pod.name_any()), build::requires_login(pod));
-        Ok(Self { host, authority, requires_login, key })
+        Ok(Self { host: names.host(&pod.name_any()), authority, key })
     }
 
-    /// A client that can read. Its token is valid for this member only.
+    /// A client that can read. Its token names no cluster, so it permits no change.
     pub fn reader(&self) -> Result<client::Client, client::Error> {
-        self.client(self.requires_login.then_some(&*self.host), READ_TIMEOUT)
+        self.client(&self.host, READ_TIMEOUT)
     }
 
     /// A client with all permissions in the cluster with this ID.
     pub fn admin(&self, cluster_id: &str) -> Result<client::Client, client::Error> {
-        self.client(Some(cluster_id), CHANGE_TIMEOUT)
+        self.client(cluster_id, CHANGE_TIMEOUT)
     }
 
-    fn client(
-        &self,
-        audience: Option<&str>,
-        timeout: Duration,
-    ) -> Result<client::Client, client::Error> {
+    fn client(&self, audience: &str, timeout: Duration) -> Result<client::Client, client::Error> {
         let scheme = if self.authority.is_some() { "https" } else { "http" };
         let now = Timestamp::now().as_second().unsigned_abs();
         client::Client::new(client::Options {
             url: format!("{scheme}://{}:{HTTP_PORT}", self.host),
             trust: self.authority.clone().map_or(Trust::System, Trust::Only),
-            token: self.key.as_ref().zip(audience).map(|(key, audience)| key.token(audience, now)),
+            token: self.key.as_ref().map(|key| key.token(audience, now)),
             timeout,
             memory: RESPONSE_MEMORY,
             user_agent: concat!("kapacitor-operator/", env!("CARGO_PKG_VERSION")).to_owned(),

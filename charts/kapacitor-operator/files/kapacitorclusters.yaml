@@ -327,7 +327,7 @@ spec:
                         default: users.yaml
                         description: |-
                           Key in it: a YAML list of users, each with `name`, `password` or `password-hash` (bcrypt), `type`
-                          (normal or admin) and `permissions` (none, api, config_api, write_points, all).
+                          (normal or admin) and `permissions` (none, read, silence, api, config_api, write_points, all).
                         maxLength: 253
                         minLength: 1
                         pattern: ^[-._a-zA-Z0-9]+$
@@ -636,7 +636,7 @@ spec:
                       loginSecretRef:
                         description: |-
                           Secret with the keys `username` and `password`: the login of Prometheus where `http.authEnabled` is
-                          set. Its user needs the permission api.
+                          set. Its user needs the permission read.
                         nullable: true
                         properties:
                           name:

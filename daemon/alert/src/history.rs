@@ -104,6 +104,14 @@ pub enum DeliveryState {
 }
 
 impl DeliveryRecord {
+    /// The reason of a filtered delivery whose alert may have been false.
+    pub const WITHDRAWN: &str =
+        "withdrawn, because its member had missed points while it was cut off";
+
+    pub fn is_withdrawn(&self) -> bool {
+        self.reason == Self::WITHDRAWN
+    }
+
     /// A record of this member, without attempts or a reason.
     pub fn new(topic: &Str, handler: Str, state: DeliveryState, at: Time) -> Self {
         let topic = topic.clone();

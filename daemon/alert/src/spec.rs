@@ -25,6 +25,9 @@ pub struct HandlerSpec {
     /// and ignores the value that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privileged: bool,
+    /// The user or address that changed it last; empty for a handler from a file. The member sets this, too.
+    #[serde(rename = "modified-by", skip_serializing_if = "String::is_empty")]
+    pub modified_by: String,
     /// Set if a controller manages the handler.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub managed: Option<ManagedHandler>,
@@ -60,7 +63,7 @@ pub const MAX_SPEC_BYTES: usize = 64 * 1024;
 
 impl HandlerSpec {
     /// The keys of the JSON form, including the `link` of responses.
-    pub const KEYS: [&str; 6] = ["id", "topic", "kind", "options", "match", "link"];
+    pub const KEYS: [&str; 7] = ["id", "topic", "kind", "options", "match", "link", "modified-by"];
 
     /// Checks id, topic and kind. Options and match are checked by
     /// [`Handler::compile`](crate::Handler::compile).

@@ -31,6 +31,9 @@ pub struct Task {
     /// RFC 3339, like the other times.
     pub created: String,
     pub modified: String,
+    /// The user or address that changed it last; empty if that is not known.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub modified_by: String,
     /// The year 1 if the task was never enabled.
     pub last_enabled: String,
     /// The tag conditions by which the member routes points to the running task.

@@ -83,7 +83,7 @@ pub(crate) struct Contact {
     /// The end of the last stall.
     pub(crate) stalled: Option<Duration>,
     /// The last time at which the member ceased to be cut off.
-    reconnected: Option<Duration>,
+    pub(crate) reconnected: Option<Duration>,
     /// The same, unless it was its only peer that was away, for a restart.
     pub(crate) returned: Option<Duration>,
 }

@@ -8,6 +8,7 @@
 
 mod serve;
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,6 +92,8 @@ pub struct Replica {
     answers: VecDeque<(Duration, Token, Answer)>,
     /// The number of the last write that came here.
     last_write: u64,
+    /// All its points were written to this member only; `None` before the first.
+    is_fed_locally: Option<bool>,
     /// The writes up to this number are no longer queued in the order of the log.
     sorted_until: u64,
     /// Whatever went wrong until this time no longer matters, or cannot be repaired.
@@ -99,6 +102,8 @@ pub struct Replica {
     cleared_until: Duration,
     /// It has gone on without the state of this member, which did not answer or was not known to be better.
     better_source: Option<MemberId>,
+    /// When it went on without a copy at its start.
+    loaded: Option<Duration>,
     /// When its queue last overflowed.
     dropped: Option<Duration>,
     /// It has run while its member was cut off, and has not compared its writes since.
@@ -135,10 +140,12 @@ impl Replica {
             done: 0,
             answers: VecDeque::new(),
             last_write: 0,
+            is_fed_locally: None,
             sorted_until: 0,
             settled: now.elapsed,
             cleared_until: Duration::ZERO,
             better_source: None,
+            loaded: None,
             dropped: None,
             is_unconfirmed: false,
             rechecks_levels: false,
@@ -211,6 +218,7 @@ impl Replica {
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
         self.last_write = self.last_write.max(points.write.number);
+        self.is_fed_locally = Some(!points.write.is_shared && self.is_fed_locally != Some(false));
         self.inbox.push_back(points);
     }
 
@@ -305,6 +313,7 @@ impl Replica {
             if let Some(state) = stored {
                 self.state = state;
             }
+            self.loaded = Some(now);
             self.run_from(now);
         }
     }
@@ -375,7 +384,8 @@ impl Replica {
     /// False if no other member is known to have the same input.
     fn is_compared(&self, log: &WriteLog) -> bool {
         let is_batch = self.spec.plan.task_type() == tick::TaskType::Batch;
-        log.contact.has_peers() && (is_batch || log.is_shared(self.dbrps()))
+        let is_shared = self.is_fed_locally != Some(true) && log.is_shared(self.dbrps());
+        log.contact.has_peers() && (is_batch || is_shared)
     }
 
     /// The writes that other members got, and that this task lacks, with the time since when.
@@ -412,8 +422,13 @@ impl Replica {
         let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if has_backlog { now + BACKLOG_TIME } else { now };
         self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())));
-        self.lag.fell_behind(now, cause.clone());
-        self.outputs.push_back(Output::FellBehind(cause));
+        // Members start a task at different moments, so the first one may lack a write that another one has.
+        let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
+            && self.loaded.is_some_and(|at| now <= at + 2 * GRACE);
+        if !is_part_of_start {
+            self.lag.fell_behind(now, cause.clone());
+            self.outputs.push_back(Output::FellBehind(cause));
+        }
         self.report_progress();
     }
 
@@ -449,11 +464,13 @@ impl Replica {
         let lacking = self.lacking(log).flat_map(|(_, all)| all);
         let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
         let is_starting = matches!(self.phase, Phase::Starting(_));
+        let was_cut_off = self.is_behind() && is_recent(log.contact.returned);
         let missed = lacking.filter(|(since, _)| self.is_behind() && *since + GRACE < now).count();
         Standing {
             is_starting,
             missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
             has_stalled: self.is_behind() && is_recent(log.contact.stalled),
+            got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() { self.state.gap.1 } else { Time(0) },
             member: self.spec.member,
         }

@@ -431,6 +431,35 @@ fn a_task_that_stops_while_it_is_behind_withdraws_what_it_raised_while_cut_off()
 }
 
 #[test]
+fn after_an_outage_the_member_that_got_the_writes_goes_on_however_old_they_are() {
+    for (complete, seconds) in [(0, 40), (1, 40), (0, 100), (1, 100)] {
+        let mut cluster = Cluster::start(2);
+        cluster.cut = vec![(0, 1)];
+        cluster.write(3, &[complete]);
+        cluster.run(seconds * SECOND);
+        cluster.cut.clear();
+        cluster.run(3 * SECOND);
+        assert_eq!(cluster.sums(), [6; 2], "host {complete}, {seconds} s");
+    }
+}
+
+#[test]
+fn a_task_that_gets_only_the_writes_for_its_own_member_is_never_behind() {
+    let mut cluster = Cluster::starting(2, SECOND);
+    cluster.run(SECOND);
+    cluster.deliver(0, 1, WriteKind::Local);
+    // Another task reads a measurement that all members get.
+    for host in &mut cluster.hosts {
+        host.log.add(cluster.now, &dbrp(), WriteKind::Cluster, 7);
+    }
+    cluster.hosts[0].is_paused = true;
+    cluster.run(3 * SECOND);
+    cluster.hosts[0].is_paused = false;
+    cluster.run(3 * SECOND);
+    assert_eq!((cluster.sums()[0], cluster.copies()[0]), (1, 0));
+}
+
+#[test]
 fn a_task_that_stops_right_after_a_stall_does_not_compute_on_its_backlog() {
     let mut cluster = Cluster::start(2);
     cluster.hosts[0].is_paused = true;

@@ -59,7 +59,7 @@ struct Known {
 }
 
 /// The writes to one database and retention policy.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Writes {
     dbrp: Dbrp,
     /// Some of them were meant for all members.
@@ -68,6 +68,9 @@ struct Writes {
     is_subscribed: bool,
     /// The number of the last one here that was meant for all members.
     last_shared: u64,
+    /// Of those, the number since the last comparison, and the number while this member was last cut off.
+    uncompared: u64,
+    while_cut_off: u64,
     /// Those that are overdue or missed, by [`Known::overdue_since`] and fingerprint.
     overdue: BTreeSet<(Duration, u64)>,
 }
@@ -132,6 +135,7 @@ impl WriteLog {
         }
         if is_shared {
             (writes.is_shared, writes.last_shared) = (true, self.last.number);
+            writes.uncompared += 1;
             self.contact.note_write(now);
         }
         if kind == WriteKind::Subscription && !std::mem::replace(&mut writes.is_subscribed, true) {
@@ -166,15 +170,8 @@ impl WriteLog {
         if let Some(index) = self.indexes.get(dbrp) {
             return *index;
         }
-        let (is_shared, is_subscribed, last_shared, overdue) = Default::default();
         self.indexes.insert(dbrp.clone(), self.writes.len());
-        self.writes.push(Writes {
-            dbrp: dbrp.clone(),
-            is_shared,
-            is_subscribed,
-            last_shared,
-            overdue,
-        });
+        self.writes.push(Writes { dbrp: dbrp.clone(), ..Writes::default() });
         self.writes.len() - 1
     }
 
@@ -271,6 +268,12 @@ impl WriteLog {
     ) {
         let Some(began) = self.contact.end_comparison(now, from) else { return };
         let Some(page) = page else { return self.contact.failed(now, from, began) };
+        for writes in &mut self.writes {
+            let count = std::mem::take(&mut writes.uncompared);
+            if self.contact.is_cut_off() {
+                writes.while_cut_off = count;
+            }
+        }
         self.contact.succeeded(now, from, began, page.last.log);
         self.merge(now, from, &page, subscribes);
     }
@@ -303,8 +306,8 @@ impl WriteLog {
             };
             if is_expected {
                 writes.is_shared = true;
-                // If an older write came late there, this member may have got it and forgotten it since.
-                if age <= RETENTION / 2 {
+                // A log that is read anew may have old writes that came late, which this member has forgotten.
+                if read > 0 || age <= RETENTION / 2 {
                     self.set_overdue(now, write.fingerprint, since);
                 }
             }
@@ -325,6 +328,11 @@ impl WriteLog {
     /// True if the last comparison with that member failed.
     pub fn is_silent(&self, member: MemberId) -> bool {
         self.contact.is_silent(member)
+    }
+
+    /// The last time at which this member ceased to be cut off.
+    pub fn reconnected(&self) -> Option<Duration> {
+        self.contact.reconnected
     }
 
     /// True if some other member answers comparisons, even if gossip has it down.
@@ -369,6 +377,11 @@ impl WriteLog {
     /// True if members compare the writes to any of these databases.
     pub(crate) fn is_shared(&self, dbrps: &[Dbrp]) -> bool {
         self.writes_to(dbrps).any(|writes| writes.is_shared)
+    }
+
+    /// The writes to these databases that came here while this member was last cut off.
+    pub(crate) fn got_while_cut_off(&self, dbrps: &[Dbrp]) -> u64 {
+        self.writes_to(dbrps).map(|writes| writes.while_cut_off).sum()
     }
 
     /// The last write to these databases that was meant for all members.

@@ -1,5 +1,7 @@
 //! The tasks that run on a member, and their state for a member that takes one over.
 
+use std::cmp::Reverse;
+
 use bytes::Bytes;
 use model::{BootGeneration, MemberId, Str, Time};
 use serde::{Deserialize, Serialize};
@@ -85,6 +87,8 @@ pub struct Standing {
     /// The writes that it got late or not at all.
     pub missed: u64,
     pub has_stalled: bool,
+    /// The writes that it got while its member was cut off. After a minute, the logs no longer say who missed them.
+    pub got_apart: Reverse<u64>,
     /// When its state was last started from a disk, or from nothing. Copies inherit this time.
     pub since: Time,
     pub member: MemberId,

@@ -190,6 +190,7 @@ fn answers() -> Vec<Answer> {
             page: LogPage::default(),
         })))),
         Ok(Reply::State(StateReply::Quiet(Standing {
+            got_apart: std::cmp::Reverse(2),
             since: Time(4),
             is_starting: false,
             missed: 2,
@@ -309,7 +310,7 @@ fn the_bytes_of_this_version_do_not_change() {
             143  35e574cfea4c763a
             6    857dae8c70573206
             21   87491e5fc0a4fd7c
-            25   a03e056474e8f9bc
+            26   0eaf8e202f0f8763
             39   b06d634ba4e2a1cb
             4    4ee6b1804449074e
             4    0c63f2287b067770

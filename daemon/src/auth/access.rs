@@ -1,75 +1,60 @@
-//! Maps paths to resources, and decides which callers may access each resource.
+//! The callers of the API, and what each of them may do. `http/routes.rs` says what each route needs.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use influx::subscription::SUBSCRIBER;
 
 use super::subscribers::Grant;
-use crate::config::user::{Kind, Permission, User};
+use crate::config::user::{Kind, Permission, Permissions, User};
 
-/// The parts of the API that have separate permissions.
+/// What a caller needs for a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
-    /// `/live`: needs no login.
-    Live,
-    /// `/ready`: needs no login, except for its warnings.
-    Ready,
-    Ping,
-    Write,
-    Config,
-    /// Reading is the same as `Api`. Only admins may make changes, as they could create an admin.
-    Users,
-    /// The members of the cluster, with the same rule as `Users`.
-    Members,
-    /// A copy of all data of the member, including keys and passwords.
-    Backup,
-    /// Everything else, including unknown paths.
+pub(crate) enum Needs {
+    /// Not even a login.
+    Nothing,
+    /// Any permission.
+    Any,
+    Read,
+    Silence,
+    WritePoints,
     Api,
+    ConfigApi,
+    /// No permission is enough, because the route leads to all others, and to running programs.
+    Admin,
 }
 
-impl Resource {
-    pub(crate) fn at(path: &str) -> Self {
-        let below = path.strip_prefix("/kapacitor/v1").unwrap_or(path);
-        let mut parts = below.split('/').filter(|part| !part.is_empty());
-        match (parts.next(), parts.next()) {
-            (Some("live"), None) => Self::Live,
-            (Some("ready"), None) => Self::Ready,
-            (Some("ping"), _) => Self::Ping,
-            (Some("write" | "api"), _) => Self::Write,
-            (Some("subscription"), Some("write")) => Self::Write,
-            (Some("cluster"), Some("write" | "api" | "query")) => Self::Write,
-            (Some("config"), _) => Self::Config,
-            (Some("users"), _) => Self::Users,
-            (Some("cluster"), Some("members" | "invitation")) => Self::Members,
-            (Some("storage"), Some("backup")) => Self::Backup,
-            _ => Self::Api,
+impl Needs {
+    /// The least permission that meets it, as it is written in the configuration.
+    pub(crate) fn permission(self) -> Option<&'static str> {
+        match self {
+            Self::Nothing | Self::Admin => None,
+            Self::Any | Self::Read => Some("read"),
+            Self::Silence => Some("silence"),
+            Self::WritePoints => Some("write_points"),
+            Self::Api => Some("api"),
+            Self::ConfigApi => Some("config_api"),
         }
     }
-}
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Privilege {
-    Read,
-    Write,
-    Delete,
-}
-
-impl Privilege {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Read => "read",
-            Self::Write => "write",
-            Self::Delete => "delete",
-        }
+    pub(crate) fn is_met_by(self, permissions: &Permissions) -> bool {
+        let meets = |permission| match permission {
+            // `exec` limits handlers, not routes: see `host.rs`.
+            Permission::None | Permission::Exec => false,
+            Permission::Read => matches!(self, Self::Any | Self::Read),
+            Permission::Silence => matches!(self, Self::Any | Self::Silence),
+            Permission::WritePoints => matches!(self, Self::Any | Self::WritePoints),
+            Permission::Api => matches!(self, Self::Any | Self::Read | Self::Silence | Self::Api),
+            Permission::ConfigApi => matches!(self, Self::Any | Self::ConfigApi),
+            Permission::All => self != Self::Admin,
+        };
+        self == Self::Nothing || permissions.iter().any(meets)
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Caller {
-    /// Logins are disabled.
-    Anyone,
-    /// Has not logged in, and requests a path that needs no login.
-    Stranger,
+pub(crate) enum Identity {
+    Anonymous,
     /// Holds `admin.token` or an admin key.
     Admin,
     User(Arc<User>),
@@ -77,60 +62,55 @@ pub(crate) enum Caller {
     Subscriber(Arc<Grant>),
 }
 
+/// The sender of a request.
+#[derive(Clone, Debug)]
+pub(crate) struct Caller {
+    pub(crate) identity: Identity,
+    pub(crate) address: IpAddr,
+    /// `[auth] anonymous`. A login only adds to these permissions.
+    pub(crate) anonymous: Arc<Permissions>,
+}
+
 impl Caller {
+    /// Empty without a login.
     pub(crate) fn name(&self) -> &str {
-        match self {
-            Self::Anyone | Self::Stranger => "",
-            Self::Admin => "admin",
-            Self::User(user) => &user.name,
-            Self::Subscriber(_) => SUBSCRIBER,
+        match &self.identity {
+            Identity::Anonymous => "",
+            Identity::Admin => "admin",
+            Identity::User(user) => &user.name,
+            Identity::Subscriber(_) => SUBSCRIBER,
         }
     }
 
-    pub(crate) fn may(&self, privilege: Privilege, resource: Resource) -> bool {
-        match self {
-            _ if matches!(resource, Resource::Live | Resource::Ready) => true,
-            Self::Anyone | Self::Admin => true,
-            Self::Stranger => false,
-            Self::Subscriber(_) => matches!(resource, Resource::Ping | Resource::Write),
-            Self::User(user) => {
-                let changes = matches!(privilege, Privilege::Write | Privilege::Delete);
-                let guarded = matches!(resource, Resource::Users | Resource::Members) && changes
-                    || resource == Resource::Backup;
-                user.kind == Kind::Admin
-                    || (!guarded && user.permissions.iter().any(|p| opens(p, resource)))
+    /// The name under which its changes are recorded: that of its login, or else its address.
+    pub(crate) fn author(&self) -> String {
+        if self.name().is_empty() { self.address.to_string() } else { self.name().to_owned() }
+    }
+
+    pub(crate) fn has(&self, needs: Needs) -> bool {
+        needs.is_met_by(&self.anonymous)
+            || match &self.identity {
+                Identity::Anonymous => false,
+                Identity::Admin => true,
+                Identity::User(user) => {
+                    user.kind == Kind::Admin || needs.is_met_by(&user.permissions)
+                }
+                Identity::Subscriber(_) => matches!(needs, Needs::Any | Needs::WritePoints),
             }
-        }
     }
 
     /// True if the login has the permission `exec`.
     pub(crate) fn may_run_programs(&self) -> bool {
-        match self {
-            Self::Admin => true,
-            Self::User(user) => {
-                user.kind == Kind::Admin || user.permissions.iter().any(|p| p == Permission::Exec)
-            }
-            Self::Anyone | Self::Stranger | Self::Subscriber(_) => false,
-        }
+        let has_exec = |user: &User| user.permissions.iter().any(|it| it == Permission::Exec);
+        self.has(Needs::Admin) || matches!(&self.identity, Identity::User(user) if has_exec(user))
     }
 
     pub(crate) fn may_write_to(&self, database: &str) -> bool {
-        match self {
-            Self::Subscriber(grant) => grant.database == database,
+        match &self.identity {
+            Identity::Subscriber(grant) => grant.database == database,
             // The permission to write covers all databases.
             _ => true,
         }
-    }
-}
-
-fn opens(permission: Permission, resource: Resource) -> bool {
-    match permission {
-        // `exec` limits handlers, not paths: see `host.rs`.
-        Permission::None | Permission::Exec => false,
-        Permission::Api => !matches!(resource, Resource::Write | Resource::Config),
-        Permission::ConfigApi => matches!(resource, Resource::Ping | Resource::Config),
-        Permission::WritePoints => matches!(resource, Resource::Ping | Resource::Write),
-        Permission::All => true,
     }
 }
 
@@ -138,79 +118,62 @@ fn opens(permission: Permission, resource: Resource) -> bool {
 mod tests {
     use super::*;
     use crate::config::user::Password;
-    use crate::logging::Secret;
 
-    fn user(kind: Kind, permissions: &[Permission]) -> Caller {
-        let permissions = permissions.to_vec().into();
-        let password = Password::Plain(Secret::new("x"));
-        Caller::User(Arc::new(User { name: "ann".into(), kind, permissions, password }))
+    fn caller(identity: Identity, anonymous: &[Permission]) -> Caller {
+        let anonymous = Arc::new(anonymous.to_vec().into());
+        Caller { identity, address: [192, 0, 2, 1].into(), anonymous }
+    }
+
+    fn user(kind: Kind, permissions: &[Permission]) -> Identity {
+        let (permissions, password) = (permissions.to_vec().into(), Password::None);
+        Identity::User(Arc::new(User { name: "ann".into(), kind, permissions, password }))
+    }
+
+    fn subscriber() -> Identity {
+        let (influxdb, database, policy) = ("main".into(), "d".into(), "r".into());
+        Identity::Subscriber(Arc::new(Grant { influxdb, database, policy }))
     }
 
     #[test]
-    fn each_permission_opens_its_part_of_the_api() {
-        use Permission::{All, Api, ConfigApi, None, WritePoints};
-        let subscriber = Caller::Subscriber(Arc::new(Grant {
-            influxdb: "main".into(),
-            database: "d".into(),
-            policy: "r".into(),
-        }));
-        let callers = [
-            user(Kind::Normal, &[None]),
-            user(Kind::Normal, &[Api]),
-            user(Kind::Normal, &[ConfigApi]),
-            user(Kind::Normal, &[WritePoints]),
-            user(Kind::Normal, &[All]),
-            user(Kind::Admin, &[]),
-            subscriber,
+    fn each_permission_meets_its_needs() {
+        use Permission::{All, Api, ConfigApi, Exec, Read, Silence, WritePoints};
+        let normal = |permission| user(Kind::Normal, &[permission]);
+        let cases: [(Identity, &[Permission], &str); 14] = [
+            (Identity::Anonymous, &[], ""),
+            (Identity::Anonymous, &[Read, WritePoints, Silence], "Any Read Silence WritePoints"),
+            (Identity::Anonymous, &[All], "Any Read Silence WritePoints Api ConfigApi"),
+            (normal(Exec), &[], ""),
+            (normal(Read), &[], "Any Read"),
+            (normal(Silence), &[], "Any Silence"),
+            (normal(Silence), &[Read], "Any Read Silence"),
+            (normal(WritePoints), &[], "Any WritePoints"),
+            (normal(Api), &[], "Any Read Silence Api"),
+            (normal(ConfigApi), &[], "Any ConfigApi"),
+            (normal(All), &[], "Any Read Silence WritePoints Api ConfigApi"),
+            (user(Kind::Admin, &[]), &[], "Any Read Silence WritePoints Api ConfigApi Admin"),
+            (Identity::Admin, &[], "Any Read Silence WritePoints Api ConfigApi Admin"),
+            (subscriber(), &[], "Any WritePoints"),
         ];
-        let (read, write, delete) = (Privilege::Read, Privilege::Write, Privilege::Delete);
-        // A letter for each permitted caller: none, api, config_api, write_points, all, Admin, subscriber.
-        for (privilege, path, who) in [
-            (read, "/kapacitor/v1/ping", "-acwoAs"),
-            (write, "/kapacitor/v1/write", "---woAs"),
-            (write, "/write", "---woAs"),
-            (write, "/api/v2/write", "---woAs"),
-            (write, "/subscription/write", "---woAs"),
-            (write, "/cluster/write", "---woAs"),
-            (write, "/cluster/api/v2/write", "---woAs"),
-            (write, "/cluster/query", "---woAs"),
-            (read, "/kapacitor/v1/config", "--c-oA-"),
-            (write, "/kapacitor/v1/config/influxdb/main", "--c-oA-"),
-            (write, "/kapacitor/v1/tasks", "-a--oA-"),
-            (delete, "/kapacitor/v1/tasks/write", "-a--oA-"),
-            (read, "/metrics", "-a--oA-"),
-            (read, "/kapacitor/v1/nothing", "-a--oA-"),
-            (read, "/kapacitor/v1/users", "-a--oA-"),
-            (write, "/kapacitor/v1/users", "-----A-"),
-            (delete, "/kapacitor/v1/users/ann", "-----A-"),
-            (read, "/kapacitor/v1/cluster", "-a--oA-"),
-            (write, "/kapacitor/v1/cluster/members", "-----A-"),
-            (write, "/kapacitor/v1/cluster/invitation", "-----A-"),
-            (delete, "/kapacitor/v1/cluster/members/x", "-----A-"),
-            (read, "/kapacitor/v1/storage/stores", "-a--oA-"),
-            (read, "/kapacitor/v1/storage/backup", "-----A-"),
-        ] {
-            let resource = Resource::at(path);
-            let may = callers.iter().zip("nacwoAs".chars());
-            let may: String = may
-                .map(|(c, letter)| if c.may(privilege, resource) { letter } else { '-' })
-                .collect();
-            assert_eq!(may, who, "{privilege:?} {path}");
+        let all = [
+            Needs::Any,
+            Needs::Read,
+            Needs::Silence,
+            Needs::WritePoints,
+            Needs::Api,
+            Needs::ConfigApi,
+            Needs::Admin,
+        ];
+        for (identity, anonymous, expect) in cases {
+            let caller = caller(identity, anonymous);
+            let met = all.iter().filter(|it| caller.has(**it)).map(|it| format!("{it:?}"));
+            assert_eq!(met.collect::<Vec<_>>().join(" "), expect, "{caller:?}");
+            assert!(caller.has(Needs::Nothing));
         }
-        assert!(callers[6].may_write_to("d") && !callers[6].may_write_to("other"));
-        assert!(callers[3].may_write_to("other"));
     }
 
     #[test]
-    fn strangers_see_whether_the_member_lives_and_is_ready() {
-        for (path, may) in [
-            ("/kapacitor/v1/live", true),
-            ("/kapacitor/v1/ready", true),
-            ("/kapacitor/v1/ready/x", false),
-            ("/kapacitor/v1/ping", false),
-            ("/", false),
-        ] {
-            assert_eq!(Caller::Stranger.may(Privilege::Read, Resource::at(path)), may, "{path}");
-        }
+    fn a_subscriber_writes_only_to_its_database() {
+        let subscriber = caller(subscriber(), &[]);
+        assert!(subscriber.may_write_to("d") && !subscriber.may_write_to("other"));
     }
 }

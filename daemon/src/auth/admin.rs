@@ -18,8 +18,6 @@ pub(crate) struct AdminAccess {
     pub(crate) token: Secret,
     pub(crate) token_file: PathBuf,
     pub(crate) admin_keys: RwLock<Vec<AdminKey>>,
-    /// `[cluster] allow-unauthenticated-changes`: every user of the API may change the membership.
-    pub(crate) open: bool,
 }
 
 #[derive(Deserialize)]
@@ -77,7 +75,6 @@ mod tests {
             token: Secret::new("sesame"),
             token_file: "/data/admin.token".into(),
             admin_keys: RwLock::new(vec![AdminKey(key.verifying_key().to_bytes())]),
-            open: false,
         };
         for (token, expect) in [
             ("sesam".to_owned(), Err("wrong token")),

@@ -17,6 +17,8 @@ use crate::config::Config;
 pub(crate) struct HostRight {
     /// True with the permission `exec`. Without it, handlers can only append to log files: see [`is_log_file`].
     pub(crate) is_full: bool,
+    /// The caller, or empty for definitions in files.
+    pub(crate) author: String,
     /// Explains how to get the permission. Empty if the request declined it.
     remedy: &'static str,
     data_dir: Arc<Path>,
@@ -30,7 +32,7 @@ impl HostRight {
     /// The right that every caller has.
     pub(crate) fn new(config: &Config) -> Self {
         let data_dir = config.data_dir.as_path().into();
-        Self { is_full: config.alert.allow_exec, remedy: REMEDY, data_dir }
+        Self { is_full: config.alert.allow_exec, author: String::new(), remedy: REMEDY, data_dir }
     }
 
     /// The right of definitions in files of this host.
@@ -41,7 +43,8 @@ impl HostRight {
     /// The right of the caller, unless the request `declines` it.
     pub(crate) fn of(&self, caller: &Caller, declines: bool) -> Self {
         let is_full = !declines && (self.is_full || caller.may_run_programs());
-        Self { is_full, remedy: if declines { "" } else { REMEDY }, ..self.clone() }
+        let remedy = if declines { "" } else { REMEDY };
+        Self { is_full, author: caller.author(), remedy, ..self.clone() }
     }
 
     /// The right to change a part of a definition: its other authors need the permission, too.

@@ -1,13 +1,16 @@
 //! Protects against requests from web pages. Any page can make a browser send requests to a member, and
 //! the browser names the page in `Origin`. Programs send no `Origin`, and are not affected.
 //!
+//! Chronograf's server passes on the `Origin` of its own page. Its requests are JSON, which a browser sends to another
+//! address only with permission (a preflight request). A foreign page does not get that permission.
+//!
 //! A page from the member's own address may do everything. The address must be an IP address or a name
 //! of the member: an attacker can point another name here for a while (DNS rebinding).
 
 use std::net::IpAddr;
 
 use axum::http::uri::Authority;
-use axum::http::{HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderValue, Method, header};
 
 use crate::config::Config;
 
@@ -32,12 +35,19 @@ impl Origins {
     }
 
     /// True if the page may send this request. `host` is the request's `Host` header.
-    pub(crate) fn may(&self, origin: &HeaderValue, method: &Method, host: &str) -> bool {
+    pub(crate) fn may(
+        &self,
+        origin: &HeaderValue,
+        method: &Method,
+        host: &str,
+        headers: &HeaderMap,
+    ) -> bool {
         let changes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let of = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
-        let is_own =
-            || of.is_some_and(|(_, of)| of.eq_ignore_ascii_case(host)) && self.is_ours(host);
-        !changes || self.allows(origin) || is_own()
+        let is_same_address = of.is_some_and(|(_, of)| of.eq_ignore_ascii_case(host));
+        let is_safe =
+            if is_same_address { self.is_ours(host) } else { needs_preflight(method, headers) };
+        !changes || self.allows(origin) || is_safe
     }
 
     /// True if no page from this address may change anything.
@@ -51,6 +61,14 @@ impl Origins {
         name.parse::<IpAddr>().is_ok()
             || self.names.iter().any(|own| own.eq_ignore_ascii_case(name))
     }
+}
+
+/// True only for requests that a browser would not send to another address without asking.
+fn needs_preflight(method: &Method, headers: &HeaderMap) -> bool {
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
+    let is_json = kind
+        .is_some_and(|it| it.split(';').next() == Some("application/json") && !it.contains(','));
+    method != Method::POST || is_json || headers.contains_key("x-requested-with")
 }
 
 #[cfg(test)]
@@ -77,10 +95,34 @@ mod tests {
             ("", "", false),
         ] {
             let value = HeaderValue::from_str(origin).expect("a header");
-            assert_eq!(origins.may(&value, &Method::POST, host), may, "{origin} at {host}");
+            let form = &HeaderMap::new();
+            assert_eq!(origins.may(&value, &Method::POST, host, form), may, "{origin} at {host}");
             assert!(
-                origins.may(&value, &Method::GET, host),
+                origins.may(&value, &Method::GET, host, form),
                 "browsers hide the response from the page"
+            );
+        }
+    }
+
+    #[test]
+    fn a_request_that_no_browser_sends_for_a_foreign_page_has_come_through_a_server() {
+        let origins = Origins { allowed: Vec::new(), names: vec!["host-a".to_owned()] };
+        let origin = HeaderValue::from_static("http://chronograf:8888");
+        for (host, name, value, may) in [
+            ("host-a:9092", "content-type", "application/json;charset=UTF-8", true),
+            ("host-a:9092", "x-requested-with", "XMLHttpRequest", true),
+            ("host-a:9092", "content-type", "text/plain; application/json", false),
+            ("host-a:9092", "content-type", "application/json;, text/plain", false),
+            // Any proxy adds this, also to the requests of a foreign page.
+            ("host-a:9092", "x-forwarded-for", "192.0.2.1", false),
+            // DNS rebinding: the browser takes this member for the page's own server.
+            ("chronograf:8888", "content-type", "application/json", false),
+        ] {
+            let headers = HeaderMap::from_iter([(name.parse().unwrap(), value.parse().unwrap())]);
+            assert_eq!(
+                origins.may(&origin, &Method::POST, host, &headers),
+                may,
+                "{host} {name}: {value}"
             );
         }
     }

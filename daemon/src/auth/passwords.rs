@@ -49,6 +49,8 @@ pub(crate) struct Passwords {
     /// By user name. It holds only successful logins, so the number of users bounds its size.
     cache: Mutex<BTreeMap<String, CachedLogin>>,
     cache_key: hmac::Key,
+    /// By address and user: the passwords that were not in the cache, and the time of the first.
+    misses: Mutex<BTreeMap<(IpAddr, String), (Instant, usize)>>,
 }
 
 struct CachedLogin {
@@ -70,6 +72,7 @@ impl Passwords {
             addresses: Mutex::default(),
             bcrypt: Arc::new(Semaphore::new(1)),
             cache: Mutex::default(),
+            misses: Mutex::default(),
             cache_key: key.expect("the system provides random bytes"),
         }
     }
@@ -82,7 +85,9 @@ impl Passwords {
         from: IpAddr,
     ) -> Result<bool, Busy> {
         let is_cached = || user.is_some_and(|user| self.is_cached(user, &password));
-        if is_cached() {
+        if let Some(user) = user
+            && self.ask_cache(user, &password, from)?
+        {
             return Ok(true);
         }
         // An address that sends many logins delays other addresses by at most one.
@@ -102,6 +107,7 @@ impl Passwords {
         drop(first_in_queue);
         if let Some(user) = user.filter(|_| is_correct) {
             self.remember(user, &password);
+            self.misses.lock().remove(&(network(from), user.name.clone()));
         } else {
             tokio::spawn(async move {
                 tokio::time::sleep(PENALTY).await;
@@ -138,6 +144,24 @@ impl Passwords {
         Ok(self.bcrypt.clone().acquire_owned().await.expect("never closed"))
     }
 
+    /// The cache answers at once, so an address may ask it only a few times in vain about the same user.
+    fn ask_cache(&self, user: &User, password: &Secret, from: IpAddr) -> Result<bool, Busy> {
+        let (mut misses, now) = (self.misses.lock(), Instant::now());
+        let key = (network(from), user.name.clone());
+        if misses
+            .get(&key)
+            .is_some_and(|(since, count)| now < *since + PENALTY && *count >= MAX_PER_ADDRESS)
+        {
+            return Err(Busy);
+        }
+        let is_cached = self.is_cached(user, password);
+        if !is_cached {
+            misses.retain(|_, (since, _)| now < *since + PENALTY);
+            misses.entry(key).or_insert((now, 0)).1 += 1;
+        }
+        Ok(is_cached)
+    }
+
     fn is_cached(&self, user: &User, password: &Secret) -> bool {
         self.cache.lock().get(&user.name).is_some_and(|login| {
             let given = password.expose().as_bytes();
@@ -160,7 +184,7 @@ fn matches(stored: Option<&Password>, given: &Secret, dummy_hash: &Secret) -> bo
     let (hash, plain) = match stored {
         Some(Password::Hash(hash)) => (hash, None),
         Some(Password::Plain(plain)) => (dummy_hash, Some(plain)),
-        None => (dummy_hash, None),
+        Some(Password::None) | None => (dummy_hash, None),
     };
     let hashed = bcrypt::verify(given.expose(), hash.expose()).unwrap_or(false);
     plain.map_or(hashed, |plain| plain.is(given.expose()))
@@ -268,8 +292,10 @@ mod tests {
 
     #[tokio::test]
     async fn who_guesses_passwords_waits_and_others_do_not() {
-        let passwords = passwords(Duration::ZERO);
+        // The right password is in the cache, which must not answer faster than the limit allows.
+        let passwords = passwords(Duration::from_mins(1));
         let user = user(Password::Plain(Secret::new("sesame")));
+        assert_eq!(passwords.check(Some(&user), Secret::new("sesame"), HERE).await, Ok(true));
         for _ in 0..MAX_PER_ADDRESS {
             let guess = passwords.check(Some(&user), Secret::new("guess"), HERE).await;
             assert_eq!(guess, Ok(false));

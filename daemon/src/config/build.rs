@@ -1,11 +1,13 @@
 //! Builds the typed [`Config`] from a [`Draft`], and checks the rules that the schema cannot express.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use alert::handler::{self, Sections};
+use ipnet::IpNet;
 use template::{Mode, Template};
 
 use super::Flags;
@@ -18,6 +20,7 @@ use super::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
 use super::kubernetes::build_kubernetes;
 use super::typed::{Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, Load};
 use super::typed::{Replay, Rpc, Stats, Storage, Tls, TlsVersion, Udp};
+use super::user::Permission;
 use super::users_file::read_users;
 use crate::logging::{Format, Level, Logging, Target};
 use crate::text_file;
@@ -34,7 +37,7 @@ pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {
     let guard = connect::Guard::parse(flags.blacklist_cidrs.as_deref().unwrap_or_default());
     let guard = guard.map_err(|e| ConfigError::new(Origin::Flag("blacklist-cidrs"), "", e));
     let disabled = flags.disable_handlers.iter().flat_map(|kinds| kinds.split(',')).map(str::trim);
-    let auth = build_auth(&draft.table("auth"));
+    let auth = build_auth(&draft.table("auth"), draft.table("http").get("auth-enabled"));
     let rpc = draft.table("rpc");
     Config {
         source: draft.source.clone(),
@@ -140,7 +143,6 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
         admin_keys,
         own_admin_keys,
         admin_keys_file,
-        allow_unauthenticated_changes: v.get("allow-unauthenticated-changes"),
     }
 }
 
@@ -285,7 +287,7 @@ fn build_tls(v: &Element<'_>) -> Tls {
     Tls { min_version, max_version }
 }
 
-fn build_auth(v: &Element<'_>) -> Auth {
+fn build_auth(v: &Element<'_>, requires_login: bool) -> Auth {
     let (enabled, cost): (bool, i64) = (v.get("enabled"), v.get("bcrypt-cost"));
     // The original writes a cost of 0 into files where the section is disabled.
     if enabled && !(4..=31).contains(&cost) {
@@ -294,5 +296,51 @@ fn build_auth(v: &Element<'_>) -> Auth {
     let users_file = v.path("users-file").filter(|_| enabled);
     let users = v.or_report("users-file", users_file.as_deref().map_or(Ok(Vec::new()), read_users));
     let cache_expiration = v.duration("cache-expiration");
-    Auth { enabled, users_file, users, cache_expiration, bcrypt_cost: cost.clamp(4, 31) as u32 }
+    let anonymous =
+        v.parse_each("anonymous", parse_anonymous).into_iter().flat_map(|given| match given {
+            Some(permission) => vec![permission],
+            None if requires_login => Vec::new(),
+            None => vec![Permission::Read, Permission::WritePoints, Permission::Silence],
+        });
+    let user_header = Some(v.text("user-header").to_owned()).filter(|name| !name.is_empty());
+    let trusted_proxies = v.parse_each("trusted-proxies", parse_network);
+    match &user_header {
+        Some(name) if name.parse::<axum::http::HeaderName>().is_err() => {
+            v.invalid("user-header", format!("{name:?} is not the name of an HTTP header"));
+        }
+        Some(_) if v.is_empty("trusted-proxies") => {
+            v.invalid("user-header", "requires trusted-proxies, the addresses that may send it");
+        }
+        _ => {}
+    }
+    Auth {
+        enabled,
+        users_file,
+        users,
+        cache_expiration,
+        bcrypt_cost: cost.clamp(4, 31) as u32,
+        anonymous: anonymous.collect::<Vec<_>>().into(),
+        user_header,
+        trusted_proxies,
+    }
+}
+
+/// Returns `None` for `default`.
+fn parse_anonymous(text: &str) -> Result<Option<Permission>, String> {
+    match serde_json::from_value(text.into()) {
+        _ if text == "default" => Ok(None),
+        Ok(Permission::Exec) | Err(_) => Err(format!(
+            "invalid permission {text:?}: expected default, none, read, silence, write_points, api, config_api or all"
+        )),
+        Ok(permission) => Ok(Some(permission)),
+    }
+}
+
+fn parse_network(text: &str) -> Result<IpNet, String> {
+    let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    network.map_err(|_| {
+        format!(
+            "invalid address {text:?}: expected an IP address, or a network such as 10.0.0.0/24"
+        )
+    })
 }

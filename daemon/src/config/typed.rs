@@ -121,7 +121,6 @@ pub struct Cluster {
     pub own_admin_keys: usize,
     /// Watched for changes; reload it with [`super::keys::read_admin_keys`].
     pub admin_keys_file: Option<PathBuf>,
-    pub allow_unauthenticated_changes: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -306,4 +305,9 @@ pub struct Auth {
     pub users: Vec<User>,
     pub cache_expiration: Duration,
     pub bcrypt_cost: u32,
+    /// The permissions of requests without a login.
+    pub anonymous: super::user::Permissions,
+    /// The header in which `trusted_proxies` name the user; `None` without single sign-on.
+    pub user_header: Option<String>,
+    pub trusted_proxies: Vec<ipnet::IpNet>,
 }

@@ -24,11 +24,13 @@ pub enum Kind {
     Admin,
 }
 
-/// A permission of a normal user. `auth/access.rs` defines the paths that each one allows.
+/// A permission of a normal user. `auth/access.rs` defines what each one allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Permission {
     None,
+    Read,
+    Silence,
     Api,
     ConfigApi,
     WritePoints,
@@ -55,7 +57,8 @@ impl From<Vec<Permission>> for Permissions {
         let mut all: BTreeSet<Permission> = given.into_iter().collect();
         all.remove(&Permission::None);
         let exec = all.take(&Permission::Exec);
-        if all.len() == 3 || all.contains(&Permission::All) {
+        let parts = [Permission::Api, Permission::ConfigApi, Permission::WritePoints];
+        if parts.iter().all(|it| all.contains(it)) || all.contains(&Permission::All) {
             all = BTreeSet::from([Permission::All]);
         }
         all.extend(exec);
@@ -69,6 +72,8 @@ pub enum Password {
     Hash(Secret),
     /// Plain text from the users file.
     Plain(Secret),
+    /// The user logs in only through a proxy: see `[auth] user-header`.
+    None,
 }
 
 impl Password {
@@ -96,6 +101,7 @@ mod tests {
             (r#"["none"]"#, "[]"),
             (r#"["write_points","api"]"#, r#"["api","write_points"]"#),
             (r#"["api","config_api","write_points"]"#, r#"["all"]"#),
+            (r#"["silence","write_points","read"]"#, r#"["read","silence","write_points"]"#),
             (r#"["all","api"]"#, r#"["all"]"#),
             (r#"["exec","write_points","api"]"#, r#"["api","write_points","exec"]"#),
             (r#"["all","exec"]"#, r#"["exec","all"]"#),

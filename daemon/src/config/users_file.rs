@@ -69,7 +69,8 @@ fn user(entry: &Value) -> Result<User, String> {
         (None, Some(hash)) => {
             Password::hashed(hash).map_err(|e| format!("has a password-hash that {e}"))?
         }
-        _ => return Err("needs either password or password-hash".to_owned()),
+        (None, None) => Password::None,
+        _ => return Err("needs either password or password-hash, not both".to_owned()),
     };
     Ok(User {
         name: name.to_owned(),
@@ -77,7 +78,7 @@ fn user(entry: &Value) -> Result<User, String> {
         permissions: word(
             entry,
             "permissions",
-            "a list of none, api, config_api, write_points, exec, all",
+            "a list of none, read, silence, api, config_api, write_points, exec, all",
         )?,
         password,
     })
@@ -133,7 +134,10 @@ mod tests {
             ("- {hunter2: x}", "user 1 has an unknown key: expected name, password"),
             ("- {name: ann, password: 'hunter2'", "invalid YAML at line "),
             ("- {password: hunter2}", "user 1 has no name"),
-            ("- {name: ann}", "user 1 (ann) needs either password or password-hash"),
+            (
+                "- {name: ann, password: a, password-hash: b}",
+                "user 1 (ann) needs either password or password-hash, not both",
+            ),
             (
                 "- {name: ann, password: 12}",
                 "(ann) has a password that is not a string: put it in quotes",

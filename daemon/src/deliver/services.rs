@@ -4,17 +4,20 @@ use std::sync::Arc;
 
 use alert::handler::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Work};
 use alert::{Event, Outcome};
+use connect::Guard;
 use engine::HttpPost;
+use futures::future::select_ok;
 
 use super::crash_guard::CrashGuard;
 use super::http::Clients;
 use super::kafka::Producers;
 use super::mqtt::Publisher;
 use super::secrets::Secrets;
-use super::{exec, http, log, mail, permanent, tcp, udp};
-use crate::fault;
+use super::{ATTEMPT_LIMIT, exec, http, log, mail, permanent, retryable, tcp, udp};
+use crate::config::address::join;
 use crate::history::Recorder;
 use crate::overrides::Overrides;
+use crate::{clock, fault};
 
 /// The clients and other resources for outgoing requests.
 pub(crate) struct Services {
@@ -69,6 +72,9 @@ impl Services {
         privileged: bool,
     ) -> Result<Outcome, String> {
         let guard = &self.overrides.guard_for(section, None);
+        if let Err(why) = self.check_network(&request, section, guard).await {
+            return Ok(retryable(why));
+        }
         Ok(match request {
             HandlerRequest::Http(request) => {
                 http::attempt(&self.client(&request, section).await?, request, secrets).await
@@ -105,10 +111,51 @@ impl Services {
         })
     }
 
+    /// A member that may be offline first connects to the receiver, to find out: see [`replica::Clearance`]. HTTP
+    /// clients check their own connections, because those may go through a proxy.
+    async fn check_network(
+        &self,
+        request: &HandlerRequest,
+        section: &Options,
+        guard: &Guard,
+    ) -> Result<(), String> {
+        if !self.write_log.read().may_be_offline() {
+            return Ok(());
+        }
+        let addresses = match request {
+            HandlerRequest::Tcp { address, .. } => vec![address.clone()],
+            HandlerRequest::Mail(mail) => vec![join(&mail.host, mail.port)],
+            HandlerRequest::Mqtt(message) => vec![join(&message.host, message.port)],
+            HandlerRequest::Kafka(_) => {
+                section.texts("brokers").into_iter().map(str::to_owned).collect()
+            }
+            _ => Vec::new(),
+        };
+        if addresses.is_empty() {
+            return Ok(());
+        }
+        let began = clock::elapsed();
+        let connect = select_ok(addresses.iter().map(|address| Box::pin(guard.connect(address))));
+        match tokio::time::timeout(ATTEMPT_LIMIT, connect).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(error)) => return Err(format!("failed to connect: {error}")),
+            Err(_) => return Err(format!("failed to connect within {ATTEMPT_LIMIT:?}")),
+        }
+        let connected = clock::elapsed();
+        Ok(self.write_log.clearance(|log| log.clear_connection(began, connected)).await?)
+    }
+
     /// The client for a request with this element of a section. Fails if the address is blocked.
     async fn client(&self, http: &Http, element: &Options) -> Result<reqwest::Client, String> {
         let guard = self.overrides.guard_for(element, Some(&http.url));
         guard.check_url(&http.url).await?;
+        // Members may share a trusted address with their proxy, so this header could log in as anyone.
+        if let Some(name) = &self.overrides.in_effect().auth.user_header
+            && !guard.is_open()
+            && http.headers.iter().any(|(other, _)| other.eq_ignore_ascii_case(name))
+        {
+            return Err(format!("cannot set '{name}' header, which is the [auth] user-header"));
+        }
         self.clients.client(http, element, guard)
     }
 

@@ -40,7 +40,8 @@ pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Respon
     let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
     let mut response = if method == Method::OPTIONS && origin.is_some() {
         StatusCode::OK.into_response()
-    } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host)) {
+    } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host, headers))
+    {
         let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
                     allowed-origins in [http] of this member's configuration";
         error_for(&uri, ApiError::new(StatusCode::FORBIDDEN, text))

@@ -1,11 +1,9 @@
-//! Authentication and authorization. Every request passes here, so unknown paths reveal nothing
-//! without a login.
-//!
-//! With `[http] auth-enabled = false`, only membership changes and backups need a login: an admin's.
+//! Authentication, authorization and the audit trail. Every request passes here.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, Request};
+use axum::extract::{ConnectInfo, MatchedPath, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
@@ -14,14 +12,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use influx::subscription::SUBSCRIBER;
 
+use super::page;
 use super::request::Params;
-use super::response::ApiError;
-use super::{AppState, page};
+use super::response::{ApiError, ApiResult};
+use super::routes::RouteNeeds;
 use crate::app::App;
-use crate::auth::access::{Caller, Privilege, Resource};
+use crate::auth::Auth;
+use crate::auth::access::{Caller, Identity, Needs};
 use crate::auth::jwt::Jwt;
 use crate::clock;
-use crate::logging::Secret;
+use crate::logging::{AUDIT, Secret};
 
 #[derive(Debug, PartialEq, Eq)]
 enum Credentials {
@@ -37,6 +37,9 @@ const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
 /// The signature algorithm of admin keys.
 const ADMIN_ALGORITHM: &str = "EdDSA";
 
+/// Characters of a user's name in the audit trail. A refused login can claim any name.
+const MAX_NAME: usize = 100;
+
 /// A refused request: the reason under which it is counted, and the response.
 struct Denied(&'static str, ApiError);
 
@@ -44,142 +47,220 @@ fn unauthorized(reason: &'static str, text: impl ToString) -> Denied {
     Denied(reason, ApiError::new(StatusCode::UNAUTHORIZED, text))
 }
 
-/// Attaches the [`Caller`] and its rights to the request, or refuses it.
-pub(super) async fn authorize(app: AppState, request: Request, next: Next) -> Response {
+/// Attaches the [`Caller`] and its rights to the request, or refuses it. Writes the audit trail.
+pub(super) async fn authorize(
+    State((app, routes)): State<(Arc<App>, Arc<RouteNeeds>)>,
+    request: Request,
+    next: Next,
+) -> Response {
     let (mut head, body) = request.into_parts();
-    match admit(&app, &head).await {
-        Ok(caller) => {
+    let (method, uri) = (head.method.clone(), head.uri.clone());
+    let route = head.extensions.get::<MatchedPath>();
+    let needs = match route.and_then(|path| routes.find(&method, path.as_str())) {
+        // Browsers send CORS preflight requests without credentials.
+        _ if method == Method::OPTIONS => Needs::Nothing,
+        // An unknown path tells strangers nothing.
+        needs => needs.unwrap_or(Needs::Read),
+    };
+    // A backup contains the cluster key, which permits every change.
+    let is_change = !method.is_safe() || needs == Needs::Admin;
+    let (caller, failed) = log_in(&app, &head, needs, is_change).await;
+    let claimed = failed.as_ref().and_then(|_| Some(Credentials::of(&head.headers, &uri)?.name()));
+    let denied = match failed {
+        Some(_) if !caller.has(needs) || (app.auth.required && needs != Needs::Nothing) => failed,
+        Some(Denied(reason, _)) => {
+            // It is still counted, because the response reveals whether a password is correct.
+            app.auth.refusals.add(reason);
+            None
+        }
+        None => refuse(&app, &caller, needs, &method, uri.path()),
+    };
+    let is_refused_login = claimed.is_some() || (denied.is_some() && !caller.name().is_empty());
+    let is_audited = is_refused_login || (is_change && needs != Needs::WritePoints);
+    let mut audit = is_audited.then(|| Audit {
+        user: claimed.unwrap_or_else(|| caller.name().to_owned()),
+        address: caller.address,
+        method,
+        uri: uri.clone(),
+        status: None,
+    });
+    let response = match denied {
+        Some(Denied(reason, error)) => {
+            app.auth.refusals.add(reason);
+            ask_for_login(error.compact(), &uri)
+        }
+        None => {
             head.extensions.insert(app.host.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
             head.extensions.insert(caller);
             next.run(Request::from_parts(head, body)).await
         }
-        Err(Denied(reason, error)) => {
-            app.auth.refusals.add(reason);
-            let mut response = error.compact();
-            if response.status() == StatusCode::UNAUTHORIZED && page::is_at(head.uri.path()) {
-                // Makes browsers show a login dialog. The original never sends this for its API.
-                let basic = HeaderValue::from_static("Basic realm=\"Kapacitor\"");
-                response.headers_mut().insert(header::WWW_AUTHENTICATE, basic);
+    };
+    audit.iter_mut().for_each(|audit| audit.status = Some(response.status().as_u16()));
+    response
+}
+
+/// Writes its line of the audit trail when it is dropped, so that a client cannot avoid it by hanging up.
+struct Audit {
+    user: String,
+    address: IpAddr,
+    method: Method,
+    uri: Uri,
+    /// `None` until there is a response.
+    status: Option<u16>,
+}
+
+impl Drop for Audit {
+    fn drop(&mut self) {
+        let Self { user, address, method, uri, status } = self;
+        let user: String = user.chars().take(MAX_NAME).collect();
+        let (path, status) = (uri.path(), status.unwrap_or(0));
+        tracing::info!(target: AUDIT, service = AUDIT, user, %address, %method, path, status, "request");
+    }
+}
+
+/// Makes browsers show a login dialog. The original never does so for its API.
+fn ask_for_login(mut response: Response, uri: &Uri) -> Response {
+    if response.status() == StatusCode::UNAUTHORIZED && page::is_at(uri.path()) {
+        let basic = HeaderValue::from_static("Basic realm=\"Kapacitor\"");
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, basic);
+    }
+    response
+}
+
+/// For the parts of a route that need more than the route itself.
+pub(super) fn require(app: &App, caller: &Caller, needs: Needs) -> ApiResult<()> {
+    let is_anonymous = matches!(caller.identity, Identity::Anonymous);
+    let status = if is_anonymous { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
+    let error = || ApiError::new(status, format!("permission denied: {}", remedy(app, needs)));
+    caller.has(needs).then_some(()).ok_or_else(error)
+}
+
+/// Refuses a caller without the permission. Where the original has logins, the text begins as it does there.
+fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str) -> Option<Denied> {
+    let error = require(app, caller, needs).err()?;
+    let (reason, start) = match (&caller.identity, method) {
+        (Identity::Anonymous, _) if !app.auth.required => return Some(Denied("none", error)),
+        (Identity::Anonymous, _) => {
+            ("none", "unable to parse authentication credentials".to_owned())
+        }
+        (_, method) => {
+            let privilege = match *method {
+                Method::GET | Method::HEAD => "read",
+                Method::DELETE => "delete",
+                _ => "write",
+            };
+            let user = caller.name();
+            (
+                "permission",
+                format!(
+                    "user {user} does not have {privilege:?} privilege for API endpoint {path:?}"
+                ),
+            )
+        }
+    };
+    Some(Denied(reason, ApiError::new(error.status, format!("{start}: {}", remedy(app, needs)))))
+}
+
+/// Says how to get a permission. It has no colon, because Chronograf shows only the text after the last one.
+fn remedy(app: &App, needs: Needs) -> String {
+    let token = format!("use the token in {} as the password", app.permission.token_file.display());
+    match needs.permission() {
+        Some(permission) => format!(
+            "this needs the permission {permission:?}, so log in as a user who has it, {token}, or add it to \
+             anonymous in [auth] of kapacitor.conf"
+        ),
+        None => format!("this needs an admin, so log in as one, or {token}"),
+    }
+}
+
+/// Returns the caller. If its login has failed, it is anonymous, and the failure comes with it.
+async fn log_in(
+    app: &App,
+    head: &Parts,
+    needs: Needs,
+    is_change: bool,
+) -> (Caller, Option<Denied>) {
+    let Auth { required, anonymous, proxies, .. } = &*app.auth;
+    let peer = head.extensions.get::<ConnectInfo<SocketAddr>>();
+    let peer = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.ip().to_canonical());
+    let address = proxies.client(peer, &head.headers);
+    let mut caller =
+        Caller { identity: Identity::Anonymous, address, anonymous: anonymous.clone() };
+    // Writers often send their login for InfluxDB, and checking it would take long.
+    if !required && needs == Needs::WritePoints && caller.has(needs) {
+        return (caller, None);
+    }
+    let identity =
+        match (proxies.user(peer, &head.headers), Credentials::of(&head.headers, &head.uri)) {
+            (Some(name), _) => Ok(Identity::User(app.auth.signed_on(name))),
+            (None, Some(credentials)) => identify(app, credentials, address, is_change).await,
+            (None, None) => Ok(Identity::Anonymous),
+        };
+    match identity {
+        Ok(identity) => caller.identity = identity,
+        Err(Denied(reason, mut error)) => {
+            if error.status == StatusCode::UNAUTHORIZED {
+                error.text = format!("{}: {}", error.text, remedy(app, needs));
             }
-            response
+            return (caller, Some(Denied(reason, error)));
         }
     }
+    (caller, None)
 }
 
 const SHUTTING_DOWN: &str = "this member is shutting down";
 
-async fn admit(app: &App, head: &Parts) -> Result<Caller, Denied> {
-    let (path, credentials) = (head.uri.path(), Credentials::of(&head.headers, &head.uri));
-    let resource = match Resource::at(path) {
-        Resource::Members if app.permission.open => Resource::Api,
-        resource => resource,
-    };
-    // Browsers send CORS preflight requests without credentials.
-    if head.method == Method::OPTIONS || resource == Resource::Live {
-        return Ok(Caller::Stranger);
-    }
-    let privilege = match head.method {
-        // A backup contains the cluster key, which permits every change.
-        _ if resource == Resource::Backup => Privilege::Write,
-        Method::GET | Method::HEAD => Privilege::Read,
-        Method::DELETE => Privilege::Delete,
-        _ => Privilege::Write,
-    };
-    if !app.auth.required {
-        return admit_without_logins(app, credentials, privilege, resource).await;
-    }
-    let from = head.extensions.get::<ConnectInfo<SocketAddr>>();
-    let from = from.map_or(Ipv6Addr::UNSPECIFIED.into(), |from| from.ip());
-    match identify(app, credentials, from, privilege).await {
-        Ok(caller) if caller.may(privilege, resource) => Ok(caller),
-        Ok(caller) => {
-            let (user, needed) = (caller.name(), privilege.as_str());
-            let text =
-                format!("user {user} does not have {needed:?} privilege for API endpoint {path:?}");
-            Err(Denied("permission", ApiError::new(StatusCode::FORBIDDEN, text)))
-        }
-        Err(Denied(reason, _)) if resource == Resource::Ready => {
-            // Still counted, because the response reveals whether a password is correct.
-            if reason != "none" {
-                app.auth.refusals.add(reason);
-            }
-            Ok(Caller::Stranger)
-        }
-        Err(denied) => Err(denied),
-    }
-}
-
-async fn admit_without_logins(
-    app: &App,
-    credentials: Option<Credentials>,
-    privilege: Privilege,
-    resource: Resource,
-) -> Result<Caller, Denied> {
-    let admin = match credentials {
-        Some(Credentials::Bearer(token)) => check_admin(app, token.expose(), privilege).await,
-        _ => Err("no permission"),
-    };
-    let Err(why) = admin else { return Ok(Caller::Admin) };
-    let is_guarded = matches!(resource, Resource::Members | Resource::Backup);
-    if !is_guarded || privilege == Privilege::Read || app.permission.open {
-        return Ok(Caller::Anyone);
-    }
-    if why == SHUTTING_DOWN {
-        return Err(Denied("busy", ApiError::unavailable(why)));
-    }
-    let text = format!(
-        "{why}: this needs the token in {} on this member, or a token signed by one of [cluster] admin-keys. \
-         kapacitor and kapacitorctl find the file on the same host; elsewhere, set KAPACITOR_ADMIN_TOKEN",
-        app.permission.token_file.display()
-    );
-    Err(unauthorized("token", text))
-}
-
 async fn identify(
     app: &App,
-    credentials: Option<Credentials>,
+    credentials: Credentials,
     from: IpAddr,
-    privilege: Privilege,
-) -> Result<Caller, Denied> {
+    is_change: bool,
+) -> Result<Identity, Denied> {
     let failed = |reason| unauthorized(reason, "authorization failed");
     match credentials {
-        None => Err(unauthorized("none", "unable to parse authentication credentials")),
-        Some(Credentials::Password(name, _)) if name.is_empty() => {
+        // Chronograf and the original's command line can only send passwords.
+        Credentials::Password(_, password) if app.permission.token.is(password.expose()) => {
+            Ok(Identity::Admin)
+        }
+        Credentials::Password(name, _) if name.is_empty() => {
             Err(unauthorized("none", "username required"))
         }
-        Some(Credentials::Password(name, password)) => {
+        Credentials::Password(name, password) => {
             let user = app.auth.log_in(&name, password, from).await;
             let user = user.map_err(|busy| Denied("busy", ApiError::unavailable(busy)))?;
-            user.map(Caller::User).ok_or_else(|| failed("password"))
+            user.map(Identity::User).ok_or_else(|| failed("password"))
         }
-        Some(Credentials::Subscriber(token)) => {
+        Credentials::Subscriber(token) => {
             let grant = app.auth.subscribers.find(token.expose());
-            grant.map(Caller::Subscriber).ok_or_else(|| failed("token"))
+            grant.map(Identity::Subscriber).ok_or_else(|| failed("token"))
         }
-        Some(Credentials::Bearer(token)) => {
-            let admin = check_admin(app, token.expose(), privilege).await;
-            let Err(why) = admin else { return Ok(Caller::Admin) };
+        Credentials::Bearer(token) => {
+            let admin = check_admin(app, token.expose(), is_change).await;
+            let Err(why) = admin else { return Ok(Identity::Admin) };
             if why == SHUTTING_DOWN {
                 return Err(Denied("busy", ApiError::unavailable(why)));
+            }
+            if app.auth.users.is_none() {
+                return Err(unauthorized("token", why));
             }
             let name = Jwt::parse(token.expose()).and_then(|jwt| match &*jwt.algorithm {
                 ADMIN_ALGORITHM => Err(format!("invalid token: {why}")),
                 _ => jwt.user(&app.auth.shared_secret, clock::now()),
             });
             let name = name.map_err(|error| unauthorized("token", error))?;
-            app.auth.user(&name).map(Caller::User).ok_or_else(|| failed("token"))
+            app.auth.user(&name).map(Identity::User).ok_or_else(|| failed("token"))
         }
     }
 }
 
 /// Accepts `admin.token`, and tokens that an admin key has signed for this cluster.
-async fn check_admin(app: &App, token: &str, privilege: Privilege) -> Result<(), &'static str> {
+async fn check_admin(app: &App, token: &str, is_change: bool) -> Result<(), &'static str> {
     if app.permission.token.is(token) {
         return Ok(());
     }
     let audience = app.permission.verify(token, clock::now())?;
     // A reader may not know the cluster id yet: it comes from `GET /cluster`.
-    if privilege == Privilege::Read {
+    if !is_change {
         return Ok(());
     }
     match app.member.look(member::Member::cluster).await {
@@ -199,6 +280,15 @@ impl Credentials {
             let is_given = !user.is_empty() && !password.is_empty();
             is_given.then(|| Self::Password(user.to_owned(), Secret::new(password)))
         })
+    }
+
+    /// The user that they claim to be for; empty for a token.
+    fn name(self) -> String {
+        match self {
+            Self::Password(name, _) => name,
+            Self::Subscriber(_) => SUBSCRIBER.to_owned(),
+            Self::Bearer(_) => String::new(),
+        }
     }
 
     fn of_header(header: &str) -> Option<Self> {

@@ -133,6 +133,7 @@ fn check(mut spec: HandlerSpec, right: &HostRight) -> TaskResult<Arc<HandlerSpec
         return Err(TaskError::Invalid("the topic and the name are too long".into()));
     }
     spec.privileged = right.is_full;
+    spec.modified_by.clone_from(&right.author);
     spec.managed.get_or_insert_default();
     let spec = Arc::new(spec);
     spec.validate().map_err(|error| TaskError::Invalid(error.to_string()))?;

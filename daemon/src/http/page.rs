@@ -25,19 +25,17 @@ mod snapshot;
 mod strip;
 mod text;
 
-use std::sync::Arc;
-
-use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
 
 use self::filter::AlertFilter;
 use super::request::Params;
 use super::response::{self, ApiError};
+use super::routes::{Route, route};
 use crate::app::App;
+use crate::auth::access::Needs::{Api, Read, Silence};
 use crate::member_handle::Gone;
 use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
@@ -62,23 +60,39 @@ type PageResult<T = Response> = Result<T, PageError>;
 /// An error that is shown as a page.
 pub(super) struct PageError(pub(super) ApiError);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    let file = |kind, content: &'static str| get(async move || with_headers(kind, content));
-    Router::new()
-        .route("/", get(start))
-        .route("/ui/alerts", get(alerts_view::show))
-        .route("/ui/alert", get(alert_view::show))
-        .route("/ui/silences", get(silences_view::show))
-        .route("/ui/new-silence", get(new_silence_view::preview).post(new_silence_view::create))
-        .route("/ui/end-silence", post(silences_view::end))
-        .route("/ui/tasks", get(tasks_view::show))
-        .route("/ui/task", get(task_view::show))
-        .route("/ui/members", get(members_view::show))
-        .route("/ui/page.css", file("text/css; charset=utf-8", include_str!("page/page.css")))
-        .route("/ui/page.js", file("text/javascript; charset=utf-8", include_str!("page/page.js")))
-        .route("/ui/icon.svg", file("image/svg+xml", include_str!("page/icon.svg")))
-        .layer(DefaultBodyLimit::max(FORM_LIMIT))
-        .layer(from_fn(refuse_other_sites))
+pub(super) fn routes() -> Vec<Route> {
+    let file = |kind, content: &'static str| async move || with_headers(kind, content);
+    let routes = [
+        route("GET /", Read, start),
+        route("GET /ui/alerts", Read, alerts_view::show),
+        route("GET /ui/alert", Read, alert_view::show),
+        route("GET /ui/silences", Read, silences_view::show),
+        route("GET /ui/new-silence", Read, new_silence_view::preview),
+        route("POST /ui/new-silence", Silence, new_silence_view::create),
+        route("POST /ui/end-silence", Silence, silences_view::end),
+        route("GET /ui/tasks", Read, tasks_view::show),
+        route("GET /ui/task", Read, task_view::show),
+        // The same page. It makes the browser ask for a login.
+        route("GET /ui/script", Api, task_view::show),
+        route("GET /ui/members", Read, members_view::show),
+        route(
+            "GET /ui/page.css",
+            Read,
+            file("text/css; charset=utf-8", include_str!("page/page.css")),
+        ),
+        route(
+            "GET /ui/page.js",
+            Read,
+            file("text/javascript; charset=utf-8", include_str!("page/page.js")),
+        ),
+        route("GET /ui/icon.svg", Read, file("image/svg+xml", include_str!("page/icon.svg"))),
+    ];
+    let protect = |mut route: Route| {
+        let layers = (from_fn(refuse_other_sites), DefaultBodyLimit::max(FORM_LIMIT));
+        route.handler = route.handler.route_layer(layers);
+        route
+    };
+    routes.map(protect).into()
 }
 
 /// True for the paths of the status page.

@@ -1,12 +1,8 @@
 //! `/recordings` and `/replays`: start, list, show, delete.
 
-use std::sync::Arc;
-
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
-use axum::routing::get;
 use engine::Query;
 use model::Time;
 use serde::Deserialize;
@@ -16,7 +12,9 @@ use tokio::task::block_in_place;
 use super::AppState;
 use super::request::{Params, decode};
 use super::response::{ApiError, ApiResult, no_content, ok, with_status};
+use super::routes::{Route, route};
 use crate::app::App;
+use crate::auth::access::Needs::Api;
 use crate::clock;
 use crate::link::Link;
 use crate::recordings::Recording;
@@ -24,13 +22,19 @@ use crate::recordings::runs::RunStatus;
 use crate::replays::{Replay, ReplayClock, ReplayInfo, ReplaySource};
 use crate::tasks::definition::{TaskKind, id_or_new};
 
-pub(super) fn routes() -> Router<Arc<App>> {
+pub(super) fn routes() -> Vec<Route> {
     let replay = |app: AppState, body: Bytes| async move { start_replay(&app, None, &body) };
-    Router::new()
-        .route("/recordings", get(list_recordings))
-        .route("/recordings/{*path}", get(get_recording).post(record).delete(delete_recording))
-        .route("/replays", get(list_replays).post(replay))
-        .route("/replays/{*path}", get(get_replay).post(replay_live).delete(delete_replay))
+    vec![
+        route("GET /recordings", Api, list_recordings),
+        route("GET /recordings/{*path}", Api, get_recording),
+        route("POST /recordings/{*path}", Api, record),
+        route("DELETE /recordings/{*path}", Api, delete_recording),
+        route("GET /replays", Api, list_replays),
+        route("POST /replays", Api, replay),
+        route("GET /replays/{*path}", Api, get_replay),
+        route("POST /replays/{*path}", Api, replay_live),
+        route("DELETE /replays/{*path}", Api, delete_replay),
+    ]
 }
 
 /// The body of all requests that start a recording or a replay. Each uses some of the fields.

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::AppState;
 use super::response::{ApiError, ApiResult, no_content, with_status};
-use crate::auth::access::Caller;
+use crate::auth::access::{Caller, Needs};
 use crate::problems::Problems;
 
 /// `/ping`, and `/live`, which is the same but needs no login.
@@ -47,7 +47,7 @@ pub(super) async fn sideload(app: AppState) -> ApiResult {
 }
 
 /// `GET /ready`: 200 if the member is ready, otherwise 503. `warnings` lists the problems of all
-/// members, but only for callers who may use the API.
+/// members, but only for callers with the permission `read`.
 pub(super) async fn ready(
     app: AppState,
     problems: Extension<Arc<Problems>>,
@@ -68,7 +68,7 @@ pub(super) async fn ready(
         Readiness::Leaving => (false, "leaving"),
     };
     let mut body = json!({"ready": ready, "state": state});
-    if !matches!(*caller, Caller::Stranger | Caller::Subscriber(_)) {
+    if caller.has(Needs::Read) {
         body["warnings"] = problems.all().iter().map(ToString::to_string).collect();
     }
     Ok(with_status(if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &body))

@@ -41,9 +41,13 @@ pub(super) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     if silence.begin == Time::default() {
         silence.begin = clock::now();
     }
-    if !caller.name().is_empty() {
-        caller.name().clone_into(&mut silence.author);
-    }
+    // Without a login, anyone can claim any name.
+    let is_claimed = caller.name().is_empty() && !silence.author.is_empty();
+    silence.author = if is_claimed {
+        format!("{} ({})", silence.author, caller.address)
+    } else {
+        caller.author()
+    };
     silence.validate().map_err(ApiError::bad)?;
     put(app, &silence).await?;
     Ok(silence)

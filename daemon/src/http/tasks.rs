@@ -1,42 +1,56 @@
 //! `/tasks` and `/templates`: define, list, show, change, delete. Also serves `httpOut` nodes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
-use axum::routing::get;
-use axum::{Extension, Router};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use tokio::task::block_in_place;
 
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, raw, with_notes};
-use super::{AppState, missing_id};
+use super::routes::{Route, missing_id, route};
+use super::{AppState, login};
 use crate::app::App;
+use crate::auth::access::Caller;
+use crate::auth::access::Needs::{Api, Read};
 use crate::auth::host::HostRight;
 use crate::tasks::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
 use crate::tasks::view::{ViewOptions, stats};
 
 type Right = Extension<HostRight>;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    let template = get(get_template).patch(patch_template).delete(delete_template);
-    Router::new()
-        .route("/tasks", get(list_tasks).post(create_task))
-        .route("/tasks/", missing_id("task id"))
-        .route("/tasks/{*path}", get(get_task).patch(patch_task).delete(delete_task))
-        .route("/templates", get(list_templates).post(create_template))
-        .route("/templates/", missing_id("template id"))
-        .route("/templates/{*path}", template)
+/// Stands in for a script. It is not a valid task, so it cannot be imported by mistake.
+const HIDDEN: &str = "// Log in with the permission \"api\" to see the script and its vars.\n";
+
+pub(super) fn routes() -> Vec<Route> {
+    let mut routes = vec![
+        route("GET /tasks", Read, list_tasks),
+        route("POST /tasks", Api, create_task),
+        route("GET /tasks/{*path}", Read, get_task),
+        route("PATCH /tasks/{*path}", Api, patch_task),
+        route("DELETE /tasks/{*path}", Api, delete_task),
+        route("GET /templates", Api, list_templates),
+        route("POST /templates", Api, create_template),
+        route("GET /templates/{*path}", Api, get_template),
+        route("PATCH /templates/{*path}", Api, patch_template),
+        route("DELETE /templates/{*path}", Api, delete_template),
+    ];
+    routes.extend(missing_id("/tasks/", "task id"));
+    routes.extend(missing_id("/templates/", "template id"));
+    routes
 }
 
-async fn list_tasks(app: AppState, params: Params) -> ApiResult {
+async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) -> ApiResult {
+    if params.fields().iter().any(|field| ["script", "vars"].contains(field)) {
+        login::require(&app, &caller, Api)?;
+    }
     let ids = params.page(app.tasks.ids(), |id| id)?;
     let tasks = app.tasks.list(&ids, view_options(&params)?, &params.fields()).await;
     block_in_place(|| {
-        let mut tasks = params.select(tasks)?;
+        let mut tasks = params.select(tasks.into_iter().map(|task| shown_to(&caller, task)))?;
         for task in &mut tasks {
             task.retain(|field, value| field != "template-id" || value != "");
         }
@@ -79,8 +93,15 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
-async fn get_task(app: AppState, Path(id): Path<String>, params: Params) -> ApiResult {
+async fn get_task(
+    app: AppState,
+    caller: Extension<Caller>,
+    Path(id): Path<String>,
+    params: Params,
+) -> ApiResult {
     if let Some((id, endpoint)) = id.split_once('/') {
+        // The points may come from an InfluxDB that asks for a login.
+        login::require(&app, &caller, Api)?;
         let series = app.tasks.http_out(id, endpoint).await?;
         return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
     }
@@ -94,7 +115,16 @@ async fn get_task(app: AppState, Path(id): Path<String>, params: Params) -> ApiR
         (task["dot"], task["stats"]) = app.replays.inspect(replay, &id, inspect).await?;
         task["executing"] = true.into();
     }
-    Ok(ok(&task))
+    Ok(ok(&shown_to(&caller, task)))
+}
+
+/// Scripts and vars may hold the keys of receivers, so they need more than the permission `read`.
+fn shown_to(caller: &Caller, mut task: Json) -> Json {
+    if !caller.has(Api) {
+        (task["script"], task["vars"]) = (HIDDEN.into(), json!({}));
+        task.as_object_mut().and_then(|fields| fields.shift_remove("index"));
+    }
+    task
 }
 
 async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiResult {

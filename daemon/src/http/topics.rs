@@ -5,11 +5,9 @@ use std::sync::Arc;
 
 use alert::handler::Action;
 use alert::{EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, ManagedHandler, TopicStatus};
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Extension, OriginalUri, Path};
 use axum::http::StatusCode;
-use axum::routing::get;
 use member::{Command, CommandError, Member};
 use model::{Duration, Str, Time};
 use serde::Deserialize;
@@ -18,7 +16,10 @@ use serde_json::{Map, Value as Json, json};
 use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
+use super::routes::{Route, route};
 use crate::app::App;
+use crate::auth::access::Caller;
+use crate::auth::access::Needs::{Api, Read};
 use crate::auth::host::HostRight;
 use crate::link::Link;
 use crate::tasks::definition::check_keys;
@@ -33,18 +34,25 @@ type Right = Extension<HostRight>;
 /// A topic, and the id of one of its events or handlers.
 type InTopic = Path<(Str, Str)>;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    let handler = get(get_handler).put(put_handler).patch(patch_handler).delete(delete_handler);
-    let mut routes = Router::new()
-        .route("/alerts/topics", get(list_topics))
-        .route("/alerts/topics/{topic}/events/{*id}", get(get_event).put(put_event))
-        .route("/alerts/topics/{topic}/handlers/{*id}", handler);
-    for (path, methods) in [
-        ("/alerts/topics/{topic}", get(get_topic).delete(delete_topic)),
-        ("/alerts/topics/{topic}/events", get(list_events)),
-        ("/alerts/topics/{topic}/handlers", get(list_handlers).post(create_handler)),
-    ] {
-        routes = routes.route(path, methods.clone()).route(&format!("{path}/"), methods);
+pub(super) fn routes() -> Vec<Route> {
+    let mut routes = vec![
+        route("GET /alerts/topics", Read, list_topics),
+        route("GET /alerts/topics/{topic}/events/{*id}", Read, get_event),
+        route("PUT /alerts/topics/{topic}/events/{*id}", Api, put_event),
+        route("GET /alerts/topics/{topic}/handlers/{*id}", Api, get_handler),
+        route("PUT /alerts/topics/{topic}/handlers/{*id}", Api, put_handler),
+        route("PATCH /alerts/topics/{topic}/handlers/{*id}", Api, patch_handler),
+        route("DELETE /alerts/topics/{topic}/handlers/{*id}", Api, delete_handler),
+    ];
+    for end in ["", "/"] {
+        let line = |start: &str| format!("{start}{end}");
+        routes.extend([
+            route(&line("GET /alerts/topics/{topic}"), Read, get_topic),
+            route(&line("DELETE /alerts/topics/{topic}"), Api, delete_topic),
+            route(&line("GET /alerts/topics/{topic}/events"), Read, list_events),
+            route(&line("GET /alerts/topics/{topic}/handlers"), Read, list_handlers),
+            route(&line("POST /alerts/topics/{topic}/handlers"), Api, create_handler),
+        ]);
     }
     routes
 }
@@ -117,9 +125,18 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     Ok(no_content())
 }
 
-async fn list_handlers(app: AppState, Path(topic): Path<Str>, uri: OriginalUri) -> ApiResult {
+/// Options may hold the keys of receivers, so they need more than the permission `read`.
+async fn list_handlers(
+    app: AppState,
+    caller: Extension<Caller>,
+    Path(topic): Path<Str>,
+    uri: OriginalUri,
+) -> ApiResult {
     let pattern = pattern(&Params::of(&uri))?;
-    let specs = specs(&app, topic.clone()).await?;
+    let mut specs = specs(&app, topic.clone()).await?;
+    if !caller.has(Api) {
+        specs.iter_mut().for_each(|spec| spec.options.clear());
+    }
     let handlers: Json =
         specs.iter().filter(|s| pattern.matches(&s.id)).map(handler_json).collect();
     Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topic": topic, "handlers": handlers})))
@@ -172,9 +189,16 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
     }
     let patch = serde_json::from_slice(&body)
         .map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
-    let new =
-        patched(json!(HandlerSpec { privileged: false, managed: None, ..old.clone() }), patch)
-            .map_err(|e| ApiError::bad(format!("failed to apply patch: {e}")))?;
+    let new = patched(
+        json!(HandlerSpec {
+            privileged: false,
+            modified_by: String::new(),
+            managed: None,
+            ..old.clone()
+        }),
+        patch,
+    )
+    .map_err(|e| ApiError::bad(format!("failed to apply patch: {e}")))?;
     let new = HandlerSpec::from_json(new.to_string().as_bytes())
         .map_err(|e| ApiError::failed(format!("failed to unmarshal patched json: {e}")))?;
     if new.topic != old.topic {
@@ -227,7 +251,11 @@ async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSp
 
 /// Validates a handler and the caller's right to define it.
 fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<HandlerSpec>> {
-    let spec = Arc::new(HandlerSpec { privileged: right.is_full, ..spec });
+    let spec = Arc::new(HandlerSpec {
+        privileged: right.is_full,
+        modified_by: right.author.clone(),
+        ..spec
+    });
     spec.validate().map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
     let handler = alert::Handler::compile(spec.clone());
     let handler = handler.map_err(|e| ApiError::failed(format!("{context}: {e}")))?;
@@ -290,6 +318,7 @@ fn handler_json(spec: &HandlerSpec) -> Json {
         "kind": spec.kind,
         "options": spec.public_options(),
         "match": spec.matching,
+        "modified-by": spec.modified_by,
     })
 }
 

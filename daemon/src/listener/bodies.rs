@@ -1,18 +1,24 @@
-//! Limits the memory that all request bodies use together, and the time that a body may stall.
+//! Limits the memory that all request bodies use together, and the time that a body may take.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use axum::BoxError;
 use axum::body::{Body, HttpBody as _};
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use connect::response::json_memory;
 use futures::{TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::network;
 
 /// Maximum bytes in the bodies of all requests in flight.
 const MAX_BYTES: usize = 256 << 20;
@@ -24,15 +30,17 @@ pub(crate) const MAX_LINES: usize = 1_000_000;
 /// The error for a request that exceeds the shared limit.
 pub(crate) const OVERLOADED: &str = "too much is being written at once; try again soon";
 
-/// Time that a client may pause in the middle of a body.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time in which a client must send a whole body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The memory budget of request bodies.
 #[derive(Debug)]
 pub(crate) struct Bodies {
     max_bytes: usize,
-    stall_timeout: Duration,
+    timeout: Duration,
     held: AtomicUsize,
+    /// The part of each address, which may be at most half.
+    by_address: Mutex<BTreeMap<IpAddr, usize>>,
     refused: AtomicU64,
     lines: Semaphore,
 }
@@ -40,7 +48,14 @@ pub(crate) struct Bodies {
 impl Default for Bodies {
     fn default() -> Self {
         let (held, refused, lines) = (0.into(), 0.into(), Semaphore::new(MAX_LINES));
-        Self { max_bytes: MAX_BYTES, stall_timeout: STALL_TIMEOUT, held, refused, lines }
+        Self {
+            max_bytes: MAX_BYTES,
+            timeout: BODY_TIMEOUT,
+            held,
+            by_address: Mutex::default(),
+            refused,
+            lines,
+        }
     }
 }
 
@@ -52,7 +67,7 @@ impl Bodies {
 
     /// Reserves memory for data derived from a body. Returns `None` if too little is free.
     pub(crate) fn reserve(self: &Arc<Self>, bytes: usize) -> Option<Reservation> {
-        Some(Reservation::new(self.clone())).filter(|reservation| reservation.grow(bytes))
+        Some(Reservation::new(self.clone(), None)).filter(|reservation| reservation.grow(bytes))
     }
 
     /// Waits until the lines of a write may be parsed. Returns `None` if it has too many.
@@ -69,20 +84,30 @@ impl Bodies {
 /// The part of the budget that one request holds.
 pub(crate) struct Reservation {
     bodies: Arc<Bodies>,
+    address: Option<IpAddr>,
     bytes: AtomicUsize,
     exceeded: AtomicBool,
 }
 
 impl Reservation {
-    fn new(bodies: Arc<Bodies>) -> Self {
-        Self { bodies, bytes: 0.into(), exceeded: false.into() }
+    fn new(bodies: Arc<Bodies>, address: Option<IpAddr>) -> Self {
+        Self { bodies, address, bytes: 0.into(), exceeded: false.into() }
     }
 
     /// Adds bytes. Returns false if that exceeds the budget.
     fn grow(&self, bytes: usize) -> bool {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let held = self.bodies.held.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let fits = held <= self.bodies.max_bytes;
+        let of_address = self.address.map_or(0, |address| {
+            *self
+                .bodies
+                .by_address
+                .lock()
+                .entry(address)
+                .and_modify(|it| *it += bytes)
+                .or_insert(bytes)
+        });
+        let fits = held <= self.bodies.max_bytes && of_address <= self.bodies.max_bytes / 2;
         if !fits && !self.exceeded.swap(true, Ordering::Relaxed) {
             self.bodies.refused.fetch_add(1, Ordering::Relaxed);
         }
@@ -92,7 +117,16 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.bodies.held.fetch_sub(*self.bytes.get_mut(), Ordering::Relaxed);
+        let bytes = *self.bytes.get_mut();
+        self.bodies.held.fetch_sub(bytes, Ordering::Relaxed);
+        if let Some(address) = self.address
+            && let Entry::Occupied(mut held) = self.bodies.by_address.lock().entry(address)
+        {
+            *held.get_mut() -= bytes;
+            if *held.get() == 0 {
+                held.remove();
+            }
+        }
     }
 }
 
@@ -101,20 +135,26 @@ pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: 
     if request.body().is_end_stream() {
         return next.run(request).await;
     }
-    let held = Arc::new(Reservation::new(bodies.0.clone()));
+    let address = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|it| network(it.ip()));
+    let held = Arc::new(Reservation::new(bodies.0.clone(), address));
+    let deadline = tokio::time::Instant::now() + bodies.timeout;
     // JSON counts by its parsed size. Parsed points are limited by `MAX_LINES`.
     let is_json = !request.uri().path().ends_with("/write");
     let request = request.map(|body| {
         let state = (body.into_data_stream(), held.clone());
         Body::from_stream(stream::try_unfold(state, move |(mut chunks, held)| async move {
-            let chunk = tokio::time::timeout(held.bodies.stall_timeout, chunks.try_next()).await;
-            let Some(chunk) = chunk.map_err(|_| "the body has stalled")?? else { return Ok(None) };
+            let chunk = tokio::time::timeout_at(deadline, chunks.try_next()).await;
+            let Some(chunk) = chunk.map_err(|_| "the body took too long")?? else {
+                return Ok(None);
+            };
             let fits = held.grow(if is_json { json_memory(&chunk) } else { chunk.len() });
             if fits { Ok(Some((chunk, (chunks, held)))) } else { Err(BoxError::from(OVERLOADED)) }
         }))
     });
     let response = next.run(request).await;
-    if held.bytes.load(Ordering::Relaxed) > bodies.max_bytes {
+    if held.bytes.load(Ordering::Relaxed) > bodies.max_bytes / 2
+        && held.exceeded.load(Ordering::Relaxed)
+    {
         let text = "the body has too many values; send less at once";
         (StatusCode::PAYLOAD_TOO_LARGE, text).into_response()
     } else if held.exceeded.load(Ordering::Relaxed) {
@@ -138,11 +178,11 @@ mod tests {
     use super::*;
 
     /// Sends the head of a request with a body of ten bytes, and the first of them.
-    async fn begin(to: std::net::SocketAddr, first: &str) -> TcpStream {
+    async fn begin(to: SocketAddr, first: &str) -> TcpStream {
         begin_at("/write", to, first).await
     }
 
-    async fn begin_at(path: &str, to: std::net::SocketAddr, first: &str) -> TcpStream {
+    async fn begin_at(path: &str, to: SocketAddr, first: &str) -> TcpStream {
         let mut stream = TcpStream::connect(to).await.expect("it listens");
         let head = format!(
             "POST {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 10\r\n\r\n"
@@ -161,8 +201,8 @@ mod tests {
 
     #[tokio::test]
     async fn bodies_share_a_limit_and_one_that_stands_still_gives_its_part_back() {
-        let stall_timeout = Duration::from_millis(400);
-        let bodies = Arc::new(Bodies { max_bytes: 25, stall_timeout, ..Bodies::default() });
+        let timeout = Duration::from_millis(400);
+        let bodies = Arc::new(Bodies { max_bytes: 25, timeout, ..Bodies::default() });
         let count = |body: Bytes| async move { body.len().to_string() };
         let router = Router::new()
             .route("/write", post(count))
@@ -194,6 +234,18 @@ mod tests {
         assert!(bodies.reserve(26).is_none());
         assert_eq!(bodies.held.load(Ordering::Relaxed), 0);
         served.abort();
+    }
+
+    #[test]
+    fn one_address_gets_half_of_the_limit() {
+        let bodies = Arc::new(Bodies { max_bytes: 100, ..Bodies::default() });
+        let of = |last| Reservation::new(bodies.clone(), Some([192, 0, 2, last].into()));
+        let first = of(1);
+        assert!(first.grow(50));
+        assert!(!of(1).grow(1));
+        assert!(of(2).grow(50));
+        drop(first);
+        assert!(bodies.by_address.lock().is_empty());
     }
 
     #[tokio::test]

@@ -20,6 +20,7 @@ use super::traffic::Traffic;
 use crate::app::App;
 use crate::clock;
 use crate::config::check_protocols;
+use crate::deliver::ATTEMPT_LIMIT;
 use crate::fault;
 use crate::member_handle::Gone;
 use crate::tasks::Disagreement;
@@ -104,7 +105,13 @@ pub(super) struct HandlerFailure {
 }
 
 impl MemberFacts {
-    fn of(member: &Member, failing_elsewhere: &BTreeSet<String>, audit: &Audit) -> Self {
+    /// `reconnected` is the last time at which the member ceased to be cut off.
+    fn of(
+        member: &Member,
+        failing_elsewhere: &BTreeSet<String>,
+        audit: &Audit,
+        reconnected: Option<Duration>,
+    ) -> Self {
         let missing_tasks = audit.missing_tasks.iter().filter_map(|(task, members)| {
             let lacking = members.iter().filter(|(id, _)| !member.runs_on(task, *id));
             let names: Vec<Str> = lacking.map(|(_, name)| name.clone()).collect();
@@ -118,7 +125,12 @@ impl MemberFacts {
             let at = now.minus(model::Duration(age.as_nanos() as i64));
             if let Some(error) = counters.last_error {
                 let lost = counters.refused + counters.given_up;
-                failing_handlers.insert(subject(), HandlerFailure { at, error, lost });
+                // Attempts from the time without a network say nothing about the receiver.
+                let was_cut_off =
+                    reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
+                if !was_cut_off || lost > 0 || counters.pending > 0 {
+                    failing_handlers.insert(subject(), HandlerFailure { at, error, lost });
+                }
             } else if counters.delivered > 0
                 && !failing_elsewhere.is_empty()
                 && failing_elsewhere.contains(&subject())
@@ -200,7 +212,8 @@ impl Observer {
     pub(super) async fn check(&mut self) -> Result<(), Gone> {
         fault::point("observe");
         let (failing, audit) = (self.problems.lock().failing_elsewhere(), self.audit.clone());
-        let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit);
+        let reconnected = self.app.ingest.log.read().reconnected();
+        let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
         let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, dropped, mistimed } =
@@ -292,6 +305,11 @@ impl Observer {
             count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
         }
         count("alerts".to_owned(), overflowed, "too many were waiting for receivers");
+        count(
+            "requests".to_owned(),
+            self.app.bodies.refused(),
+            "they were too large, or too much was being written at once",
+        );
         let looped = self.app.ingest.loopback_quota.lost();
         count("points of kapacitorLoopback".to_owned(), looped, "tasks write too many");
         recent

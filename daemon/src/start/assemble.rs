@@ -14,6 +14,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::restore::Restored;
 use crate::app::App;
 use crate::auth::Auth;
+use crate::auth::access::Needs;
 use crate::auth::admin::AdminAccess;
 use crate::auth::host::HostRight;
 use crate::auth::origin::Origins;
@@ -225,11 +226,11 @@ impl Base {
             token: store.identity().admin_token()?,
             token_file: config.data_dir.join("admin.token"),
             admin_keys: config.cluster.admin_keys.clone().into(),
-            open: config.cluster.allow_unauthenticated_changes,
         });
         let Caller { credentials, refused } = dialer.caller.clone();
         let packets = UdpInputs::new(ingest.clone());
-        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed: auth.required };
+        let needed = !Needs::WritePoints.is_met_by(&auth.anonymous);
+        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed };
         let subscription_syncs = SubscriptionSyncs::new(
             subscriptions.clone(),
             self.influxdbs,

@@ -44,6 +44,9 @@ pub(crate) struct TaskDefinition {
     pub(crate) status: TaskStatus,
     pub(crate) created: Time,
     pub(crate) modified: Time,
+    /// The user or address that changed it last; empty for a task from a file.
+    #[serde(default)]
+    pub(crate) modified_by: String,
     pub(crate) last_enabled: Option<Time>,
     /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
@@ -110,7 +113,7 @@ pub(crate) const TASK_KEYS: &[&str] =
 pub(crate) const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
 
 /// Keys that only responses use. They are ignored, so that a response can be sent back as a request.
-const READ_ONLY_KEYS: [&str; 10] = [
+const READ_ONLY_KEYS: [&str; 11] = [
     "link",
     "dot",
     "executing",
@@ -118,6 +121,7 @@ const READ_ONLY_KEYS: [&str; 10] = [
     "stats",
     "created",
     "modified",
+    "modified-by",
     "last-enabled",
     "index",
     "members",

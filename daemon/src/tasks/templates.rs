@@ -124,6 +124,7 @@ impl Tasks {
             script: template.script.clone(),
             dbrps: if dbrps.is_empty() { task.dbrps.clone() } else { dbrps },
             modified: clock::now(),
+            modified_by: right.author.clone(),
             privileged: right.is_full,
             managed,
             ..task.clone()

@@ -133,6 +133,7 @@ impl Tasks {
             "stats": live.stats,
             "created": task.created.to_string(),
             "modified": task.modified.to_string(),
+            "modified-by": task.modified_by,
             // Go's zero time.
             "last-enabled": task.last_enabled.map_or("0001-01-01T00:00:00Z".into(), |t| t.to_string()),
         }))

@@ -99,7 +99,8 @@ async fn every_request_needs_authentication() {
         assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
         assert!(!answer.headers.contains_key("www-authenticate"));
         if !error.is_empty() {
-            assert_eq!(answer.error(), error, "{method} {path}");
+            let text = answer.error();
+            assert!(text.starts_with(&format!("{error}: this needs ")), "{method} {path}: {text}");
             assert!(!answer.text().contains('\n'), "on one line");
         }
     }
@@ -198,10 +199,12 @@ async fn the_file_of_users_is_followed_and_keeps_the_last_good_one() {
     let status =
         async |login: &str| ask(&daemon, &basic(login), "GET", "/tasks", &Json::Null).await.status;
     daemon.put("users.yaml", "- {name: cy, password: hunter2, permissions: [all]}");
-    until("the new user may log in, the old one not", async || {
-        same(&(status("cy:hunter2").await, status("adm:pw").await), &(200, 401))
+    // Waiting with a login that is not valid yet would count as guessing.
+    until("the member knows the new user", async || {
+        same(&ask(&daemon, &admin, "GET", "/users/cy", &Json::Null).await.status, &200)
     })
     .await;
+    assert_eq!((status("cy:hunter2").await, status("adm:pw").await), (200, 401));
     daemon.put("users.yaml", "- {name: cy, password: hunter2, permissions: [everything]}");
     let said = until("the member says what is wrong", async || {
         let login = basic("cy:hunter2");
@@ -225,7 +228,7 @@ async fn liveness_and_readiness_need_no_authentication() {
     let text = request(daemon.http(), "GET", "/metrics?u=adm&p=pw", &[], b"").await.text();
     let counted = "kapacitor_logins_refused_total{reason=\"password\"} 1\n";
     assert!(text.contains(counted), "a guess is counted wherever it is made: {text}");
-    let shown = ask(&daemon, &basic("a:b"), "GET", "/ready", &Json::Null).await.success().json();
+    let shown = ask(&daemon, &basic("adm:pw"), "GET", "/ready", &Json::Null).await.success().json();
     assert_eq!(shown["warnings"], json!([]));
 }
 

@@ -86,6 +86,7 @@ impl Daemon {
             // Longer stalls cause duplicates, and a busy machine can stall a member for a second.
             ("[alert]", "delay-per-member", "\"5s\"".to_owned()),
             // Most tests have no login, and handlers that write anywhere.
+            ("[auth]", "anonymous", "[\"all\"]".to_owned()),
             ("[alert]", "allow-exec", "true".to_owned()),
             ("[logging]", "file", quoted(&daemon.path("log"))),
             ("[[influxdb]]", "enabled", "false".to_owned()),
@@ -99,6 +100,9 @@ impl Daemon {
 
     /// Sets an option for the next start.
     pub(crate) fn set(&mut self, section: &str, key: &str, value: &str) {
+        if key == "auth-enabled" {
+            self.set("[auth]", "anonymous", "[\"default\"]");
+        }
         let section = self.sections.entry(section.to_owned()).or_default();
         section.insert(key.to_owned(), value.to_owned());
     }

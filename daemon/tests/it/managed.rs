@@ -16,7 +16,13 @@ fn task(id: &str, script: &str, vars: Json) -> Json {
 
 /// Returns the kinds of the rejections.
 async fn change(member: &Daemon, changes: Json) -> Vec<Json> {
-    let response = member.send("POST", "/managed", &json!({"changes": changes})).await.json();
+    let (login, body) =
+        (format!("Bearer {}", member.token()), json!({"changes": changes}).to_string());
+    let response = member
+        .ask_with("POST", "/managed", &[("Authorization", &login)], body.as_bytes())
+        .await
+        .success()
+        .json();
     let rejections = response["rejections"].as_array().unwrap_or_else(|| panic!("{response}"));
     rejections.iter().map(|rejection| rejection["kind"].clone()).collect()
 }

@@ -88,6 +88,20 @@ async fn the_login_of_an_endpoint_is_not_routed_to_another_host() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_handler_cannot_pose_as_the_proxy_that_names_users() {
+    let member = Daemon::with(&[
+        ("[auth]", "enabled", "true"),
+        ("[auth]", "user-header", "\"X-User\""),
+        ("[auth]", "trusted-proxies", "[\"127.0.0.1/32\"]"),
+    ])
+    .await;
+    let url = format!("http://{}/kapacitor/v1/users", member.http());
+    let options = json!({"endpoint": "", "url": url, "headers": {"x-user": "boss"}});
+    let error = try_service(&member, "httppost", &options).await;
+    assert!(error.starts_with("cannot set 'X-User' header"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_response_that_quotes_the_url_is_not_shown() {
     let echo = async |uri: Uri| match uri.path().strip_prefix("/moved/") {
         Some(token) => Redirect::to(&format!("/login/from-{token}")).into_response(),

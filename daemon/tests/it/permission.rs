@@ -86,10 +86,3 @@ async fn a_reload_reads_the_file_of_admin_keys_again() {
     daemon.handle().reload().await;
     assert_eq!(remove_stranger(&daemon, Some(&token)).await.0, 404, "a bad file changes nothing");
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_open_cluster_needs_no_token() {
-    let open = ("[cluster]", "allow-unauthenticated-changes", "true");
-    let daemon = Daemon::with(&[open]).await;
-    assert_eq!(remove_stranger(&daemon, None).await.0, 404);
-}

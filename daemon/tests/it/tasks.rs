@@ -26,6 +26,7 @@ async fn a_task_is_shown_with_all_its_fields_in_order() {
             "stats",
             "created",
             "modified",
+            "modified-by",
             "last-enabled",
         ]
     );

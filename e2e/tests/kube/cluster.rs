@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use e2e::http::{self, Answer};
 use e2e::{Influx, until};
+use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value as Json, json};
 
 use crate::space::{Space, must};
@@ -195,7 +198,7 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// Asks a member's HTTP API.
+    /// Asks a member's HTTP API. It logs in as an admin, except to write points and to see the cluster.
     pub(crate) fn http(
         &self,
         ordinal: usize,
@@ -204,8 +207,30 @@ impl<'a> Cluster<'a> {
         body: &str,
     ) -> Result<Answer, String> {
         let to = SocketAddr::new(self.space.pod_ip(&self.pod(ordinal))?, 9092);
+        let is_open = path == "/cluster" || path.starts_with("/write");
+        let login = if is_open { None } else { Some(self.admin_login(ordinal)?) };
+        let headers: Vec<_> = login.iter().map(|login| ("Authorization", &**login)).collect();
         let path = format!("/kapacitor/v1{path}");
-        http::request(to, method, &path, &[], body.as_bytes()).map_err(|e| format!("{to}: {e}"))
+        http::request(to, method, &path, &headers, body.as_bytes())
+            .map_err(|e| format!("{to}: {e}"))
+    }
+
+    /// A token that is signed with the operator's key.
+    fn admin_login(&self, ordinal: usize) -> Result<String, String> {
+        let decode = |text: &str| STANDARD.decode(text).map_err(|e| e.to_string());
+        let secret = self.space.get("secret", &format!("{}-admin-key", self.name));
+        let pem = decode(secret["data"]["private-key.pem"].as_str().ok_or("there is no key")?)?;
+        let der = decode(String::from_utf8_lossy(&pem).lines().nth(1).unwrap_or_default())?;
+        let key = SigningKey::from_bytes(der.last_chunk().ok_or("the key is too short")?);
+        let cluster = self.http(ordinal, "GET", "/cluster", "")?.success()?.json();
+        let claims = json!({"aud": cluster["cluster-id"], "exp": 4_000_000_000_u64});
+        let parts =
+            [json!({"alg": "EdDSA"}), claims].map(|it| URL_SAFE_NO_PAD.encode(it.to_string()));
+        let signed = parts.join(".");
+        Ok(format!(
+            "Bearer {signed}.{}",
+            URL_SAFE_NO_PAD.encode(key.sign(signed.as_bytes()).to_bytes())
+        ))
     }
 
     /// The metrics of a member.

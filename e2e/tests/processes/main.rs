@@ -9,6 +9,7 @@ mod influx;
 mod input;
 mod isolation;
 mod kafka;
+mod logins;
 mod member;
 mod memory;
 mod moving;

@@ -289,11 +289,11 @@ fn local_commands_need_no_password_when_logins_are_required() {
     for (url, code, expect) in [
         (format!("http://ann:hunter2@{host}"), Some(0), ""),
         (format!("http://{host}?u=ann&p=hunter2"), Some(0), ""),
-        (format!("http://ann:hunter3@{host}"), Some(3), "Error: authorization failed\n"),
+        (format!("http://ann:hunter3@{host}"), Some(3), "Error: authorization failed: this needs"),
         (
             format!("http://{host}"),
             Some(3),
-            "Error: unable to parse authentication credentials\nNo token",
+            "Error: unable to parse authentication credentials: this needs",
         ),
     ] {
         let said = run("kapacitor", &["-url", &url, "list", "tasks"]);

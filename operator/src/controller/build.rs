@@ -35,7 +35,7 @@ use crate::foreign::{Certificate, PodMonitor};
 pub use admin_key::admin_key;
 pub(super) use cluster_keys::KEYS;
 pub use cluster_keys::cluster_keys;
-pub(crate) use mounts::{authority, requires_login, secret_keys};
+pub(crate) use mounts::{authority, secret_keys};
 pub(super) use pod::{CONTAINER, problem as pod_problem, unsafe_field};
 
 /// Annotation with the hash of an owned object.

@@ -11,7 +11,7 @@ use crate::crd::{Image, KapacitorCluster, KapacitorClusterSpec, SecretKeyRef};
 use crate::name::Names;
 
 /// Options that the operator sets, `section.key` or a whole section.
-const OWNED: [&str; 27] = [
+const OWNED: [&str; 26] = [
     "hostname",
     "data_dir",
     "influxdb",
@@ -37,7 +37,6 @@ const OWNED: [&str; 27] = [
     "alert.delay-per-member",
     "alert.full-sync-interval",
     "alert.allow-exec",
-    "cluster.allow-unauthenticated-changes",
     "skip-config-overrides",
 ];
 

@@ -38,7 +38,7 @@ pub struct PodMonitoring {
     )]
     pub interval: Duration,
     /// Secret with the keys `username` and `password`: the login of Prometheus where `http.authEnabled` is
-    /// set. Its user needs the permission api.
+    /// set. Its user needs the permission read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_secret_ref: Option<SecretRef>,
 }

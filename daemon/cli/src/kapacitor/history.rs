@@ -97,6 +97,7 @@ fn result(of: &DeliveryRecord, zone: &TimeZone) -> String {
         DeliveryState::Waiting => "waiting to be sent".to_owned(),
         DeliveryState::Failing => format!("failing since {at}, still retrying"),
         DeliveryState::Done => format!("handled at {at} by {by}, result unknown"),
+        DeliveryState::Filtered if of.is_withdrawn() => "not sent".to_owned(),
         DeliveryState::Filtered => "not sent: filtered by the handler's match".to_owned(),
         DeliveryState::Silenced => "silenced".to_owned(),
         DeliveryState::Inhibited => "not sent: inhibited by another alert".to_owned(),

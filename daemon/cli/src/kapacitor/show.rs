@@ -51,6 +51,10 @@ pub(super) fn render_task(task: &Task) -> String {
     };
     let memory =
         task.memory.map(|it| format!("Memory: {}\n", model::ByteSize(it))).unwrap_or_default();
+    let author = match &*task.modified_by {
+        "" => String::new(),
+        name => format!("Modified by: {name}\n"),
+    };
     let rows = task
         .vars
         .iter()
@@ -60,7 +64,7 @@ pub(super) fn render_task(task: &Task) -> String {
     format!(
         "ID: {id}\nError: {error}\nTemplate: {template_id}\nType: {kind}\nStatus: {status}\n\
          Executing: {executing}\n{members}{memory}\
-         Created: {created}\nModified: {modified}\nLastEnabled: {enabled}\n\
+         Created: {created}\nModified: {modified}\n{author}LastEnabled: {enabled}\n\
          Databases Retention Policies: {dbrps}\n{index}TICKscript:\n{script}\n{vars}DOT:\n{dot}\n"
     )
 }

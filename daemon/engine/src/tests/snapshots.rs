@@ -199,6 +199,18 @@ fn after_a_copy_the_next_point_corrects_a_level_that_this_member_sent() {
     }
 }
 
+#[test]
+fn groups_that_share_an_id_do_not_correct_each_other() {
+    let mut bench = start(
+        "stream|from().groupBy('k')|alert().id('all').crit(lambda: \"v\" > 5).stateChangesOnly().topic('t')",
+    );
+    bench.write(&["m,k=a v=9 1", "m,k=b v=1 1"]);
+    bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
+    bench.task.recheck_levels();
+    bench.write(&["m,k=b v=1 2", "m,k=a v=9 2"]);
+    assert_eq!(bench.topics.raised.len(), 1);
+}
+
 /// Uses every node that saves something.
 const ALL_NODES: &str = "
     var a = stream|from().measurement('m').where(lambda: count() > 0).groupBy('k')

@@ -39,6 +39,7 @@ impl Events {
         let Finished { event, handler, key, end, .. } = finished;
         if *end == End::Delivered {
             self.confirm_delivered(event);
+            self.restore_if_withdrawn(event);
             self.note_if_late(event, &handler.handler);
         }
         self.dedup.ended(self.now.elapsed, QueueId(*key), *end != End::Cancelled, &self.order);

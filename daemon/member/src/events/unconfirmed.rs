@@ -4,7 +4,7 @@
 //! then they are false. So they stay on this member. When contact returns, they wait until their task has compared its
 //! writes, and are then confirmed or withdrawn.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use alert::{DeliveryRecord, DeliveryState, Event, Position};
 use dedup::PendingEvent;
@@ -18,11 +18,11 @@ use crate::persist::Record;
 /// Maximum number of event ids with unconfirmed events, per task. Further events count as confirmed.
 const MAX_IDS: usize = 100_000;
 
-const WITHDRAWN: &str = "withdrawn: this member had missed points while it was cut off";
-
 #[derive(Debug, Default)]
 pub(crate) struct Unconfirmed {
     is_cut_off: bool,
+    /// The events that were withdrawn since the member was last cut off.
+    withdrawn: BTreeSet<(RowKey, Position)>,
     /// The tasks whose events are unconfirmed.
     tasks: BTreeMap<Str, BTreeMap<RowKey, Span>>,
 }
@@ -73,7 +73,9 @@ impl Events {
         if std::mem::replace(&mut self.order.unconfirmed.is_cut_off, is_cut_off) == is_cut_off {
             return false;
         }
-        if !is_cut_off {
+        if is_cut_off {
+            self.order.unconfirmed.withdrawn.clear();
+        } else {
             self.dedup.stop_all();
             self.late.forget_at(self.now.elapsed);
         }
@@ -117,6 +119,16 @@ impl Events {
         }
     }
 
+    /// An attempt may succeed after its event was withdrawn. The task has to know that, to send the right level.
+    pub(super) fn restore_if_withdrawn(&mut self, event: &Event) {
+        let Unconfirmed { withdrawn, .. } = &mut self.order.unconfirmed;
+        let (topic, body) = (&event.topic, &event.body);
+        if withdrawn.remove(&(row_key(topic, &body.id), body.position)) {
+            let state = TopicState::new(topic, &body.id, body.position, body.state());
+            self.merge_states(std::iter::once(state));
+        }
+    }
+
     pub(crate) fn confirm(&mut self, task: &str) {
         if self.order.unconfirmed.tasks.remove(task).is_some_and(|ids| !ids.is_empty()) {
             self.cluster_changed();
@@ -135,8 +147,13 @@ impl Events {
         let pending = self.dedup.withdraw(self.now.elapsed, matches, &self.order);
         for PendingEvent { event, handler, .. } in pending {
             self.counters.withdrawn += 1;
+            let key = row_key(&event.topic, &event.body.id);
+            self.order.unconfirmed.withdrawn.insert((key, event.body.position));
             let record = self.new_record(&event, handler, DeliveryState::Filtered);
-            self.record(&event, DeliveryRecord { reason: WITHDRAWN.to_owned(), ..record });
+            self.record(
+                &event,
+                DeliveryRecord { reason: DeliveryRecord::WITHDRAWN.to_owned(), ..record },
+            );
         }
         let spans = self.order.unconfirmed.tasks.remove(task).unwrap_or_default().into_values();
         for Span { topic, id, first, last, replaced } in spans {

@@ -121,3 +121,14 @@ fn an_event_that_was_being_retried_is_sent_before_the_next_one_of_the_other_memb
     let times: Vec<i64> = take_sent(&mut world).into_iter().map(|(_, at)| at).collect();
     assert_eq!(times, [2, 3]);
 }
+
+#[test]
+fn an_event_that_arrives_although_it_was_withdrawn_is_in_the_topic_again() {
+    let mut world = apart();
+    raise(&mut world, 0, 2, Level::Critical);
+    world.input(0, Input::CutOff(false));
+    world.input(0, Input::TaskConfirmed("t".into(), Confirmation::Replaced));
+    assert_eq!((take_sent(&mut world), levels(&world)[0]), (vec![(0, 2)], Some(Level::Warning)));
+    world.run(SECOND);
+    assert_eq!(levels(&world)[0], Some(Level::Critical));
+}

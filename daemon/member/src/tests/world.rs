@@ -549,6 +549,7 @@ pub(super) fn put_handler(topic: &str, id: &str, kind: &str) -> Command {
         options: options.as_object().expect("object").clone(),
         matching: String::new(),
         privileged: false,
+        modified_by: String::new(),
         managed: None,
     };
     Command::PutHandler { spec: Arc::new(spec), create: true, file: None }

@@ -352,6 +352,7 @@ fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
         options: options.as_object().cloned().unwrap_or_default(),
         matching: String::new(),
         privileged: false,
+        modified_by: String::new(),
         managed: None,
     }
 }

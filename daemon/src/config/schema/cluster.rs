@@ -48,8 +48,6 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         "admin-keys" = List(&[]);
         /// File with more admin keys, one per line or as PEM. It is reloaded when it changes.
         "admin-keys-file" = Text("");
-        /// Allow anyone who can reach the HTTP API to add and remove members, as the original does.
-        "allow-unauthenticated-changes" = Bool(false);
     }),
     ConfigSection::table("rpc", "Calls between members: events, handlers, joining.").with(keys! {
         /// Listen address for RPC (TCP), host:port. With only a port, it listens on all interfaces.

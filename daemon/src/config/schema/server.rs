@@ -21,7 +21,8 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Listen address of the HTTP API, host:port. With only a port, it listens on all
         /// interfaces.
         "bind-address" = Text(":9092");
-        /// Require a user name and password, or a token. Requires [auth] enabled = true.
+        /// Require a login even to look, write points and silence: see [auth] anonymous. Requires
+        /// [auth] enabled = true.
         "auth-enabled" = Bool(false);
         /// Origins of web pages that may use the API from a browser, as http://HOST:PORT. Empty:
         /// only the member's own address, as an IP address, localhost or `hostname`. Does not
@@ -71,6 +72,15 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Cost of password hashes, 4 to 31. Each step doubles the CPU time of a login, and of an
         /// attack.
         "bcrypt-cost" = Int(10);
+        /// Permissions of requests without a login: read, silence, write_points, api, config_api or
+        /// all. "default" stands for read, write_points and silence, or for none with [http]
+        /// auth-enabled. With all, anyone who can reach the API can read and change everything.
+        "anonymous" = List(&["default"]);
+        /// HTTP header in which a proxy names the user that it has logged in, such as
+        /// X-Forwarded-User. Users get their permissions from the users-file.
+        "user-header" = Text("");
+        /// Addresses or networks of the proxies whose user-header and X-Forwarded-For are believed.
+        "trusted-proxies" = List(&[]);
     }),
     ConfigSection::table("config-override", "Configuration changes through the API.").with(keys! {
         /// Allow the HTTP API to change [[influxdb]], [[kubernetes]] and the sections of alert

@@ -220,6 +220,7 @@ fn delivery(record: &DeliveryRecord, facts: &AlertFacts) -> Markup {
         DeliveryState::Refused => ("critical", html! { "refused by the receiver at " (at) }),
         DeliveryState::GivenUp => ("critical", html! { "given up at " (at) }),
         DeliveryState::Silenced => ("", html! { "not sent: silenced" }),
+        DeliveryState::Filtered if record.is_withdrawn() => ("", html! { "not sent" }),
         DeliveryState::Filtered => ("", html! { "not sent: filtered by its match" }),
         DeliveryState::Inhibited => ("", html! { "not sent: inhibited by another alert" }),
         DeliveryState::Unhandled if is_passed_on => {

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use axum::Extension;
 use engine::NodeOutline;
 use maud::{Markup, html};
 use model::{ByteSize, Duration, Time};
@@ -14,6 +15,7 @@ use super::layout::{self, Tab, card};
 use super::tasks_view::{runs_on, source, state_badge};
 use super::text::{LINE, NAME, PARAGRAPH, cut, moment};
 use super::{PageResult, inspect_task};
+use crate::auth::access::{Caller, Needs};
 use crate::http::AppState;
 use crate::http::request::Params;
 use crate::http::response::ApiError;
@@ -36,7 +38,7 @@ static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&groups.join("|")).expect("a valid expression")
 });
 
-pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
     let id = params.get("id");
     let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
     let inspection =
@@ -56,6 +58,8 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     // The card with the last error says the same more precisely.
     let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
     let alerts = AlertFilter { task: task.id.clone(), ..AlertFilter::default() };
+    let shows_script = caller.has(Needs::Api);
+    let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
     let content = html! {
         div .heading {
             div {
@@ -64,6 +68,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                     span .meta {
                         (source(&task))
                         @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
+                        @if !task.modified_by.is_empty() { ", changed by " (cut(&task.modified_by, NAME)) }
                         (runs_on(&inspection))
                         @if let Some(bytes) = inspection.memory { ", takes " (ByteSize(bytes)) " of memory" }
                     }
@@ -83,7 +88,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                         p .meta { "In " b { (node) } " at " (moment(time)) }
                     }
                 }
-                @if !vars.is_empty() {
+                @if !vars.is_empty() && shows_script {
                     (card("Variables", &html! {
                         dl #vars .pairs {
                             @for (name, var) in vars.iter().take(MAX_VARS) {
@@ -92,7 +97,11 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                         }
                     }))
                 }
-                (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
+                @if shows_script {
+                    (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
+                } @else {
+                    p .meta { a href={ "script?id=" (encoded_id) } { "Log in to see the script" } }
+                }
             }
         }
     };

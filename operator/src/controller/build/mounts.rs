@@ -87,11 +87,6 @@ pub(crate) fn authority(pod: &Pod) -> Option<String> {
     Some(source(pod, &tls_file("ca.crt"))?.name.clone())
 }
 
-/// True if the API of this pod requires a login.
-pub(crate) fn requires_login(pod: &Pod) -> bool {
-    source(pod, &users_file()).is_some()
-}
-
 /// The Secret that a file in this pod is from.
 fn source<'a>(pod: &'a Pod, path: &str) -> Option<&'a SecretProjection> {
     let volumes = pod.spec.as_ref()?.volumes.as_ref()?;

@@ -83,20 +83,6 @@ fn a_pod_says_by_its_volumes_whose_certificate_it_shows() {
     }
 }
 
-/// While logins are turned on or off some pods ask for one and some do not.
-#[test]
-fn a_pod_says_by_its_volumes_whether_it_asks_for_a_login() {
-    for (http, expect) in
-        [("{}", false), ("{authEnabled: true, usersSecretRef: {name: people}}", true)]
-    {
-        let mut desired = desired();
-        desired.spec.http = serde_yaml::from_str(http).expect("an API");
-        let set = children(&desired, "a", 3, "system").set.spec.expect("a spec");
-        let pod = Pod { spec: set.template.spec, ..Pod::default() };
-        assert_eq!(requires_login(&pod), expect, "{http}");
-    }
-}
-
 #[test]
 fn a_cluster_without_influxdb_looks_for_none() {
     let mut desired = desired();

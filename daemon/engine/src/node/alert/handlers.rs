@@ -120,6 +120,7 @@ pub(super) fn specs(
             options,
             matching: String::new(),
             privileged: false,
+            modified_by: String::new(),
             managed: None,
         });
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, HandlerSpec, Inhibitors, Level, Position, Positions, Series, SeriesRow, ServerInfo,
-    Source,
+    Body, Data, EventOrigin, HandlerSpec, Inhibitors, Level, Position, Positions, Series,
+    SeriesRow, ServerInfo, Source,
 };
 use model::{Batch, Duration, Group, Str, Tags};
 
@@ -288,7 +288,15 @@ impl Evaluator {
     ) -> Option<Check> {
         let topic = self.anonymous.as_ref().or(self.named.as_ref())?;
         let id = self.id(point);
-        let sent = out.topic_state(topic, &id).filter(|it| it.origin.source == self.source)?;
+        // Several groups may share an id.
+        let has = |tags: &Tags, name: &Str, value: &Str| {
+            tags.get(name).map_or(value.is_empty(), |it| it == value)
+        };
+        let is_own = |origin: &EventOrigin| {
+            origin.source == self.source
+                && point.group.tags().iter().all(|(name, value)| has(&origin.tags, name, value))
+        };
+        let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
         let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
         if sent.level == published || self.positions.last(&id).is_some_and(|it| sent.time < it.time)
         {
