@@ -54,7 +54,7 @@ impl Auth {
         if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
             tracing::warn!(
                 service = "auth",
-                "anyone who can reach the HTTP API can read secrets and make changes without a login: see [auth] anonymous"
+                "anyone who can reach the HTTP API can read the keys of receivers and make changes without a login: see [auth] anonymous"
             );
         }
         Ok(Self {

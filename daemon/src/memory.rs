@@ -18,6 +18,11 @@ pub(crate) fn for_caches() -> usize {
     allowed() / 6
 }
 
+/// True if the process has used two thirds of the memory that it may.
+pub(crate) fn is_running_out() -> bool {
+    resident() > allowed() / 3 * 2
+}
+
 /// Returns the resident memory of this process in bytes, or 0 if the system does not report it.
 pub(crate) fn resident() -> usize {
     // `statm` counts pages, and asking rustix for their size crashes under valgrind.

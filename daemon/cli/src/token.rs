@@ -6,7 +6,8 @@
 use std::fs;
 use std::net::{ToSocketAddrs as _, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use client::{Address, Client};
 
@@ -16,6 +17,7 @@ use crate::file;
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/kapacitor";
 const TOKEN_FILE: &str = "admin.token";
+const FIRST_START: Duration = Duration::from_secs(2);
 
 /// Maximum size of a configuration or token file, in bytes.
 const FILE_LIMIT: u64 = 4 << 20;
@@ -51,6 +53,9 @@ fn local_token(
         ));
     }
     let path = data_dir(config, environment)?.join(TOKEN_FILE);
+    if config.or_else(|| environment.var("KAPACITOR_CONFIG_PATH")).is_some() {
+        wait_for_first_start(&path);
+    }
     let name = path.display();
     if let Ok(metadata) = fs::metadata(&path)
         && let Some(uid) = other_listener(to.port(), metadata.uid(), &tcp_sockets())
@@ -62,6 +67,14 @@ fn local_token(
     let hint = "run as the daemon's user, pass its configuration with -config, or set KAPACITOR_ADMIN_TOKEN";
     let text = file::read_at_most(&path, FILE_LIMIT).map_err(|why| format!("{why} ({hint})"))?;
     parse(&text).ok_or_else(|| format!("{name} does not contain a valid token"))
+}
+
+/// A member creates its token at its first start, which a script may have begun just before this command.
+fn wait_for_first_start(token: &Path) {
+    let deadline = Instant::now() + FIRST_START;
+    while matches!(token.try_exists(), Ok(false)) && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(20));
+    }
 }
 
 /// The URL of the local daemon's API, if its configuration has an `[http]` section.

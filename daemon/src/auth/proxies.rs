@@ -52,7 +52,14 @@ mod tests {
     fn only_trusted_proxies_name_the_user_and_the_client() {
         let trusted = vec!["10.0.0.0/24".parse().expect("a network")];
         let proxies = Proxies { trusted, user_header: Some("X-User".into()) };
-        let cases: [(&str, &[&str], &str, Option<&str>, &str); 7] = [
+        type Case = (
+            &'static str,
+            &'static [&'static str],
+            &'static str,
+            Option<&'static str>,
+            &'static str,
+        );
+        let cases: [Case; 7] = [
             ("10.0.0.1", &["ann"], "192.0.2.1", Some("ann"), "192.0.2.1"),
             ("10.0.1.1", &["ann"], "192.0.2.1", None, "10.0.1.1"),
             ("10.0.0.1", &["boss", "ann"], "192.0.2.9, 192.0.2.1", None, "192.0.2.1"),

@@ -9,6 +9,7 @@ use tokio::process::Command;
 
 use alert::Outcome;
 
+use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, retryable, within};
 
 /// Bytes of stdout and of stderr to keep for the log.
@@ -56,8 +57,8 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
         let output = output.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(&output).trim().to_owned()
     });
-    let output = output.join(" ");
-    Err(retryable(format!("{program} ended with {status}: {}", output.trim())))
+    let output = Secrets::of_arguments(args).screen(output.join(" ").trim());
+    Err(retryable(format!("{program} ended with {status}: {output}")))
 }
 
 /// Keeps the beginning of the output. The rest is read and discarded, so that the program does not

@@ -35,6 +35,13 @@ impl Secrets {
         secrets
     }
 
+    /// The arguments of a program. One with spaces is a command line for a shell, and quotes its own messages.
+    pub(super) fn of_arguments(arguments: &[String]) -> Self {
+        let mut secrets = Self::default();
+        arguments.iter().filter(|it| !it.contains(' ')).for_each(|it| secrets.add(it));
+        secrets
+    }
+
     /// Adds the URL and the headers of a request, including its login.
     pub(crate) fn with_request(mut self, request: &Request) -> Self {
         let url = request.url();

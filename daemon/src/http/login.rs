@@ -37,8 +37,8 @@ const DECLINES_EXEC: &str = "x-kapacitor-without-exec";
 /// The signature algorithm of admin keys.
 const ADMIN_ALGORITHM: &str = "EdDSA";
 
-/// Characters of a user's name in the audit trail. A refused login can claim any name.
-const MAX_NAME: usize = 100;
+/// Characters of a name or a path in the audit trail.
+const MAX_AUDITED: usize = 300;
 
 /// A refused request: the reason under which it is counted, and the response.
 struct Denied(&'static str, ApiError);
@@ -78,7 +78,15 @@ pub(super) async fn authorize(
     let is_refused_login = claimed.is_some() || (denied.is_some() && !caller.name().is_empty());
     let is_audited = is_refused_login || (is_change && needs != Needs::WritePoints);
     let mut audit = is_audited.then(|| Audit {
-        user: claimed.unwrap_or_else(|| caller.name().to_owned()),
+        user: caller.name().to_owned(),
+        login: match (&claimed, &caller.identity) {
+            (Some(_), _) => "failed",
+            (None, Identity::Anonymous) => "none",
+            (None, Identity::User(_)) => "user",
+            (None, Identity::Admin | Identity::Subscriber(_)) => "token",
+        },
+        claimed,
+        id: None,
         address: caller.address,
         method,
         uri: uri.clone(),
@@ -95,13 +103,30 @@ pub(super) async fn authorize(
             next.run(Request::from_parts(head, body)).await
         }
     };
-    audit.iter_mut().for_each(|audit| audit.status = Some(response.status().as_u16()));
+    if let Some(audit) = &mut audit {
+        audit.status = Some(response.status().as_u16());
+        audit.id = response.extensions().get::<Subject>().map(|it| it.0.clone());
+    }
+    response
+}
+
+/// The id of what a request has changed.
+#[derive(Clone)]
+struct Subject(String);
+
+/// Names what a request has changed in the audit trail, because the path of a new thing has no id.
+pub(super) fn about(id: &str, mut response: Response) -> Response {
+    response.extensions_mut().insert(Subject(id.to_owned()));
     response
 }
 
 /// Writes its line of the audit trail when it is dropped, so that a client cannot avoid it by hanging up.
 struct Audit {
     user: String,
+    login: &'static str,
+    /// The user of a login that has failed.
+    claimed: Option<String>,
+    id: Option<String>,
     address: IpAddr,
     method: Method,
     uri: Uri,
@@ -111,10 +136,13 @@ struct Audit {
 
 impl Drop for Audit {
     fn drop(&mut self) {
-        let Self { user, address, method, uri, status } = self;
-        let user: String = user.chars().take(MAX_NAME).collect();
-        let (path, status) = (uri.path(), status.unwrap_or(0));
-        tracing::info!(target: AUDIT, service = AUDIT, user, %address, %method, path, status, "request");
+        let Self { user, login, claimed, id, address, method, uri, status } = self;
+        let cut = |text: &str| text.chars().take(MAX_AUDITED).collect::<String>();
+        let (user, claimed, path) = (cut(user), claimed.as_deref().map(cut), cut(uri.path()));
+        let status = status.unwrap_or(0);
+        tracing::info!(
+            target: AUDIT, service = AUDIT, user, login, claimed, %address, %method, path, id, status, "request"
+        );
     }
 }
 

@@ -9,11 +9,17 @@ use rpc::SpecKey;
 use serde_json::json;
 
 use super::AppState;
+use super::login::about;
 use super::request::read;
 use super::response::{ApiError, ApiResult, no_content, ok};
 use crate::app::App;
-use crate::auth::access::Caller;
+use crate::auth::access::{Caller, Needs};
 use crate::clock;
+
+/// Silences share their room with tasks and handlers, and by default anyone may create them.
+const MAX_SILENCE_BYTES: usize = 8 << 10;
+/// For callers without the permission `api`: the size of all silences, with those that have ended in the last day.
+const MAX_TOTAL_BYTES: usize = 2 << 20;
 
 /// `GET /silences`
 pub(super) async fn list(app: AppState) -> ApiResult {
@@ -24,9 +30,9 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 /// `POST /silences`: begins now by default. `alerts` in the response counts the matching alerts.
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let silence = add(&app, &caller, read(&body)?).await?;
-    let mut response = json!(silence);
+    let (mut response, id) = (json!(silence), silence.id.clone());
     response["alerts"] = app.member.look(move |m| silence.count(m.topics())).await?.into();
-    Ok(ok(&response))
+    Ok(about(&id, ok(&response)))
 }
 
 /// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
@@ -49,6 +55,17 @@ pub(super) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
         caller.author()
     };
     silence.validate().map_err(ApiError::bad)?;
+    if encode(&silence).len() > MAX_SILENCE_BYTES {
+        return Err(ApiError::bad(format!(
+            "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"
+        )));
+    }
+    let total = |member: &Member| member.silences().map(|it| encode(it).len()).sum::<usize>();
+    if !caller.has(Needs::Api) && app.member.look(total).await? > MAX_TOTAL_BYTES {
+        return Err(ApiError::bad(
+            "there are too many silences: log in with the permission \"api\" to add more",
+        ));
+    }
     put(app, &silence).await?;
     Ok(silence)
 }
@@ -65,7 +82,10 @@ pub(super) async fn end_now(app: &App, id: String) -> ApiResult<()> {
 
 async fn put(app: &App, silence: &Silence) -> ApiResult<()> {
     let key = SpecKey::Silence { id: silence.id.as_str().into() };
-    let text = serde_json::to_string(silence).expect("a silence is plain JSON");
-    app.member.command(Command::Share(vec![(key, Some(text.into()))])).await?;
+    app.member.command(Command::Share(vec![(key, Some(encode(silence).into()))])).await?;
     Ok(())
+}
+
+fn encode(silence: &Silence) -> String {
+    serde_json::to_string(silence).expect("a silence is plain JSON")
 }

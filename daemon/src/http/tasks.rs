@@ -89,7 +89,10 @@ async fn create_template(app: AppState, right: Right, params: Params, body: Byte
         return Ok(no_content());
     }
     let template = app.tasks.create_template(request, &right).await?;
-    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
+    Ok(login::about(
+        &template.id,
+        ok(&app.tasks.template_json(&template, &[], ViewOptions::default())),
+    ))
 }
 
 /// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
@@ -164,7 +167,7 @@ async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
 /// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
 async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
     let task = app.tasks.show(id, ViewOptions::default()).await.ok_or_else(no_task)?;
-    Ok(with_notes(ok(&task), app.tasks.notes(id, is_redefined).await))
+    Ok(with_notes(login::about(id, ok(&task)), app.tasks.notes(id, is_redefined).await))
 }
 
 fn no_task() -> ApiError {

@@ -135,7 +135,9 @@ async fn list_handlers(
     let pattern = pattern(&Params::of(&uri))?;
     let mut specs = specs(&app, topic.clone()).await?;
     if !caller.has(Api) {
-        specs.iter_mut().for_each(|spec| spec.options.clear());
+        for spec in &mut specs {
+            spec.options.clear();
+        }
     }
     let handlers: Json =
         specs.iter().filter(|s| pattern.matches(&s.id)).map(handler_json).collect();
@@ -274,7 +276,10 @@ async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) ->
     })?;
     let action = Action::parse(&spec.kind, &spec.options).ok();
     let finding = action.and_then(|action| missing_section(&app.services.sections(), &action));
-    Ok(with_notes(ok(&handler_json(&spec)), finding.map(|finding| finding.to_string())))
+    Ok(with_notes(
+        super::login::about(&spec.id, ok(&handler_json(&spec))),
+        finding.map(|finding| finding.to_string()),
+    ))
 }
 
 fn pattern(params: &Params) -> ApiResult<Glob> {

@@ -43,7 +43,9 @@ impl Tasks {
         let sizes = self.measure(&self.runner.running()).await;
         let total: usize = sizes.values().sum();
         let largest = sizes.into_iter().max_by_key(|(_, bytes)| *bytes);
-        let Some((id, bytes)) = largest.filter(|_| total > limit) else { return false };
+        // A snapshot that is being written shares the state, which can halve the estimate.
+        let factor = if memory::is_running_out() { 2 } else { 1 };
+        let Some((id, bytes)) = largest.filter(|_| factor * total > limit) else { return false };
         let error = format!(
             "it was stopped because its state took {}, and all tasks together exceeded [task] memory-limit ({}): \
              group by tags with fewer values, shorten its windows, delete idle groups with barrier(), or raise the limit",

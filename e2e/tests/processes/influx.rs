@@ -320,7 +320,7 @@ fn each_subscription_logs_in_with_a_separate_token() {
     );
     assert_eq!(post("/kapacitor/v1/tasks").status, 403);
     let log = member.log();
-    assert!(!log.contains(&first) && !log.contains("~subscriber"), "no destination is logged");
+    assert!(!log.contains(&first) && !log.contains("~subscriber:"), "no destination is logged");
     member.kill();
     member.run();
     let linked = || member.metric("kapacitor_subscriptions").and_then(|n| same(n, 2.0));

@@ -1,5 +1,6 @@
 //! What a member with the default permissions allows, its audit trail, and single sign-on behind nginx.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
@@ -113,11 +114,35 @@ fn without_a_login_people_can_look_write_points_and_silence() {
     assert_eq!(ask(member.http(), "mallory:guess", "GET /v1/config", "").status, 401);
     wait_for_audit(
         &member,
-        &["user=admin", "address=127.", "method=POST", "path=/kapacitor/v1/tasks", "status=200"],
+        &[
+            "user=admin",
+            "address=127.",
+            "method=POST",
+            "path=/kapacitor/v1/tasks",
+            "id=cpu",
+            "status=200",
+        ],
     );
     wait_for_audit(&member, &["method=DELETE", "path=/kapacitor/v1/tasks/cpu", "status=401"]);
-    wait_for_audit(&member, &["user=mallory", "path=/kapacitor/v1/config", "status=401"]);
+    assert_eq!(ask(member.http(), "ceo:guess", "POST /v1/silences", SILENCE).status, 200);
+    wait_for_audit(&member, &["user=\"\" login=failed claimed=ceo", "status=200"]);
+    wait_for_audit(&member, &["claimed=mallory", "path=/kapacitor/v1/config", "status=401"]);
     assert!(!member.log().contains("path=/write"), "points are no change");
+}
+
+#[test]
+fn silences_without_a_login_leave_room_for_tasks() {
+    let Some(mut member) = member() else { return };
+    member.run();
+    let silence = |tags: usize| {
+        let tags: BTreeMap<_, _> = (0..tags).map(|n| (n.to_string(), "x".repeat(900))).collect();
+        json!({"tags": tags, "end": "2200-01-01T00:00:00Z"}).to_string()
+    };
+    let add = |login: &str, tags| ask(member.http(), login, "POST /v1/silences", &silence(tags));
+    assert!(add("", 900).text().contains("use fewer tags"));
+    let refused = (0..400).map(|_| add("", 8)).find(|answer| answer.status != 200);
+    assert!(refused.expect("there is a limit").text().contains("too many silences"));
+    assert_eq!(add(&define(&member), 1).status, 200);
 }
 
 const NGINX: &str = r#"

@@ -169,7 +169,7 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     }
 
     influxd.kill();
-    put(&members[1], "users.yaml", "- {name: ann}");
+    put(&members[1], "users.yaml", "- {password: sesame}");
     reported(&members, &OUTAGE, || drop(members[0].write("cpu,host=a value=99")));
 }
 

@@ -200,10 +200,10 @@ impl ChaosRun<'_> {
                 world.set_skew(n, jump.as_nanos() as i64 - MAX_CLOCK_JUMP.as_nanos() as i64);
             }
             FaultKind::LateData => {
-                world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG))
+                world.nodes[n].inflow = Inflow::Late(random_below(rng, MAX_DATA_LAG));
             }
             FaultKind::LostData => {
-                world.nodes[n].inflow = Inflow::Lost(if rng.random() { 100 } else { 10 })
+                world.nodes[n].inflow = Inflow::Lost(if rng.random() { 100 } else { 10 });
             }
             FaultKind::RepeatedData => world.nodes[n].inflow = Inflow::Repeated,
             FaultKind::ReorderedData => world.nodes[n].inflow = Inflow::Reordered,

@@ -313,7 +313,7 @@ impl Evaluator {
     /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
     fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
         let (tags, group) = (&Tags::empty(), &Group::none());
-        let point = PointView { tags, group, ..count };
+        let point = PointView { group, tags, ..count };
         let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
         let id = self.id(point);
         let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {

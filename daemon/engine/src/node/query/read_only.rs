@@ -54,7 +54,7 @@ mod tests {
             match (check(statement), expect) {
                 (Ok(()), None) => {}
                 (Err(error), Some(expect)) => {
-                    assert!(error.contains(expect), "{statement}: {error}")
+                    assert!(error.contains(expect), "{statement}: {error}");
                 }
                 (got, _) => panic!("{statement}: {got:?}"),
             }
