@@ -22,7 +22,9 @@ together() {
     done
 }
 
-together "--members 2" "--members 3" "--members 5" "--members 5 --task-members 2"
+# In a partition, a member starts the tasks of the others without their state, and its alerts differ (docs/operate.md).
+spread=pause-3s,pause-20s,refused-writes,no-network-4s,no-network-40s,dropped-subscription,join,rolling-restart,kill,redefine,wipe,remove
+together "--members 2" "--members 3" "--members 5" "--members 5 --task-members 2 --faults $spread"
 together "--scenario "{all-stall,all-miss-writes,complete-member-dies,direct-write}
 together "--scenario saturated"
 printf '\nall runs: %d passed, %d failed\n' "$passed" "$failed"
