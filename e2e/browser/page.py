@@ -328,7 +328,8 @@ def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
     with open(users, 'w') as f:
         json.dump([{'name': 'ann', 'password': 'secret', 'permissions': ['api']},
                    {'name': 'telegraf', 'password': 'secret', 'permissions': ['write_points']}], f)
-    world.start_member('three', {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': users, 'KAPACITOR_HTTP_AUTH_ENABLED': 'true'})
+    world.start_member('three', {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': users, 'KAPACITOR_HTTP_AUTH_ENABLED': 'true',
+                                 'KAPACITOR_AUTH_ANONYMOUS_0': 'default'})
     for user, password, status in [('ann', 'wrong', 401), ('telegraf', 'secret', 403), ('ann', 'secret', 200)]:
         page = browser.open('about:blank', http_credentials={'username': user, 'password': password})
         check('%s gets %d' % (user, status), page.goto(world.page('three') + 'ui/alerts').status == status)
