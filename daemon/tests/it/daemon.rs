@@ -51,6 +51,8 @@ pub(crate) struct Daemon {
     directory: TempDir,
     /// Section header, then key, then TOML value.
     sections: BTreeMap<String, BTreeMap<String, String>>,
+    /// The command line of the next start, without `-config`.
+    pub(crate) flags: Flags,
     running: Option<(Handle, Log)>,
 }
 
@@ -73,7 +75,8 @@ impl Daemon {
     /// A member that does not run yet.
     pub(crate) fn prepare() -> Self {
         let directory = tempfile::Builder::new().prefix("daemon-").tempdir().expect("a directory");
-        let mut daemon = Self { directory, sections: BTreeMap::new(), running: None };
+        let mut daemon =
+            Self { directory, sections: BTreeMap::new(), flags: Flags::default(), running: None };
         let any = "\"127.0.0.1:0\"";
         for (section, key, value) in [
             ("", "hostname", "\"127.0.0.1\"".to_owned()),
@@ -116,7 +119,7 @@ impl Daemon {
         let text = self.text();
         let file = self.path("kapacitor.conf");
         std::fs::write(&file, &text).expect("the directory takes files");
-        let flags = Flags { config: Some(file), ..Flags::default() };
+        let flags = Flags { config: Some(file), ..self.flags.clone() };
         let config = load(&flags, &Environment::default()).unwrap_or_else(|e| panic!("{e}"));
         let (_, log) = logging::open(&config.logging).expect("a log");
         self.running = Some((start(config, log.clone()).await?, log));

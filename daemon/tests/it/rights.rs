@@ -108,6 +108,38 @@ async fn anonymous_users_cannot_run_programs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn disabling_exec_forbids_programs_also_to_admins() {
+    for disabled in [false, true] {
+        let mut daemon = Daemon::prepare();
+        daemon.flags.disable_handlers = disabled.then(|| "exec".to_owned());
+        daemon.run().await;
+        let (of_task, of_topic) = (daemon.path("of-task"), daemon.path("of-topic"));
+        let touch = handler("exec", json!({"prog": "touch", "args": [of_topic]}));
+        daemon.send("POST", "/alerts/topics/cpu/handlers", &touch).await;
+        let script = format!(
+            "stream|from()|alert().crit(lambda: TRUE).topic('cpu').exec('touch', '{}')",
+            of_task.display()
+        );
+        daemon.define("runs", &script).await;
+        daemon.write("cpu value=1").await;
+
+        if disabled {
+            until("the refusal", async || {
+                let shown = daemon.get("/problems").await.to_string();
+                if shown.contains("is disabled on this member") { Ok(()) } else { Err(shown) }
+            })
+            .await;
+            daemon.stop().await;
+            assert!(!of_task.exists() && !of_topic.exists());
+        } else {
+            for file in [&of_task, &of_topic] {
+                until("the program", async || file.metadata().map_err(|e| e.to_string())).await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn running_programs_needs_a_separate_permission() {
     let mut daemon = strict();
     let users = "
