@@ -29,6 +29,28 @@ pub(crate) struct Graph {
     pub(crate) context: Context,
 }
 
+/// What a task sends for its input.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Sending {
+    #[default]
+    All,
+    /// For points that it has missed: no repeated alerts, none that were sent before, and no scaling.
+    Changes,
+    /// For its history.
+    Nothing,
+}
+
+/// How far a message can be trusted to change a level, if the task lacks the history that it once had.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Doubt {
+    #[default]
+    None,
+    /// A condition has held since the first point, and perhaps for longer. This can raise a level, but not lower it.
+    LowerBound,
+    /// A window has not filled yet.
+    Incomplete,
+}
+
 /// State that all nodes of a task share.
 #[derive(Default)]
 pub(crate) struct Context {
@@ -36,6 +58,9 @@ pub(crate) struct Context {
     pub(crate) dropped: Dropped,
     /// Measure the execution time of nodes. Costs two clock reads per message and node.
     pub(crate) timed: bool,
+    pub(crate) sending: Sending,
+    /// That of the current message.
+    doubt: Doubt,
     /// Time spent in the children of the node that is being measured.
     time_in_children: Elapsed,
     now: Time,
@@ -62,6 +87,8 @@ pub(crate) struct Slot {
     pub(crate) node: Box<dyn RunningNode>,
     pub(crate) info: NodeInfo,
     pub(crate) inbox: VecDeque<Message>,
+    /// The node has no state from earlier, and may still get its history.
+    pub(crate) is_empty: bool,
 }
 
 #[derive(Default)]
@@ -118,7 +145,7 @@ impl Slot {
             quiet: planned.quiet,
             ..NodeInfo::default()
         };
-        Self { node, info, inbox: VecDeque::new() }
+        Self { node, info, inbox: VecDeque::new(), is_empty: true }
     }
 
     /// True if the node waits for a response or has queued messages.
@@ -232,13 +259,29 @@ impl Out<'_> {
         self.emit(MessageRef::DeleteGroup(group));
     }
 
-    /// Emits a batch of a window. See [`Out::is_partial`].
-    pub(crate) fn window(&mut self, batch: &Batch, partial: bool) {
-        self.emit_as(
-            MessageRef::Batch(batch),
-            self.context.partial || partial,
-            self.context.filled,
-        );
+    /// Emits a batch of a window. See [`Out::is_partial`]. Only a new task judges a partial one, as in the original.
+    pub(crate) fn window(&mut self, batch: &Batch, partial: bool, has_run: bool) {
+        let is_doubtful = partial && (has_run || self.sending() == Sending::Nothing);
+        let (partial, filled) = (self.context.partial || partial, self.context.filled);
+        self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, |out| {
+            out.emit_as(MessageRef::Batch(batch), partial, filled);
+        });
+    }
+
+    /// Adds a doubt to whatever `emit` emits.
+    pub(crate) fn with_doubt(&mut self, doubt: Doubt, emit: impl FnOnce(&mut Self)) {
+        let before = self.context.doubt;
+        self.context.doubt = before.max(doubt);
+        emit(self);
+        self.context.doubt = before;
+    }
+
+    pub(crate) fn doubt(&self) -> Doubt {
+        self.context.doubt
+    }
+
+    pub(crate) fn sending(&self) -> Sending {
+        self.context.sending
     }
 
     /// Emits a batch that a query filled in. `stats` and `deadman` do not count it.
@@ -338,7 +381,11 @@ impl Out<'_> {
     }
 
     pub(crate) fn effect(&mut self, effect: Effect) {
-        self.context.effects.push_back(effect);
+        let is_output =
+            matches!(effect, Effect::Inhibited { .. } | Effect::Loopback { .. } | Effect::Log { .. });
+        if !is_output || self.sending() != Sending::Nothing {
+            self.context.effects.push_back(effect);
+        }
     }
 
     /// Adds time spent outside of message handling to the node's average execution time.
@@ -385,6 +432,11 @@ impl Out<'_> {
     pub(crate) fn topic_state(&self, topic: &str, id: &str) -> Option<alert::EventState> {
         let pending = self.context.effects.iter().rev().find_map(|it| it.event_state(topic, id));
         pending.or_else(|| self.world.topic_state(topic, id))
+    }
+
+    /// True if the topic has had an event with this id at or after this time.
+    pub(crate) fn has_passed(&self, topic: &str, id: &str, time: Time) -> bool {
+        self.world.last_event(topic, id).is_some_and(|last| time <= last)
     }
 
     pub(crate) fn outage(&self, since: Time) -> Option<Outage> {

@@ -18,6 +18,7 @@ mod lambda;
 mod message;
 mod node;
 mod plan;
+mod seen;
 mod series;
 mod size;
 mod snapshot;
@@ -33,11 +34,13 @@ pub use effect::{
     Answer, Destination, Effect, HttpPost, LogLevel, NodeRequest, Query, Resource, Scale, Token,
     Write, WriteCounters,
 };
+pub use graph::Sending;
 pub use node::Edge;
-pub use node::alert::{JudgedField, JudgedValues};
+pub use node::alert::{AlertOutline, JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use plan::{Definition, Plan, PlanError};
+pub use seen::{MAX_LATENESS, Seen, SeriesKey};
 pub use series::{Series, SeriesList};
 pub use size::Measurement;
 pub use snapshot::{Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes};

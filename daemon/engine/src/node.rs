@@ -60,6 +60,7 @@ use crate::ClockStep;
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
+use crate::plan::Lookback;
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
@@ -201,6 +202,16 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Duration(0)
     }
 
+    /// The earlier points of a stream that its result depends on.
+    fn lookback(&self) -> Lookback {
+        Lookback::None
+    }
+
+    /// The time between two of its results for a group, if the node sets that.
+    fn interval(&self) -> Option<Duration> {
+        None
+    }
+
     /// The interval that a cluster aligns the node to, if the script does not align it.
     fn unaligned(&self) -> Option<Duration> {
         None
@@ -296,6 +307,12 @@ pub(crate) trait RunningNode: Send {
 
     /// Adapts the restored state to the time that has passed.
     fn resume(&mut self, _resumption: &Resumption<'_>) {}
+
+    /// For `alert`: adapts the restored state, which comes from this other definition.
+    fn succeed(&mut self, _old: &alert::Alert) {}
+
+    /// See [`crate::Task::set_sending`].
+    fn sending_changed(&mut self, _out: &mut Out<'_>) {}
 
     /// See [`crate::Task::recheck_levels`].
     fn recheck_levels(&mut self) {}

@@ -1,6 +1,8 @@
 //! A plan: the validated graph of nodes that a script defines. It can be started any number of times.
 
 mod builder;
+pub(crate) mod fingerprint;
+mod lookback;
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -11,6 +13,8 @@ use model::{Duration, Str, Time};
 use tick::{Diagnostic, Inputs, TaskType, Var};
 
 use self::builder::PlanBuilder;
+use self::fingerprint::Calls;
+pub(crate) use self::lookback::Lookback;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
 use crate::node::http_out::HttpOut;
@@ -66,6 +70,8 @@ pub(crate) struct PlannedNode {
     pub(crate) provides: Edge,
     /// The node before the `|` comes first.
     parents: Vec<usize>,
+    /// For `stats`: the node that it observes.
+    watched: Option<usize>,
     /// In order of creation.
     pub(crate) children: Vec<Link>,
     /// The `stats` nodes that observe its output.
@@ -74,14 +80,20 @@ pub(crate) struct PlannedNode {
     pub(crate) lead: Duration,
     /// Total number of arguments in its property calls.
     arguments: usize,
+    calls: Calls,
     pub(crate) quiet: bool,
     /// One of its lambdas calls `now()` or `rand()`.
     is_nondeterministic: bool,
 }
 
 impl PlannedNode {
+    /// The nodes whose output it gets.
+    fn inputs(&self) -> impl Iterator<Item = usize> {
+        self.parents.iter().copied().chain(self.watched)
+    }
+
     /// Returns the definition if it has this type.
-    fn get<T: NodeDefinition>(&self) -> Option<&T> {
+    pub(crate) fn get<T: NodeDefinition>(&self) -> Option<&T> {
         (&*self.definition as &dyn Any).downcast_ref()
     }
 

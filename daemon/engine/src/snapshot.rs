@@ -4,7 +4,7 @@
 //! copies on write. Any thread can then encode it while the task goes on.
 //!
 //! ```text
-//! snapshot = FORMAT, times, (node name, its fields)…, checksum of all this
+//! snapshot = FORMAT, times, the series seen, (node name, its fields)…, checksum of all this
 //! ```
 
 pub(crate) mod codec;
@@ -14,9 +14,10 @@ use model::{Duration, Group, Str, Time};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use self::codec::{Codec, Decoder, Encoder};
+use crate::seen::Seen;
 
 /// The first byte of a snapshot. Increase it whenever a node saves other fields.
-const FORMAT: u8 = 2;
+const FORMAT: u8 = 3;
 
 /// The reason why a snapshot cannot be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,6 +55,7 @@ pub(crate) type SavedFields = Vec<Box<dyn Codec>>;
 /// The state of a task at one moment.
 pub struct Snapshot {
     pub(crate) times: SnapshotTimes,
+    pub(crate) seen: Seen,
     pub(crate) nodes: Vec<(Str, SavedFields)>,
 }
 
@@ -74,6 +76,7 @@ impl Snapshot {
         let mut to = Encoder::new(&mut write_part);
         to.plain(&FORMAT);
         to.plain(&(self.times.gap, self.times.taken, self.nodes.len()));
+        self.seen.encode(&mut to);
         for (name, fields) in self.nodes {
             name.encode(&mut to);
             for field in fields {

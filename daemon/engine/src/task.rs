@@ -12,6 +12,7 @@ mod failure;
 mod outline;
 mod snapshot;
 mod stats;
+mod succession;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,6 +35,7 @@ use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
 use crate::node::{StartContext, ensure};
 use crate::plan::Plan;
+use crate::seen::Seen;
 use crate::udf::FromAgent;
 
 /// One in this many points is timed through all nodes, for `avg_exec_time_ns`.
@@ -82,6 +84,9 @@ pub struct Settings {
     pub server: Arc<alert::ServerInfo>,
     /// Align windows even without `.align()`, so that the members of a cluster agree.
     pub align_windows: bool,
+    /// The task has run before, here or elsewhere. Its alerts then keep their levels for as long as it lacks the
+    /// history to judge them.
+    pub has_run: bool,
     /// The handler sections of the configuration, for global handlers and `[[httppost]]` endpoints.
     pub sections: Arc<alert::handler::Sections>,
     /// Names of the enabled `[[influxdb]]` sections. The default one is also listed as the empty name.
@@ -111,6 +116,7 @@ impl Settings {
             dbrps,
             server: Arc::default(),
             align_windows: false,
+            has_run: false,
             sections: Arc::default(),
             influxdbs: BTreeSet::new(),
             deadman: DeadmanTexts::default(),
@@ -152,6 +158,11 @@ pub trait World {
         None
     }
 
+    /// The time of the last event with this id in a topic, even if that was a recovery before a restart.
+    fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
+        self.topic_state(topic, id).map(|state| state.time)
+    }
+
     /// An InfluxDB outage that lasted beyond `since`, during which points may have been missing.
     fn outage(&self, _since: Time) -> Option<Outage> {
         None
@@ -166,7 +177,9 @@ pub trait World {
 /// A task as a state machine. The module documentation gives the order of calls.
 pub struct Task {
     plan: Plan,
+    dbrps: Vec<(Str, Str)>,
     graph: Graph,
+    pub seen: Seen,
     /// The group of points before `from` has grouped them.
     ungrouped: Group,
     throughput: Throughput,
@@ -201,6 +214,8 @@ impl Task {
         slots.sort_by_key(|slot| slot.info.id);
         Ok(Self {
             plan: plan.clone(),
+            dbrps: settings.dbrps.clone(),
+            seen: Seen::default(),
             graph: Graph { slots, context: Context::new(settings.max_result_bytes) },
             ungrouped: Group::none(),
             throughput: Throughput::default(),

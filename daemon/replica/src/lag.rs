@@ -19,6 +19,8 @@ const COPY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::fro
 pub enum Cause {
     /// Another member got a write to this database, and this one got it late or not at all.
     MissedWrite(Str),
+    /// InfluxDB may have writes to this database that came to no member.
+    Gap(Str),
     /// The process did not run for a second or more.
     Stall,
     /// No other member answered for a while.
@@ -35,6 +37,9 @@ impl fmt::Display for Cause {
                     f,
                     "writes to database {database:?} reached other members, but came late or never here"
                 )
+            }
+            Self::Gap(database) => {
+                write!(f, "writes to database {database:?} reached no member, and are read from InfluxDB")
             }
             Self::Stall => f.write_str("this member stalled for a second or more"),
             Self::CutOff => f.write_str("this member was cut off from the others"),

@@ -8,6 +8,7 @@
 //! Start with [`Replica`]. The [`WriteLog`] of its member tells it if it has missed points.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod catch_up;
 mod contact;
 mod lag;
 mod replica;
@@ -18,9 +19,10 @@ mod write_log;
 #[cfg(test)]
 mod tests;
 
+pub use catch_up::{Gap, Read, Slice};
 pub use contact::{COMPARE_INTERVAL, Clearance, Peer};
 pub use lag::{Cause, Lag};
 pub use replica::{Output, Points, Replica, StateOffer, Stop};
 pub use search::{Ask, Response};
 pub use state::{State, StoredSnapshot, TaskSpec};
-pub use write_log::{Dbrp, Logged, WriteLog, fingerprint};
+pub use write_log::{Dbrp, Logged, Probe, WriteLog, fingerprint};

@@ -1,11 +1,14 @@
 //! The life of a task on one member.
 //!
 //! ```text
-//! Starting ──copy──────────────▶ Running ◀──copy, or no member is better── Behind
-//!    └─no copy─▶ Loading ─disk─▶    └───────may have missed points─────────▶
+//! Starting ──copy────────────────────────────▶ Running ──may have missed points──▶ Behind
+//!    │                                          ▲   ▲─────────────copy───────────────┤
+//!    └─no copy─▶ Loading ──────▶ Catching up ───┘                                    │
+//!                                    ▲────────────────no member is better────────────┘
 //! any phase ─▶ Stopping
 //! ```
 
+mod catching_up;
 mod serve;
 
 use std::cmp::Reverse;
@@ -13,12 +16,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, SnapshotTimes, Task, Token, World};
+use engine::{Answer, ClockStep, Effect, FromAgent, SeriesKey, Snapshot, SnapshotOrigin, Task, Token, World};
 use member::{Confirmation, Input, Now};
 use model::{MemberId, Point, Str, Time};
-use rpc::{LogPosition, Standing, StateRequest, TaskProgress};
+use rpc::{LogPosition, Standing, StateRequest, TaskProgress, WriteKind};
 
+use self::catching_up::CatchingUp;
 pub use self::serve::StateOffer;
+use crate::catch_up::{CatchUp, Gap, Read};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
 use crate::state::{State, TaskSpec};
@@ -43,7 +48,7 @@ pub enum Stop {
     Remove,
     /// It handles its queued points, and its nodes keep their buffered data. For a move, or a restart of the member.
     Suspend,
-    /// Its nodes emit their buffered data, and its queued points are left for the next start.
+    /// Its state and its queued points are left for the next start, which may be that of another version.
     Restart,
 }
 
@@ -56,17 +61,22 @@ pub enum Output {
     Ask(Ask),
     /// Build the state from the disk, if there is one, for [`Replica::handle_loaded`].
     Load,
+    /// Read from InfluxDB, for [`Replica::handle_slice`].
+    Read(Read),
+    /// The task goes on without these points.
+    Gap(Gap),
     FellBehind(Cause),
     /// The task has another state now. Ignore the responses to its earlier requests.
     Copied,
 }
 
-#[derive(Debug)]
 enum Phase {
     /// It has no state, and looks for a member that has one.
     Starting(Search),
     /// No member has one, so it waits for its state from the disk.
     Loading,
+    /// It reads the past that its own state lacks from InfluxDB.
+    CatchingUp(Box<CatchingUp>),
     Running,
     /// Its state may be wrong, and it looks for a member that has a better one.
     Behind(Search),
@@ -100,6 +110,12 @@ pub struct Replica {
     settled: Duration,
     /// Only points, timeouts and responses from before this time may be handled.
     cleared_until: Duration,
+    /// Timeouts from this time on wait until InfluxDB has confirmed that no writes are missing.
+    trusted_until: Duration,
+    /// When it last ran without being held.
+    ran_until: Time,
+    /// When the gap began that it has fallen behind for.
+    gap_began: Option<Duration>,
     /// It has gone on without the state of this member, which did not answer or was not known to be better.
     better_source: Option<MemberId>,
     /// When it went on without a copy at its start.
@@ -120,7 +136,11 @@ impl Replica {
     /// Starts a task that goes on at once, because no other member can have a better state than the `stored` one.
     pub fn running(spec: Arc<TaskSpec>, task: Task, stored: Option<State>, now: Now) -> Self {
         let state = stored.unwrap_or_else(|| State::empty(task, now.wall));
-        Self::new(spec, state, Phase::Running, now)
+        let mut replica = Self::new(spec, state, Phase::Loading, now);
+        replica.go_on(now.elapsed);
+        // Nobody knows of the task yet.
+        replica.outputs.clear();
+        replica
     }
 
     /// Starts a task that first looks for its state. It must get all writes after those in `log`.
@@ -144,6 +164,9 @@ impl Replica {
             sorted_until: 0,
             settled: now.elapsed,
             cleared_until: Duration::ZERO,
+            trusted_until: Duration::MAX,
+            ran_until: now.wall,
+            gap_began: None,
             better_source: None,
             loaded: None,
             dropped: None,
@@ -181,9 +204,13 @@ impl Replica {
         matches!(self.phase, Phase::Behind(_))
     }
 
-    /// True while the task computes nothing, because it is starting or behind.
+    /// True while the task computes nothing, because it is starting or behind, or only its past.
     pub fn is_quiet(&self) -> bool {
-        !self.has_state() || self.is_behind()
+        !self.has_state() || self.is_behind() || self.is_catching_up()
+    }
+
+    pub fn is_catching_up(&self) -> bool {
+        matches!(self.phase, Phase::CatchingUp(_))
     }
 
     /// True if its points have to wait for something other than the task itself.
@@ -193,7 +220,11 @@ impl Replica {
 
     /// True if [`Replica::step`] has work to do, now or when the task is no longer held.
     pub fn has_input(&self) -> bool {
-        !self.inbox.is_empty() || !self.answers.is_empty()
+        let is_busy = match &self.phase {
+            Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
+            _ => false,
+        };
+        is_busy || !self.inbox.is_empty() || !self.answers.is_empty()
     }
 
     /// True if it has stopped, and can be dropped.
@@ -209,16 +240,15 @@ impl Replica {
         TaskProgress { is_warm, is_taking_over: self.is_quiet(), ..TaskProgress::READY }
     }
 
-    /// Returns `None` while it has no state.
+    /// Returns `None` while it has no state, or still lacks its history.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        let times = SnapshotTimes { gap: self.state.gap, taken: now };
-        self.has_state().then(|| self.state.task.snapshot(times))
+        (self.has_state() && self.state.task.lookback().0 == 0).then(|| self.state.snapshot(now))
     }
 
     /// Queues points. Writes must come in the order of the log.
     pub fn handle_points(&mut self, points: Points) {
         self.last_write = self.last_write.max(points.write.number);
-        self.is_fed_locally = Some(!points.write.is_shared && self.is_fed_locally != Some(false));
+        self.is_fed_locally = Some(!points.write.is_shared() && self.is_fed_locally != Some(false));
         self.inbox.push_back(points);
     }
 
@@ -251,7 +281,8 @@ impl Replica {
     }
 
     /// Handles the outcome of an [`Output::Ask`]. Merge the page of a copy into the log first.
-    pub fn handle_response(&mut self, now: Duration, response: Response, log: &WriteLog) {
+    pub fn handle_response(&mut self, both: Now, response: Response, log: &WriteLog) {
+        let now = both.elapsed;
         let own = self.standing(now, log);
         let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
         let limits = (self.spec.patience, self.lag.copy_after);
@@ -268,12 +299,24 @@ impl Replica {
             }
             _ if self.is_behind() => {
                 self.sort_inbox();
-                self.run_from(now);
+                if self.lacking(log).any(|(_, mut writes)| writes.next().is_some()) {
+                    self.note_missed(both);
+                }
+                self.go_on(now);
             }
             _ => {
                 self.phase = Phase::Loading;
                 self.outputs.push_back(Output::Load);
             }
+        }
+    }
+
+    fn note_missed(&mut self, now: Now) {
+        let ago = |at: Duration| model::Duration(now.elapsed.saturating_sub(at).as_nanos() as i64);
+        let began = self.gap_began.map_or(self.ran_until, |at| now.wall.minus(ago(at)));
+        if !self.spec.is_batch() {
+            let since = began.min(self.ran_until);
+            self.state.miss(&self.spec, since, self.ran_until, SnapshotOrigin::Peer);
         }
     }
 
@@ -300,7 +343,7 @@ impl Replica {
         let Some(&source) = self.state.includes.first() else { return };
         let whole_log = [LogPosition { number: u64::MAX, ..source }];
         self.inbox.retain(|Points { write, bytes, .. }| {
-            let is_overdue = write.is_shared && log.first_seen(*write) + GRACE < copied_at;
+            let is_overdue = write.is_shared() && log.first_seen(*write) + GRACE < copied_at;
             let is_given_up = is_overdue && !log.is_before(write.fingerprint, &whole_log);
             self.freed += if is_given_up { *bytes } else { 0 };
             !is_given_up
@@ -314,7 +357,7 @@ impl Replica {
                 self.state = state;
             }
             self.loaded = Some(now);
-            self.run_from(now);
+            self.go_on(now);
         }
     }
 
@@ -342,18 +385,19 @@ impl Replica {
         }
     }
 
-    /// Returns the points that a task has left when it stopped.
-    pub fn into_points(mut self) -> VecDeque<Points> {
+    /// Returns the state and the points that a task has left when it stopped.
+    pub fn into_parts(mut self) -> (Option<State>, VecDeque<Points>) {
         if let Some(first) = self.inbox.front_mut() {
             first.points = first.points[self.done..].into();
         }
-        self.inbox
+        (self.has_state().then_some(self.state), self.inbox)
     }
 
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Duration, log: &WriteLog) {
         self.cleared_until = Duration::MAX;
-        if !self.is_quiet() && self.is_compared(log) {
+        self.trusted_until = if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Duration::MAX };
+        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log)) {
             match (self.cause(now, log), &self.phase) {
                 (Some(_), Phase::Stopping { how, .. }) => self.give_up(*how),
                 (Some(cause), _) => self.fall_behind(now, cause, log),
@@ -383,9 +427,17 @@ impl Replica {
 
     /// False if no other member is known to have the same input.
     fn is_compared(&self, log: &WriteLog) -> bool {
-        let is_batch = self.spec.plan.task_type() == tick::TaskType::Batch;
         let is_shared = self.is_fed_locally != Some(true) && log.is_shared(self.dbrps());
-        log.contact.has_peers() && (is_batch || is_shared)
+        log.contact.has_peers() && (self.spec.is_batch() || is_shared)
+    }
+
+    /// True if InfluxDB has the points that the task misses while it runs.
+    fn fills_gaps(&self) -> bool {
+        self.spec.catch_up.0 > 0 && !self.spec.is_batch() && !self.state.task.seen.is_fed_directly
+    }
+
+    fn has_gap(&self, log: &WriteLog) -> bool {
+        self.fills_gaps() && self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
     }
 
     /// The writes that other members got, and that this task lacks, with the time since when.
@@ -403,12 +455,13 @@ impl Replica {
     fn cause(&self, now: Duration, log: &WriteLog) -> Option<Cause> {
         let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
         let missed = || {
-            let mut oldest =
-                self.lacking(log).filter_map(|(db, mut all)| Some((db, all.next()?.0)));
-            oldest
-                .find(|(_, since)| *since + GRACE < now)
-                .map(|(db, _)| Cause::MissedWrite(db.clone()))
+            let mut oldest = self.lacking(log).filter_map(|(db, mut all)| Some((db, all.next()?)));
+            let (db, (_, write)) = oldest.find(|(_, (since, _))| *since + GRACE < now)?;
+            Some(if log.is_gap(write) { Cause::Gap } else { Cause::MissedWrite }(db.clone()))
         };
+        if !log.contact.has_peers() {
+            return missed();
+        }
         let is_back = |member| log.contact.answering(now).contains(&member);
         let has_returned =
             is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
@@ -422,6 +475,7 @@ impl Replica {
         let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if has_backlog { now + BACKLOG_TIME } else { now };
         self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())));
+        self.gap_began = log.gap_began(self.dbrps()).filter(|_| self.has_gap(log));
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
             && self.loaded.is_some_and(|at| now <= at + 2 * GRACE);
@@ -478,6 +532,12 @@ impl Replica {
 
     /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
     pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        if self.is_catching_up() {
+            return self.catch_up(now, limit, world);
+        }
+        if !self.is_held(now.elapsed) {
+            self.ran_until = now.wall;
+        }
         if std::mem::take(&mut self.rechecks_levels) {
             self.state.task.recheck_levels();
         }
@@ -486,7 +546,7 @@ impl Replica {
             || (self.state.task.wants_points() && self.take_points(now, limit, world));
         match self.phase {
             Phase::Stopping { has_state: false, .. } => {}
-            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.stop(now.wall, world),
+            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.suspend(now.wall, world),
             _ if !self.inbox.is_empty() => {}
             Phase::Stopping { how: Stop::Remove, .. } => self.state.task.stop(now.wall, world),
             Phase::Stopping { how: Stop::Suspend, .. } => self.state.task.suspend(now.wall, world),
@@ -517,7 +577,7 @@ impl Replica {
         let is_running = matches!(self.phase, Phase::Running);
         let at = now.at(self.state.task.poll_timeout().filter(|_| is_running)?);
         let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
-        (is_first && at.min(now.elapsed) < self.cleared_until).then_some(at)
+        (is_first && at.min(now.elapsed) < self.cleared_until.min(self.trusted_until)).then_some(at)
     }
 
     fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
@@ -528,7 +588,13 @@ impl Replica {
             return false;
         }
         let rest = &next.points[self.done..];
-        self.done += self.state.task.handle_points(now.wall, &rest[..rest.len().min(limit)], world);
+        let (task, points) = (&mut self.state.task, &rest[..rest.len().min(limit)]);
+        task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
+        self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
+            task.handle_points(now.wall, points, world)
+        } else {
+            handle_subscribed(task, now.wall, points, world)
+        };
         if self.done == next.points.len() {
             self.pop_points();
         }
@@ -549,13 +615,22 @@ impl Replica {
     pub fn poll_timeout(&self, now: Now) -> Option<Duration> {
         match &self.phase {
             Phase::Starting(search) | Phase::Behind(search) => search.next,
+            Phase::CatchingUp(phase) => Some(phase.deadline),
             _ => self.next_timeout(now),
         }
     }
 
     /// The member learns of a change of progress before it gets the events that follow it.
     pub fn poll_output(&mut self) -> Option<Output> {
-        self.outputs.pop_front().or_else(|| self.state.task.poll_effect().map(Output::Effect))
+        let stage = match &mut self.phase {
+            Phase::CatchingUp(phase) => phase.stage.as_mut(),
+            _ => None,
+        };
+        let effect = || {
+            let of_stage = stage.and_then(|stage| stage.task(&mut self.state).poll_effect());
+            of_stage.or_else(|| self.state.task.poll_effect())
+        };
+        self.outputs.pop_front().or_else(|| effect().map(Output::Effect))
     }
 
     fn report_warm(&mut self) {
@@ -574,4 +649,20 @@ impl Replica {
     fn tell(&mut self, input: impl FnOnce(Str) -> Input) {
         self.outputs.push_back(Output::Tell(input(self.spec.settings.task_id.clone())));
     }
+}
+
+/// Handles the first points of a subscription's write, except those that were read from InfluxDB. Returns how many are done.
+fn handle_subscribed(task: &mut Task, now: Time, mut points: &[Arc<Point>], world: &dyn World) -> usize {
+    let mut skipped = 0;
+    if task.seen.expects_copies(now) {
+        let was_read = |point: &&Arc<Point>| task.seen.was_read(SeriesKey::of(point), point.time);
+        skipped = points.iter().take_while(was_read).count();
+        points = &points[skipped..];
+        points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
+    }
+    let done = task.handle_points(now, points, world);
+    for point in &points[..done] {
+        task.seen.add(SeriesKey::of(point), point.time, now);
+    }
+    skipped + done
 }

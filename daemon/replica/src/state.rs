@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use engine::{Plan, Settings, SnapshotError, SnapshotOrigin, SnapshotTimes, Task};
+use engine::{Plan, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task};
 use model::{MemberId, Time};
 use rpc::{LogPosition, TaskState};
 
@@ -22,12 +22,20 @@ pub struct TaskSpec {
     pub member: MemberId,
     /// How long the task waits for a member that does not answer: `[alert] delay-per-member`.
     pub patience: Duration,
+    /// `[task] catch-up`, or zero if InfluxDB does not have the input of the task.
+    pub catch_up: model::Duration,
+    /// When it was last enabled. It sends nothing about earlier times.
+    pub enabled: Time,
 }
 
 impl TaskSpec {
     /// Starts the task without state.
     pub fn start(&self) -> Result<Task, String> {
         Task::start(&self.plan, &self.settings)
+    }
+
+    pub(crate) fn is_batch(&self) -> bool {
+        self.plan.task_type() == tick::TaskType::Batch
     }
 }
 
@@ -45,18 +53,84 @@ pub struct State {
     pub(crate) gap: (Time, Time),
     /// See [`TaskState::includes`].
     pub(crate) includes: Vec<LogPosition>,
+    /// When it began to get live points. Its history ends there, unless it has missed some.
+    pub(crate) began: Time,
+    /// Set if InfluxDB has points that the task should have got.
+    pub(crate) missed: Option<Missed>,
+}
+
+/// Where a task stands that has missed points.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Missed {
+    /// It has all points that were written until then.
+    pub(crate) since: Time,
+    /// Its timers have run until then.
+    pub(crate) clock: Time,
+    /// [`SnapshotOrigin::Peer`] if it has been running.
+    pub(crate) origin: SnapshotOrigin,
+    /// See [`TaskSpec::enabled`].
+    pub(crate) enabled: Time,
+}
+
+impl Missed {
+    pub(crate) fn has_crashed(self) -> bool {
+        self.origin == SnapshotOrigin::Crash
+    }
 }
 
 impl State {
+    fn new(task: Task, gap: (Time, Time), now: Time) -> Self {
+        Self { task, gap, includes: Vec::new(), began: now, missed: None }
+    }
+
     /// The state of a task that has just started.
-    pub(crate) fn empty(task: Task, now: Time) -> Self {
-        Self { task, gap: (Time(0), now), includes: Vec::new() }
+    pub(crate) fn empty(mut task: Task, now: Time) -> Self {
+        task.seen.since = now;
+        Self::new(task, (Time(0), now), now)
     }
 
     /// Continues a task that has just started from its snapshot on the disk.
-    pub fn restore(task: Task, stored: &StoredSnapshot, now: Time) -> Result<Self, SnapshotError> {
-        let task = task.restore(&stored.bytes, stored.origin, now)?;
-        Ok(Self { task, gap: (stored.times.taken, now), includes: Vec::new() })
+    pub fn restore(
+        task: Task,
+        spec: &TaskSpec,
+        stored: &StoredSnapshot,
+        now: Time,
+    ) -> Result<Self, SnapshotError> {
+        let taken = stored.times.taken;
+        let task = task.restore(&stored.bytes, SnapshotOrigin::Peer, taken.min(now))?;
+        let mut state = Self::new(task, (taken, now), now);
+        if !state.miss(spec, taken.min(now), taken.min(now), stored.origin) {
+            state.task.skip(stored.origin, taken, now);
+        }
+        Ok(state)
+    }
+
+    /// The state of a task that crashed before its first snapshot. Returns `None` if InfluxDB cannot make up for that.
+    pub fn recover(task: Task, spec: &TaskSpec, now: Time) -> Option<Self> {
+        let since = Some(spec.enabled).filter(|at| (now.minus(spec.catch_up)..now).contains(at))?;
+        let mut state = Self::new(task, (Time(0), now), now);
+        state.task.seen.since = since;
+        state.miss(spec, since, since, SnapshotOrigin::Crash).then_some(state)
+    }
+
+    /// Continues a task that has just started from the state of its previous version.
+    pub fn inherit(mut task: Task, old: &Self, now: Time) -> Self {
+        task.inherit(&old.task, old.missed.map_or(now, |missed| missed.clock));
+        Self { task, includes: old.includes.clone(), began: now, ..*old }
+    }
+
+    /// Notes that the task has missed points. Returns false if InfluxDB does not have them.
+    pub(crate) fn miss(&mut self, spec: &TaskSpec, since: Time, clock: Time, origin: SnapshotOrigin) -> bool {
+        let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
+        if is_stored {
+            self.missed.get_or_insert(Missed { since, clock, origin, enabled: spec.enabled });
+        }
+        is_stored
+    }
+
+    pub fn snapshot(&self, now: Time) -> Snapshot {
+        let taken = self.missed.map_or(now, |missed| missed.since.min(missed.clock));
+        self.task.snapshot(SnapshotTimes { gap: self.gap, taken })
     }
 
     /// Continues a task that has just started from the state of another member.
@@ -76,6 +150,6 @@ impl State {
             return Ok(None);
         }
         let task = task.restore(&copy.snapshot, SnapshotOrigin::Peer, now)?;
-        Ok(Some(Self { task, gap, includes: copy.includes.clone() }))
+        Ok(Some(Self { includes: copy.includes.clone(), ..Self::new(task, gap, now) }))
     }
 }

@@ -3,6 +3,8 @@
 //! Each member numbers its writes, and reads the logs of the others four times a second. A write that another member
 //! got first is *overdue* until it arrives here. If that takes longer than [`GRACE`], it is *missed*.
 
+mod silence;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -12,6 +14,8 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+pub use self::silence::Probe;
+use self::silence::Watch;
 use crate::contact::{Clearance, Contact, Peer};
 
 /// A write reaches all healthy members within this time.
@@ -38,8 +42,14 @@ pub struct Logged {
     pub(crate) number: u64,
     pub(crate) fingerprint: u64,
     pub(crate) arrived: Duration,
-    /// It is meant for all members.
-    pub(crate) is_shared: bool,
+    pub(crate) kind: WriteKind,
+}
+
+impl Logged {
+    /// True if it is meant for all members.
+    pub(crate) fn is_shared(self) -> bool {
+        self.kind != WriteKind::Local
+    }
 }
 
 /// A write that this member or another one has logged.
@@ -54,6 +64,8 @@ struct Known {
     overdue_since: Option<Duration>,
     /// Another member got it by a subscription.
     is_subscribed_elsewhere: bool,
+    /// See [`WriteKind::Gap`].
+    is_gap: bool,
     /// Its places in the logs of other members.
     places: SmallVec<[LogPosition; 2]>,
 }
@@ -73,6 +85,8 @@ struct Writes {
     while_cut_off: u64,
     /// Those that are overdue or missed, by [`Known::overdue_since`] and fingerprint.
     overdue: BTreeSet<(Duration, u64)>,
+    /// `None` unless tasks get them by a subscription, and gaps are filled.
+    watch: Option<Watch>,
 }
 
 /// A state machine without I/O, shared by all tasks of a member.
@@ -84,7 +98,7 @@ struct Writes {
 pub struct WriteLog {
     /// The end of this member's log.
     last: LogPosition,
-    own: VecDeque<(Logged, usize, WriteKind)>,
+    own: VecDeque<(Logged, usize)>,
     known: FxHashMap<u64, Known>,
     /// The keys of `known`, each with the time at which it was added.
     expiry: VecDeque<(Duration, u64)>,
@@ -119,10 +133,13 @@ impl WriteLog {
     ) -> Option<Logged> {
         let is_shared = kind != WriteKind::Local;
         if !is_shared && !self.contact.has_peers() {
-            return Some(Logged { number: self.last.number, fingerprint, arrived: now, is_shared });
+            return Some(Logged { number: self.last.number, fingerprint, arrived: now, kind });
         }
         self.expire(now);
         let index = self.index_of(dbrp);
+        if kind == WriteKind::Subscription {
+            self.note_heard(now, index);
+        }
         let known = self.remember(now, index, fingerprint);
         if known.arrived.replace(now).is_some() && is_shared {
             return None;
@@ -141,8 +158,8 @@ impl WriteLog {
         if kind == WriteKind::Subscription && !std::mem::replace(&mut writes.is_subscribed, true) {
             self.begin_subscription(now, index);
         }
-        let logged = Logged { number: self.last.number, fingerprint, arrived: now, is_shared };
-        self.own.push_back((logged, index, kind));
+        let logged = Logged { number: self.last.number, fingerprint, arrived: now, kind };
+        self.own.push_back((logged, index));
         Some(logged)
     }
 
@@ -178,8 +195,8 @@ impl WriteLog {
     fn remember(&mut self, now: Duration, dbrp: usize, fingerprint: u64) -> &mut Known {
         self.known.entry(fingerprint).or_insert_with(|| {
             self.expiry.push_back((now, fingerprint));
-            let (arrived, overdue_since, is_subscribed_elsewhere, places) = Default::default();
-            Known { dbrp, first_seen: now, arrived, overdue_since, is_subscribed_elsewhere, places }
+            let (arrived, overdue_since, is_subscribed_elsewhere, is_gap, places) = Default::default();
+            Known { dbrp, first_seen: now, arrived, overdue_since, is_subscribed_elsewhere, is_gap, places }
         })
     }
 
@@ -240,7 +257,7 @@ impl WriteLog {
         let first = self.own.partition_point(|(write, ..)| write.number <= after);
         let mut page = LogPage { last: self.last, ..LogPage::default() };
         let mut listed = FxHashMap::default();
-        for (write, index, kind) in self.own.range(first..).take(limit) {
+        for (write, index) in self.own.range(first..).take(limit) {
             let dbrp = *listed.entry(*index).or_insert_with(|| {
                 page.dbrps.push(self.writes[*index].dbrp.clone());
                 page.dbrps.len() as u32 - 1
@@ -249,7 +266,7 @@ impl WriteLog {
             page.writes.push(LoggedWrite {
                 fingerprint: write.fingerprint,
                 dbrp,
-                kind: *kind,
+                kind: write.kind,
                 age_ms,
             });
             page.last.number = write.number;
@@ -298,11 +315,13 @@ impl WriteLog {
             known.first_seen = known.first_seen.min(since);
             known.places.push(LogPosition { log, number });
             known.is_subscribed_elsewhere |= write.kind == WriteKind::Subscription;
+            known.is_gap = write.kind == WriteKind::Gap;
+            self.note_heard_elsewhere(since, index, write.kind);
             let writes = &mut self.writes[index];
             let is_expected = match write.kind {
                 WriteKind::Local => false,
                 WriteKind::Cluster => true,
-                WriteKind::Subscription => subscribes || writes.is_subscribed,
+                WriteKind::Subscription | WriteKind::Gap => subscribes || writes.is_subscribed,
             };
             if is_expected {
                 writes.is_shared = true;
@@ -366,6 +385,7 @@ impl WriteLog {
         let Contact { stalled, returned, .. } = self.contact;
         let latest = self.last_overdue.max(stalled).max(returned);
         self.is_cut_off()
+            || self.awaits_probe(now)
             || self.contact.cleared_until() <= now
             || latest.is_some_and(|at| now <= at + 2 * GRACE)
     }

@@ -6,14 +6,17 @@ use model::Str;
 use serde::{Deserialize, Serialize};
 
 /// The way by which a write came, which tells who else should get it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteKind {
     /// It is meant for one member.
+    #[default]
     Local,
     /// It was written to `/cluster`, and is meant for all members.
     Cluster,
     /// InfluxDB sends it to all members that subscribe to its database.
     Subscription,
+    /// It stands for writes that InfluxDB has, but that came to no member.
+    Gap,
 }
 
 /// A place in the log of the writes that one process has received.

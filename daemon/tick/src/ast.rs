@@ -119,7 +119,7 @@ impl Expr {
     }
 
     /// Visits this expression and all its subexpressions, parents first, from left to right.
-    pub(crate) fn walk(&self) -> impl Iterator<Item = &Self> {
+    pub fn walk(&self) -> impl Iterator<Item = &Self> {
         let mut stack = vec![self];
         std::iter::from_fn(move || {
             let expr = stack.pop()?;

@@ -17,12 +17,14 @@ mod states;
 mod text;
 
 use model::{Duration, Str};
+use tick::ast::ExprKind;
 use tick::{ArgType, Lambda, Shape, Signature};
 
 use self::forward::Additions;
 use self::handlers::InlineHandler;
 pub use self::judged::{JudgedField, JudgedValues};
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
+use crate::plan::fingerprint;
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |_| Ok(Box::new(Alert::new())),
@@ -88,6 +90,15 @@ pub(crate) enum AlertPart {
     Handler(usize),
 }
 
+/// Where an alert node sends its events.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlertOutline {
+    /// `alert2`
+    pub node: Str,
+    /// Its named topic.
+    pub topic: Option<Str>,
+}
+
 #[derive(Clone, Default)]
 pub(crate) struct Alert {
     /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
@@ -130,6 +141,44 @@ impl Alert {
 
     pub(crate) fn uses_inhibition(&self) -> bool {
         !self.inhibits.is_empty() || !self.category.is_empty()
+    }
+
+    pub(crate) fn outline(&self, node: Str) -> AlertOutline {
+        AlertOutline { node, topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()) }
+    }
+
+    /// Equal for nodes that give the same data the same id. The default of a `deadman` names the watched node.
+    pub(crate) fn id_template(&self) -> (Option<&Str>, Option<&Str>, bool) {
+        let watched = self.watched.as_ref().map(|(node, _)| node);
+        (self.id.as_ref(), watched.filter(|_| self.id.is_none()), watched.is_some())
+    }
+
+    pub(crate) fn id_has_measurement(&self) -> bool {
+        self.watched.is_none() && self.id.as_ref().is_none_or(|id| id.contains(".Name"))
+    }
+
+    /// The fields and tags that the condition of each level refers to.
+    pub(crate) fn judged_fields(&self) -> [Vec<&str>; 3] {
+        self.conditions.each_ref().map(|condition| {
+            let parts = condition.iter().flat_map(|lambda| lambda.expr.walk());
+            let names = parts.filter_map(|expr| match &expr.kind {
+                ExprKind::Reference(name) => Some(&**name),
+                _ => None,
+            });
+            names.collect()
+        })
+    }
+
+    /// The numbers that its conditions compare a field with.
+    pub(crate) fn thresholds(&self, field: &str) -> Vec<f64> {
+        let lambdas = self.conditions.iter().chain(&self.resets).flatten();
+        lambdas.flat_map(|lambda| judged::thresholds(&lambda.expr, field)).collect()
+    }
+
+    /// Equal for nodes whose conditions have the same stateful functions.
+    fn function_calls(&self) -> Vec<Option<u64>> {
+        let lambdas = self.conditions.iter().chain(&self.resets);
+        lambdas.map(|lambda| lambda.as_ref().map(fingerprint::of_calls)).collect()
     }
 
     fn new() -> Self {

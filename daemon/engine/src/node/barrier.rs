@@ -118,6 +118,7 @@ impl RunningNode for BarrierNode {
     saves!(groups);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
+        self.queue.clear();
         for (group, state) in self.groups.iter_mut() {
             // A group is not idle while this member is down.
             state.due = state.due.plus(resumption.downtime());

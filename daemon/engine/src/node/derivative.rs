@@ -10,6 +10,7 @@ use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step,
 use crate::ClockStep;
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::plan::Lookback;
 use crate::snapshot::Resumption;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -41,6 +42,10 @@ pub(super) struct Derivative {
 impl NodeDefinition for Derivative {
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(self.clone().into_node())
+    }
+
+    fn lookback(&self) -> Lookback {
+        Lookback::Points(1)
     }
 }
 

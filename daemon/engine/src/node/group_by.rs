@@ -8,7 +8,7 @@ use model::{Batch, BatchPoint, Group, Str, Time};
 use tick::{ArgType, Signature, Value};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, dimensions};
-use crate::graph::Out;
+use crate::graph::{Doubt, Out};
 use crate::group::{Grouper, Groups};
 use crate::message::GroupedPoint;
 use crate::snapshot::{Resumption, saves};
@@ -42,7 +42,7 @@ impl NodeDefinition for GroupBy {
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let grouper = Grouper::new(dimensions::parse(&self.by, &self.except)?);
         let (by_name, buffered) = (self.by_name, Groups::default());
-        Ok(Box::new(GroupByNode { by_name, grouper, tmax: None, buffered }))
+        Ok(Box::new(GroupByNode { by_name, grouper, tmax: None, buffered, doubt: Doubt::None }))
     }
 }
 
@@ -52,6 +52,8 @@ struct GroupByNode {
     tmax: Option<Time>,
     /// Measurement and points of each new group.
     buffered: Groups<(Str, Vec<BatchPoint>)>,
+    /// That of the buffered points.
+    doubt: Doubt,
 }
 
 impl GroupByNode {
@@ -61,7 +63,8 @@ impl GroupByNode {
         buffered.sort_by_cached_key(|(group, _)| group.id());
         for (group, (name, mut points)) in buffered {
             points.sort_by_key(|p| p.time);
-            out.batch(&Batch { name, group, tmax, points: points.into() });
+            let batch = Batch { name, group, tmax, points: points.into() };
+            out.with_doubt(self.doubt, |out| out.batch(&batch));
         }
     }
 }
@@ -83,7 +86,7 @@ impl RunningNode for GroupByNode {
         if self.tmax != Some(batch.tmax) {
             self.flush(out);
         }
-        self.tmax = Some(batch.tmax);
+        (self.tmax, self.doubt) = (Some(batch.tmax), out.doubt());
         let by_name = self.by_name || batch.group.dimensions().by_name;
         for point in &*batch.points {
             let group = self.grouper.group_of(by_name, &batch.name, &point.tags);

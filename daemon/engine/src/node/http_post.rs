@@ -10,7 +10,7 @@ use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
 use crate::effect::{Answer, HttpPost, NodeRequest};
-use crate::graph::Out;
+use crate::graph::{Out, Sending};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message, PointView, map_points};
 use crate::snapshot::saves;
@@ -107,6 +107,11 @@ impl HttpPostNode {
     }
 
     fn send(&mut self, data: Message, row: impl Fn() -> alert::SeriesRow, out: &mut Out<'_>) {
+        if out.sending() == Sending::Nothing {
+            // There is no status for later nodes to judge.
+            self.pending = Some(data).filter(|_| self.definition.code_field.is_empty());
+            return self.release(0, out);
+        }
         let request = self.request(&data, row);
         self.pending = Some(data);
         match out.ok(request.map_err(|e| format!("failed to render the request: {e}"))) {

@@ -15,7 +15,7 @@ use tick::Signature;
 use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
 use crate::ClockStep;
 use crate::effect::{Destination, Effect, Write, WriteCounters};
-use crate::graph::Out;
+use crate::graph::{Out, Sending};
 use crate::message::{GroupedPoint, PointView, views, with_tags};
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 use crate::snapshot::saves;
@@ -152,6 +152,9 @@ impl InfluxDbOutNode {
     /// Returns the index of the buffer for points from this database and retention policy.
     fn buffer(&mut self, database: &Str, policy: &Str, out: &mut Out<'_>) -> Option<usize> {
         self.create_database(out);
+        if out.sending() == Sending::Nothing {
+            return None;
+        }
         let database = or(&self.definition.database, database);
         let policy = or(&self.definition.retention_policy, policy);
         if database.is_empty() {

@@ -15,6 +15,7 @@ use std::cmp::Ordering;
 use model::{Duration, Fields, Str, Value, ValueKind};
 use tick::{ArgType, Signature};
 
+use crate::plan::Lookback;
 use self::aggregate::AggregateNode;
 use self::holt_winters::HoltWinters;
 use self::reduce::Aggregate;
@@ -140,6 +141,14 @@ impl NodeDefinition for InfluxQl {
         match self.function {
             Function::Aggregate(Aggregate::HoltWinters(forecast)) => forecast.reach(),
             _ => Duration(0),
+        }
+    }
+
+    fn lookback(&self) -> Lookback {
+        match self.function {
+            Function::Running(Running::MovingAverage(count)) => Lookback::Points(count as i64),
+            Function::Running(Running::Difference | Running::Elapsed(_)) => Lookback::Points(1),
+            Function::Running(Running::CumulativeSum) | Function::Aggregate(_) => Lookback::None,
         }
     }
 

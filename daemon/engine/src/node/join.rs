@@ -18,7 +18,7 @@ use tick::{ArgType, Signature};
 use self::matching::Matching;
 use self::merge::Merger;
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, prefixes};
-use crate::graph::Out;
+use crate::graph::{Doubt, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, Message};
 use crate::size::Measurement;
@@ -79,6 +79,7 @@ impl NodeDefinition for Join {
             matching: (!self.on.is_empty()).then(|| Matching::new(&self.on, self.inputs)),
             groups: Groups::default(),
             held: 0,
+            doubts: vec![Doubt::None; self.inputs],
         }))
     }
 }
@@ -169,18 +170,22 @@ struct JoinNode {
     matching: Option<Matching>,
     groups: Groups<Pending>,
     held: usize,
+    /// The doubt in the last message of each input.
+    doubts: Vec<Doubt>,
 }
 
 impl JoinNode {
     fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
         let (time, group) = (time.round(self.join.tolerance), group.clone());
         let arrival = Arrival { time, input: out.input(), group, message };
-        match self.matching.as_mut() {
+        self.doubts[out.input()] = out.doubt();
+        let doubt = self.doubts.iter().copied().max().unwrap_or_default();
+        out.with_doubt(doubt, |out| match self.matching.as_mut() {
             None => self.insert(arrival, out),
             Some(matching) => {
                 matching.receive(arrival).into_iter().for_each(|it| self.insert(it, out));
             }
-        }
+        });
     }
 
     fn insert(&mut self, arrival: Arrival, out: &mut Out<'_>) {

@@ -14,7 +14,7 @@ use super::{
     Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
 use crate::effect::{Answer, NodeRequest, Resource, Scale};
-use crate::graph::Out;
+use crate::graph::{Out, Sending};
 use crate::group::Groups;
 use crate::lambda::{Expected, Expression, FunctionState, LValue};
 use crate::message::GroupedPoint;
@@ -271,8 +271,8 @@ impl RunningNode for K8sAutoscaleNode {
     saves!(state.groups, state.resources);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        // A partial window would scale the resource for a fraction of the load.
-        if !out.is_partial() {
+        // A partial window would scale the resource for a fraction of the load, and an old point for a past one.
+        if !out.is_partial() && out.sending() == Sending::All {
             self.state.queue.push_back(point.clone());
             self.run_queue(out);
         }

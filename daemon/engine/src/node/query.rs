@@ -64,6 +64,11 @@ pub(crate) struct QueryDefinition {
 }
 
 impl QueryDefinition {
+    /// The first word after `FROM`.
+    pub(crate) fn measurements(&self) -> Option<&str> {
+        self.text.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("FROM")).nth(1)
+    }
+
     fn schedule(&self, settings: &Settings) -> Result<Schedule, String> {
         let aligned = self.align || settings.align_windows;
         match (self.every.0, self.cron.is_empty()) {
@@ -97,6 +102,10 @@ impl NodeDefinition for QueryDefinition {
     fn lead(&self) -> Duration {
         // A query can ask for any time range.
         Duration(i64::MAX)
+    }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(self.every)
     }
 
     fn unaligned(&self) -> Option<Duration> {

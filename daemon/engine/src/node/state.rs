@@ -11,6 +11,7 @@ use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext,
 use crate::graph::Out;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
+use crate::plan::Lookback;
 use crate::snapshot::codec::codec;
 
 pub(super) static DURATION: NodeKind = NodeKind {
@@ -50,7 +51,12 @@ struct StateTracking {
 impl NodeDefinition for StateTracking {
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let condition = Expression::compile(&self.lambda, Expected::Bool, start.settings)?;
-        Ok(StateNode { condition, name: self.name.clone(), unit: self.unit }.into_node())
+        let has_run = start.settings.has_run;
+        Ok(StateNode { condition, name: self.name.clone(), unit: self.unit, has_run }.into_node())
+    }
+
+    fn lookback(&self) -> Lookback {
+        Lookback::Streak { field: self.name.clone(), unit: self.unit }
     }
 }
 
@@ -58,6 +64,8 @@ struct StateNode {
     condition: Expression,
     name: Str,
     unit: Option<Duration>,
+    /// See [`crate::Settings::has_run`].
+    has_run: bool,
 }
 
 #[derive(Clone, Default)]
@@ -65,10 +73,12 @@ struct GroupState {
     functions: FunctionState,
     /// While the condition is true: since when, and for how many points.
     streak: Option<(Time, i64)>,
+    /// True if the streak may have begun before the task lost its history; `None` before the first point.
+    is_cut_short: Option<bool>,
     is_batch: bool,
 }
 
-codec!(GroupState { functions, streak, is_batch });
+codec!(GroupState { functions, streak, is_cut_short, is_batch });
 
 impl Transform for StateNode {
     type State = GroupState;
@@ -88,7 +98,10 @@ impl Transform for StateNode {
             Some(_) => Value::Float(-1.0),
             None => Value::Int(if holds { count + 1 } else { -1 }),
         };
-        Step::Replace(point.with_fields(point.fields.with(self.name.clone(), value)))
+        let is_cut_short = holds && state.is_cut_short.unwrap_or(self.has_run);
+        state.is_cut_short = Some(is_cut_short);
+        let point = point.with_fields(point.fields.with(self.name.clone(), value));
+        if is_cut_short { Step::AtLeast(point) } else { Step::Replace(point) }
     }
 
     fn begin_batch(state: &mut GroupState) {

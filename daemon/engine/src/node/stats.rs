@@ -15,6 +15,7 @@ use crate::ClockStep;
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::GroupedPoint;
+use crate::plan::Lookback;
 use crate::snapshot::{Resumption, saves};
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -37,6 +38,14 @@ pub(super) struct Stats {
 impl NodeDefinition for Stats {
     fn unaligned(&self) -> Option<Duration> {
         (!self.align).then_some(self.interval)
+    }
+
+    fn lookback(&self) -> Lookback {
+        Lookback::Time(Duration(self.interval.0.saturating_mul(2)))
+    }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(self.interval)
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
@@ -67,7 +76,9 @@ impl RunningNode for StatsNode {
     saves!(groups, next, reported_nothing);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
-        self.next.take_if(|_| resumption.distorts(self.definition.interval));
+        let interval = self.definition.interval;
+        // An edit may have shortened the interval.
+        self.next.take_if(|next| resumption.distorts(interval) || *next > resumption.taken.plus(interval).plus(interval));
     }
 
     fn point(&mut self, point: &GroupedPoint, _: &mut Out<'_>) {

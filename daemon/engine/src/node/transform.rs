@@ -6,7 +6,7 @@ use model::{Batch, BatchPoint, Group};
 
 use super::RunningNode;
 use crate::ClockStep;
-use crate::graph::Out;
+use crate::graph::{Doubt, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
 use crate::snapshot::codec::Codec;
@@ -17,6 +17,8 @@ pub(super) enum Step {
     Drop,
     Keep,
     Replace(BatchPoint),
+    /// Like `Replace`, for a stream point with [`Doubt::LowerBound`].
+    AtLeast(BatchPoint),
 }
 
 impl Step {
@@ -75,6 +77,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
             Step::Drop => {}
             Step::Keep => out.point(point),
             Step::Replace(new) => out.point(&point.with(new)),
+            Step::AtLeast(new) => out.with_doubt(Doubt::LowerBound, |out| out.point(&point.with(new))),
         }
     }
 
@@ -87,7 +90,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
             match self.transform.apply(state, point, out) {
                 Step::Drop => {}
                 Step::Keep => points.push(point.to_batch_point()),
-                Step::Replace(new) => {
+                Step::Replace(new) | Step::AtLeast(new) => {
                     if let Err(error) = allowance.spend_on(&new) {
                         *state = T::State::default();
                         return out.error(error);

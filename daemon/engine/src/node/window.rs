@@ -20,6 +20,7 @@ use super::{
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView};
+use crate::plan::Lookback;
 use crate::snapshot::codec::codec;
 use crate::snapshot::{Resumption, SnapshotOrigin, saves};
 
@@ -64,9 +65,10 @@ impl NodeDefinition for Window {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
+        let has_run = start.settings.has_run;
         if self.period.0 != 0 {
             let window = Self { align: self.align || start.settings.align_windows, ..*self };
-            return Ok(Box::new(TimeWindow { window, ..TimeWindow::default() }));
+            return Ok(Box::new(TimeWindow { window, has_run, ..TimeWindow::default() }));
         }
         let count = self.period_count;
         ensure(
@@ -78,7 +80,19 @@ impl NodeDefinition for Window {
             count > 0,
             "window node must have either a non zero period or non zero period count",
         )?;
-        Ok(Box::new(CountWindow { window: *self, groups: Groups::default(), is_full: false }))
+        Ok(Box::new(CountWindow { window: *self, groups: Groups::default(), is_full: false, has_run }))
+    }
+
+    fn lookback(&self) -> Lookback {
+        match self.period_count {
+            // Its last batch was emitted up to `every` ago, and the point that triggers one may come as late again.
+            0 => Lookback::Time(Duration(self.period.0.saturating_add(self.every.0.saturating_mul(2)))),
+            count => Lookback::Points(count),
+        }
+    }
+
+    fn interval(&self) -> Option<Duration> {
+        Some(self.every)
     }
 
     fn unaligned(&self) -> Option<Duration> {
@@ -118,6 +132,8 @@ struct TimeWindow {
     origin: Option<Time>,
     /// A full batch has been emitted.
     is_full: bool,
+    /// [`crate::Settings::has_run`] when it began to fill.
+    has_run: bool,
     /// The time between the last snapshot and the restart after a crash. A window that ended then may have
     /// been emitted with more points than the snapshot has, so it is not emitted again.
     lost: Range<Time>,
@@ -211,19 +227,19 @@ impl TimeWindow {
             return;
         }
         self.is_full |= self.origin.is_some_and(|origin| origin <= start);
-        out.window(&batch, !self.is_full);
+        out.window(&batch, !self.is_full, self.has_run);
     }
 }
 
 impl RunningNode for TimeWindow {
-    saves!(groups, origin, is_full);
+    saves!(groups, origin, is_full, has_run);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         if resumption.origin == SnapshotOrigin::Crash {
             self.lost = resumption.taken..resumption.now;
         }
         if resumption.downtime() >= self.window.period {
-            (self.origin, self.is_full) = (None, false);
+            (self.origin, self.is_full, self.has_run) = (None, false, true);
         }
     }
 
@@ -257,6 +273,8 @@ struct CountWindow {
     groups: Groups<Ring>,
     /// A full batch has been emitted.
     is_full: bool,
+    /// [`crate::Settings::has_run`] when it began to fill.
+    has_run: bool,
 }
 
 #[derive(Clone)]
@@ -264,19 +282,22 @@ struct Ring {
     name: Str,
     /// Points until the next emission.
     remaining: i64,
+    /// The group began while the window was filling in a task that had run before.
+    has_run: bool,
     points: VecDeque<BatchPoint>,
 }
 
-codec!(Ring { name, remaining, points });
+codec!(Ring { name, remaining, has_run, points });
 
 impl RunningNode for CountWindow {
-    saves!(groups, is_full);
+    saves!(groups, is_full, has_run);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         let (Window { period_count, every_count, fill, .. }, point) = (self.window, point.view());
         let ring = self.groups.entry(point.group, || Ring {
             name: point.name.clone(),
             remaining: if fill { period_count } else { every_count },
+            has_run: self.has_run && !self.is_full,
             points: VecDeque::new(),
         });
         if ring.points.len() == period_count as usize {
@@ -290,7 +311,7 @@ impl RunningNode for CountWindow {
             self.is_full |= !partial && !out.is_partial();
             let (name, group) = (ring.name.clone(), point.group.clone());
             let points = ring.points.iter().cloned().collect();
-            out.window(&Batch { name, group, tmax: point.time, points }, partial);
+            out.window(&Batch { name, group, tmax: point.time, points }, partial, ring.has_run);
         }
     }
 

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use model::Duration;
 use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
+use super::fingerprint::Calls;
 use super::{Link, PlannedNode};
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
@@ -91,9 +92,11 @@ impl<'a> PlanBuilder<'a> {
             definition,
             provides,
             parents,
+            watched,
             children: Vec::new(),
             watchers: Vec::new(),
             arguments: 0,
+            calls: Calls::default(),
             quiet: false,
             is_nondeterministic: false,
         });
@@ -109,8 +112,13 @@ impl<'a> PlanBuilder<'a> {
     /// Adds the nodes of a `deadman`. Returns the id of its alert.
     fn add_deadman(&mut self, watched: usize, args: &[Value]) -> Result<usize, String> {
         let nodes = deadman::expand(Args(args), &self.nodes[watched].name)?.into_iter();
-        Ok(nodes
-            .fold(watched, |parent, (kind, definition)| self.add(kind, definition, vec![parent])))
+        let mut last = watched;
+        for (kind, definition) in nodes {
+            last = self.add(kind, definition, vec![last]);
+            // Only the interval matters before the alert.
+            self.nodes[last].calls.add(deadman::SIGNATURE.name, &args[1..2]);
+        }
+        Ok(last)
     }
 
     /// Adds the nodes of a chain call. Returns the id of the last.
@@ -144,6 +152,7 @@ impl<'a> PlanBuilder<'a> {
         let id = self.add(&udf::KIND, Box::new(call), vec![parent]);
         self.nodes[id].name = format!("{name}{}", self.numbers - 1).into();
         self.nodes[id].provides = provides;
+        self.nodes[id].calls.add(name, args);
         Ok(id)
     }
 
@@ -224,6 +233,7 @@ impl tick::Builder for PlanBuilder<'_> {
         args: Vec<Value>,
     ) -> Result<NodeRef, CallError> {
         let id = self.add_call(self.id(parent), name, &args).map_err(CallError::Calling)?;
+        self.nodes[id].calls.add(name, &args);
         self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
         Ok(self.refer(id, AlertPart::Node))
     }
@@ -241,7 +251,10 @@ impl tick::Builder for PlanBuilder<'_> {
         node.is_nondeterministic |= is_nondeterministic(&args);
         if name == QUIET.name {
             node.quiet = true;
-        } else if let Some(alert) = node.get_mut::<Alert>() {
+            return Ok(self.refer(id, part));
+        }
+        node.calls.add(name, &args);
+        if let Some(alert) = node.get_mut::<Alert>() {
             part = alert.call(part, name, Args(&args)).map_err(CallError::Calling)?;
         } else {
             node.kind.properties.set(&mut *node.definition, name, Args(&args));
@@ -269,6 +282,7 @@ impl tick::Builder for PlanBuilder<'_> {
 
     fn option(&mut self, node: NodeRef, name: &str, args: Vec<Value>) -> Result<(), CallError> {
         let id = self.id(node);
+        self.nodes[id].calls.add(name, &args);
         let call = self.nodes[id].get_mut::<UdfCall>();
         call.map_or(Ok(()), |call| call.set_option(name, &args)).map_err(CallError::Plain)
     }

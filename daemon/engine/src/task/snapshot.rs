@@ -10,7 +10,7 @@ impl Task {
     /// are left out.
     pub fn snapshot(&self, times: SnapshotTimes) -> Snapshot {
         let nodes = self.graph.slots.iter().map(|slot| (slot.info.name.clone(), slot.node.save()));
-        Snapshot { times, nodes: nodes.collect() }
+        Snapshot { times, seen: self.seen.clone(), nodes: nodes.collect() }
     }
 
     /// Continues a task that has just started from an encoded snapshot of the same script.
@@ -24,11 +24,13 @@ impl Task {
         if from.read::<usize>()? != self.graph.slots.len() {
             return Err(SnapshotError::OtherNodes);
         }
+        self.seen = from.read()?;
         for slot in &mut self.graph.slots {
             if from.read::<Str>()? != slot.info.name {
                 return Err(SnapshotError::OtherNodes);
             }
             slot.node.restore(&mut from)?;
+            slot.is_empty = false;
         }
         let resumption = Resumption { origin, taken: times.taken, now, groups: &from.groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
@@ -37,6 +39,12 @@ impl Task {
             self.handle_clock_step(step);
         }
         Ok(self)
+    }
+
+    /// Adapts the state to a time in which the task has missed all points. The state is from `taken`.
+    pub fn skip(&mut self, origin: SnapshotOrigin, taken: Time, now: Time) {
+        let resumption = Resumption { origin, taken, now, groups: &[] };
+        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
     }
 
     /// Makes the next point of each alert send its level, if the topic has another one from this task.

@@ -84,6 +84,7 @@ impl Task {
     /// [`Measurement`], and repeat until it is complete. The task may go on between two steps.
     pub fn measure(&self, measurement: &mut Measurement) {
         measurement.advance(|measurement| {
+            self.seen.measure(measurement);
             for slot in &self.graph.slots {
                 slot.node.measure(measurement);
                 slot.inbox.measure(measurement);

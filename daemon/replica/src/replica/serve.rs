@@ -52,6 +52,7 @@ impl Replica {
                 return Err(StateReply::Absent);
             }
             Phase::Running => {}
+            Phase::CatchingUp(_) => return Err(StateReply::Running),
             _ => return Err(StateReply::Quiet(self.standing(now.elapsed, log))),
         }
         let is_in_order = self.inbox.front().is_none_or(|it| it.write.number > self.sorted_until);

@@ -37,8 +37,8 @@ pub(super) struct History {
     present: Option<Time>,
     /// The level that its topics have.
     published: Level,
-    /// The topics have the recovery, but the receivers have not been notified.
-    owes_recovery: bool,
+    /// The topics have the level, but some receivers have not been notified.
+    is_unsent: bool,
 }
 
 plain_codec!(History => |history| size_of_val(&*history.ring));
@@ -75,9 +75,9 @@ impl History {
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
         let ring = (0..length).map(|i| if i == 0 { level } else { Level::Ok }).collect();
         let last = first.unwrap_or(Time(0));
-        let (published, owes_recovery) = (level, false);
+        let (published, is_unsent) = (level, false);
         let (newest, flapping, present) = (0, false, None);
-        Self { level, ring, newest, flapping, first, last, present, published, owes_recovery }
+        Self { level, ring, newest, flapping, first, last, present, published, is_unsent }
     }
 
     pub(super) fn level(&self) -> Level {
@@ -94,6 +94,15 @@ impl History {
             self.last = self.last.max(time);
         }
         differs
+    }
+
+    /// Adapts the history to the rules of an edited node. If that `has_new_topic`, the level is sent again.
+    pub(super) fn adapt(&mut self, rules: &Rules, has_new_topic: bool) {
+        let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
+        if self.ring.len() != length {
+            (self.ring, self.newest, self.flapping) = (vec![self.level; length].into(), 0, false);
+        }
+        self.is_unsent |= has_new_topic && self.published != Level::Ok;
     }
 
     /// Notes the time of the next message, so that an event in the future holds up no reminder.
@@ -123,7 +132,7 @@ impl History {
 
     /// True if an event was suppressed and can be sent once no inhibitor is active.
     pub(super) fn holds_back(&self, step: LevelChange) -> bool {
-        !step.flapping && (step.level != self.published || self.owes_recovery)
+        !step.flapping && (step.level != self.published || self.is_unsent)
     }
 
     /// True if the alert is OK but its topics still have another level.
@@ -133,7 +142,7 @@ impl History {
 
     /// True if the alert is OK, topics and receivers are up to date, and flapping is not tracked.
     pub(super) fn is_settled(&self) -> bool {
-        let is_published = self.published == Level::Ok && !self.owes_recovery;
+        let is_published = self.published == Level::Ok && !self.is_unsent;
         self.level == Level::Ok && is_published && self.ring.is_empty()
     }
 
@@ -150,7 +159,7 @@ impl History {
     /// Records that the topics have the current level and, if `sent`, that the receivers do too.
     pub(super) fn mark_published(&mut self, sent: bool) {
         self.published = self.level;
-        self.owes_recovery = !sent;
+        self.is_unsent = !sent;
     }
 
     /// The time since it last left OK.

@@ -105,7 +105,7 @@ fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
 }
 
 /// The numbers in comparisons such as `"field" > 90`, also within `AND` and `OR`.
-fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
+pub(super) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
     use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
     let is_field = |it: &Expr| matches!(&it.kind, ExprKind::Reference(name) if **name == *field);
     let (mut open, mut found) = (vec![condition], Vec::new());

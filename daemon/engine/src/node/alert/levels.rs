@@ -35,6 +35,13 @@ impl ConditionState {
     pub(super) fn is_empty(&self) -> bool {
         self.enter.iter().chain(&self.reset).all(FunctionState::is_empty)
     }
+
+    /// Drops the state of each condition for which `keeps` is false, in the order of [`Alert::function_calls`].
+    pub(super) fn retain(&mut self, keeps: &[bool]) {
+        for (state, _) in self.enter.iter_mut().chain(&mut self.reset).zip(keeps).filter(|(_, it)| !**it) {
+            *state = FunctionState::default();
+        }
+    }
 }
 
 impl Conditions {

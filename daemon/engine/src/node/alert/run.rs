@@ -1,5 +1,6 @@
 //! The running alert node: keeps the level of each alert id and raises events.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{
@@ -18,7 +19,7 @@ use super::states::{AlertState, Check, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
 use crate::effect::Effect;
-use crate::graph::Out;
+use crate::graph::{Doubt, Out, Sending};
 use crate::message::{GroupedPoint, PointView, views};
 use crate::node::{RunningNode, StartContext, ensure};
 use crate::size::{self, Measurement};
@@ -53,6 +54,8 @@ pub(super) struct Evaluator {
     handlers: Vec<HandlerSpec>,
     inhibitors: Inhibitors,
     positions: Positions,
+    /// While the task sends nothing: the last event of each id.
+    withheld: Option<BTreeMap<Str, Arc<Body>>>,
     /// Events by level.
     triggered: [i64; 4],
     inhibited: i64,
@@ -102,10 +105,18 @@ impl AlertNode {
             handlers,
             inhibitors: settings.inhibitors.clone(),
             positions: Positions::default(),
+            withheld: None,
             triggered: [0; 4],
             inhibited: 0,
         };
         Ok(Self { states: States::default(), checks_no_data: outage.is_some(), outage, evaluator })
+    }
+
+    fn register_inhibitions(&mut self) {
+        for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
+            let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
+            self.evaluator.inhibit(state, is_on);
+        }
     }
 }
 
@@ -130,15 +141,32 @@ impl RunningNode for AlertNode {
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
         self.outage.iter_mut().for_each(|outage| outage.alert.resume(resumption));
-        for tracked in self.states.iter_mut() {
-            // The topics are newer than a snapshot on disk, but may lag behind another member's task.
-            if resumption.origin != SnapshotOrigin::Peer {
-                tracked.unchecked = Some(Check::Level);
-            }
-            if let Some(state) = &mut tracked.slot {
-                let is_on = state.inhibition.as_ref().is_some_and(|it| it.is_on);
-                self.evaluator.inhibit(state, is_on);
-            }
+        // The topics are newer than a snapshot on disk, but may lag behind another member's task.
+        if resumption.origin != SnapshotOrigin::Peer {
+            self.states.iter_mut().for_each(|tracked| tracked.unchecked = Some(Check::Level));
+        }
+        self.register_inhibitions();
+    }
+
+    fn succeed(&mut self, old: &Alert) {
+        let Evaluator { alert, rules, .. } = &self.evaluator;
+        let calls = alert.function_calls().into_iter().zip(old.function_calls());
+        let keeps: Vec<bool> = calls.map(|(new, old)| new == old).collect();
+        let has_new_topic = !alert.topic.is_empty() && alert.topic != old.topic;
+        for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
+            state.conditions.retain(&keeps);
+            state.history.adapt(rules, has_new_topic);
+            state.inhibition.take_if(|_| alert.inhibits.is_empty());
+        }
+    }
+
+    fn sending_changed(&mut self, out: &mut Out<'_>) {
+        self.outage.iter_mut().for_each(|outage| outage.alert.sending_changed(out));
+        if out.sending() == Sending::Nothing {
+            self.evaluator.withheld.get_or_insert_default();
+        } else if let Some(withheld) = self.evaluator.withheld.take() {
+            withheld.values().for_each(|body| self.evaluator.send_if_change(body, out));
+            self.register_inhibitions();
         }
     }
 
@@ -340,8 +368,11 @@ impl Evaluator {
     }
 
     fn inhibit(&self, state: &mut AlertState, on: bool) {
-        if let Some(inhibition) = &mut state.inhibition {
-            inhibition.set(on, &self.alert.inhibits, &self.inhibitors);
+        match &mut state.inhibition {
+            // An alert of the past must not inhibit one of the present.
+            Some(inhibition) if self.withheld.is_some() => inhibition.is_on = on,
+            Some(inhibition) => inhibition.set(on, &self.alert.inhibits, &self.inhibitors),
+            None => {}
         }
     }
 
@@ -379,7 +410,18 @@ impl Evaluator {
         out: &mut Out<'_>,
     ) -> Option<Arc<Body>> {
         let (state, time) = (slot.as_mut()?, out.plausible(subject.point.time));
+        let current = state.history.level();
+        match out.doubt() {
+            Doubt::Incomplete if level != current => return None,
+            Doubt::LowerBound if level < current => return None,
+            _ => {}
+        }
         let (point, names) = (subject.point, self.conditions.references());
+        if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
+            // An edit has added `inhibit`.
+            state.inhibition = Some(Inhibition::new(point.tags.clone()));
+            self.inhibit(state, current != Level::Ok);
+        }
         state.values.record(level, point, names, || self.id(point));
         state.history.note_time(time, out.now());
         let change = state.history.step(&self.rules, time, level);
@@ -422,10 +464,14 @@ impl Evaluator {
             if !state.history.recovery_is_unpublished() {
                 return Arc::new(body);
             }
-        } else {
+        } else if self.withheld.is_none() {
             self.triggered[body.level as usize] += 1;
         }
+        let is_repeat = body.level == state.history.published();
         state.history.mark_published(!body.quiet);
+        if is_repeat && out.sending() == Sending::Changes && body.level != Level::Ok {
+            return Arc::new(body);
+        }
         self.raise(body, out)
     }
 
@@ -476,9 +522,31 @@ impl Evaluator {
             body.position = self.positions.next(&body.id, body.time, out.now());
         }
         let body = Arc::new(body);
-        for topic in self.anonymous.iter().chain(&self.named) {
-            out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(&body) });
+        match &mut self.withheld {
+            Some(withheld) => _ = withheld.insert(body.id.clone(), Arc::clone(&body)),
+            None => self.topics().for_each(|topic| send(topic, &body, out)),
         }
         body
+    }
+
+    fn topics(&self) -> impl Iterator<Item = &Str> {
+        self.anonymous.iter().chain(&self.named)
+    }
+
+    /// Sends the last event of the history to the topics that have another level.
+    fn send_if_change(&self, body: &Arc<Body>, out: &mut Out<'_>) {
+        for topic in self.topics() {
+            let level = out.topic_state(topic, &body.id).map_or(Level::Ok, |state| state.level);
+            if level != body.level && !out.has_passed(topic, &body.id, body.time) {
+                send(topic, body, out);
+            }
+        }
+    }
+}
+
+fn send(topic: &Str, body: &Arc<Body>, out: &mut Out<'_>) {
+    // After a crash, the task has to handle points again whose events were already sent.
+    if out.sending() != Sending::Changes || !out.has_passed(topic, &body.id, body.time) {
+        out.effect(Effect::Raise { topic: topic.clone(), body: Arc::clone(body) });
     }
 }

@@ -1,0 +1,195 @@
+//! Fingerprints of what nodes compute. They find the nodes of an edited script that can keep their state.
+//!
+//! Comments, layout, the order of properties and the names of vars make no difference.
+
+use std::hash::{Hash, Hasher as _};
+
+use model::Str;
+use rustc_hash::FxHasher;
+use tick::ast::{Expr, ExprKind};
+use tick::{Lambda, Value};
+
+use super::{Plan, PlannedNode};
+use crate::node::alert::{Alert, AlertOutline};
+use crate::node::query::QueryDefinition;
+
+/// The calls that have defined a node.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Calls {
+    all: u64,
+    /// The tags of its `groupBy`, if it has one.
+    grouping: Option<u64>,
+    /// The measurement that it selects or sets, if any.
+    measurement: Option<u64>,
+}
+
+impl Calls {
+    /// Adds the chain call or a property call.
+    pub(super) fn add(&mut self, name: &str, args: &[Value]) {
+        let call = hash((name, args.iter().map(of_value).collect::<Vec<_>>()));
+        self.all = self.all.wrapping_add(call);
+        let mut group_by = |part: u64| {
+            self.grouping = Some(self.grouping.unwrap_or(0).wrapping_add(part));
+        };
+        match name {
+            "groupBy" => {
+                let tags = args.iter().filter(|it| matches!(it, Value::String(_) | Value::Star));
+                group_by(tags.map(of_value).fold(0, u64::wrapping_add));
+            }
+            "groupByMeasurement" | "byMeasurement" => group_by(1),
+            "exclude" => group_by(call),
+            "measurement" | "streamName" | "rename" => self.measurement = Some(call),
+            _ => {}
+        }
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Fingerprints {
+    /// Equal for nodes whose states mean the same.
+    state: u64,
+    /// Equal for nodes that emit the same.
+    output: u64,
+    /// Equal for nodes behind the same sources and filters.
+    selection: u64,
+    grouping: u64,
+    measurement: u64,
+}
+
+impl Fingerprints {
+    fn of(node: &PlannedNode, inputs: &[Self]) -> Self {
+        let (label, first) = (node.kind.label, inputs.first().copied().unwrap_or_default());
+        // An alert only passes data on, so its conditions and handlers do not count.
+        let own = if label == "alert" { 0 } else { node.calls.all };
+        let chain = |own: u64, part: fn(&Self) -> u64| {
+            hash((label, own, inputs.iter().map(part).collect::<Vec<_>>()))
+        };
+        let computed = chain(own, |it| it.output);
+        let grouping = node.calls.grouping.unwrap_or(first.grouping);
+        let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()));
+        Self {
+            // The counts by which a `deadman` knows its hosts depend only on which points there are.
+            state: if label == "stats" { hash((first.selection, grouping)) } else { computed },
+            output: if matches!(label, "log" | "http_out") { first.output } else { computed },
+            selection: match label {
+                "from" | "query" | "where" | "join" | "union" => chain(own, |it| it.selection),
+                _ => first.selection,
+            },
+            grouping,
+            measurement: node.calls.measurement.or(queried).unwrap_or(first.measurement),
+        }
+    }
+}
+
+impl Plan {
+    fn fingerprints(&self) -> Vec<Fingerprints> {
+        let mut all: Vec<Fingerprints> = Vec::with_capacity(self.nodes.len());
+        for node in &*self.nodes {
+            let inputs: Vec<_> = node.inputs().map(|id| all[id]).collect();
+            all.push(Fingerprints::of(node, &inputs));
+        }
+        all
+    }
+
+    /// For each node, the node of the `old` plan whose state it takes over.
+    ///
+    /// An alert continues one that raises the same alert ids. Any other node continues one that computes the same,
+    /// which requires that both plans read the same databases.
+    pub(crate) fn predecessors(&self, old: &Self, is_same_input: bool) -> Vec<Option<usize>> {
+        let (new_keys, old_keys) = (self.keys(is_same_input), old.keys(is_same_input));
+        let mut found = vec![None; new_keys.len()];
+        let mut is_taken = vec![false; old_keys.len()];
+        for round in 0..ROUNDS {
+            for (id, keys) in new_keys.iter().enumerate() {
+                let Some(keys) = keys.filter(|_| found[id].is_none()) else { continue };
+                let fits = |old: &usize| {
+                    !is_taken[*old] && old_keys[*old].is_some_and(|it| it[round] == keys[round])
+                };
+                if let Some(old) = (0..old_keys.len()).find(fits) {
+                    (found[id], is_taken[old]) = (Some(old), true);
+                }
+            }
+        }
+        found
+    }
+
+    /// The keys by which each node is matched, the most exact one first.
+    fn keys(&self, is_same_input: bool) -> Vec<Option<[u64; ROUNDS]>> {
+        let keys = |(node, it): (&PlannedNode, Fingerprints)| {
+            let Some(alert) = node.get::<Alert>() else {
+                return is_same_input.then_some([it.state; ROUNDS]);
+            };
+            let measurement = alert.id_has_measurement().then_some(it.measurement);
+            let ids = hash((alert.id_template(), it.grouping, measurement));
+            let (all, judged) = (node.calls.all, alert.judged_fields());
+            Some([
+                hash((ids, it.state, all)),
+                hash((ids, all)),
+                hash((ids, it.state, &judged)),
+                hash((ids, &judged)),
+                hash((ids, it.state)),
+                ids,
+            ])
+        };
+        self.nodes.iter().zip(self.fingerprints()).map(keys).collect()
+    }
+
+    /// Each alert node of the `old` plan, with the node that raises its alerts from now on.
+    pub fn alert_successors(&self, old: &Self) -> Vec<(AlertOutline, Option<AlertOutline>)> {
+        let predecessors = self.predecessors(old, false);
+        let outline = |node: &PlannedNode| Some(node.get::<Alert>()?.outline(Str::clone(&node.name)));
+        let pair = |node: &PlannedNode| {
+            let successor = predecessors.iter().position(|it| *it == Some(node.id));
+            Some((outline(node)?, successor.and_then(|id| outline(&self.nodes[id]))))
+        };
+        old.nodes.iter().filter_map(pair).collect()
+    }
+}
+
+/// Several alerts of a script may have the same ids, so they are paired in rounds of decreasing likeness.
+const ROUNDS: usize = 6;
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = FxHasher::default();
+    value.hash(&mut hasher);
+    // Fingerprints are added up, so they have to be mixed well.
+    xxhash_rust::xxh3::xxh3_64(&hasher.finish().to_le_bytes())
+}
+
+fn of_value(value: &Value) -> u64 {
+    match value {
+        Value::Lambda(lambda) => of_expression(&lambda.expr),
+        Value::Regex(pattern) => hash(pattern.source()),
+        Value::List(items) => hash(items.iter().map(of_value).collect::<Vec<_>>()),
+        // It is an input of the node.
+        Value::Node(_) => 0,
+        plain => hash(format!("{plain:?}")),
+    }
+}
+
+fn of_expression(expr: &Expr) -> u64 {
+    let part = |expr: &Expr| {
+        let content = match &expr.kind {
+            ExprKind::Lambda(_) => return None,
+            ExprKind::Int { value, .. } => hash(value),
+            ExprKind::Float(value) => value.to_bits(),
+            ExprKind::Bool(value) => hash(value),
+            ExprKind::Duration { value, .. } => hash(value.0),
+            ExprKind::String { value, .. } => hash(value),
+            ExprKind::Reference(name) | ExprKind::Identifier(name) => hash(name),
+            ExprKind::Regex(pattern) => hash(pattern.source()),
+            ExprKind::Unary { op, .. } => hash(op.as_ref()),
+            ExprKind::Binary { op, .. } => hash(op.symbol()),
+            ExprKind::Call(call) => hash((&call.name, call.args.len())),
+            ExprKind::Star | ExprKind::List(_) | ExprKind::Chain { .. } => 0,
+        };
+        Some((std::mem::discriminant(&expr.kind), content))
+    };
+    hash(expr.walk().filter_map(part).collect::<Vec<_>>())
+}
+
+/// Equal for lambdas that call the same functions with the same arguments, so that their states mean the same.
+pub(crate) fn of_calls(lambda: &Lambda) -> u64 {
+    let calls = lambda.expr.walk().filter(|expr| matches!(expr.kind, ExprKind::Call(_)));
+    hash(calls.map(of_expression).collect::<Vec<_>>())
+}

@@ -1,0 +1,93 @@
+//! The last point that a task has had of each series.
+//!
+//! InfluxDB does not know when a point arrived. So points that are read from it overlap with those that came live,
+//! and this tells them apart.
+
+use std::hash::{Hash as _, Hasher as _};
+
+use model::{Duration, Point, Time};
+use rustc_hash::{FxHashMap, FxHasher};
+
+use crate::snapshot::codec::codec;
+use crate::task::MAX_AHEAD;
+
+/// How late a point may reach InfluxDB and still be found there.
+pub const MAX_LATENESS: Duration = Duration::from_secs(300);
+
+/// InfluxDB gives up on sending a write after half this time.
+const IN_TRANSIT: Duration = Duration::from_secs(60);
+
+/// Identifies the measurement and tags of a point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SeriesKey(u64);
+
+impl SeriesKey {
+    pub fn of(point: &Point) -> Self {
+        let mut hasher = FxHasher::default();
+        (&point.database, &point.retention_policy, &point.name, &point.tags).hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
+/// Part of the state of a task. Its driver keeps it up to date.
+#[derive(Clone, Default)]
+pub struct Seen {
+    /// The task has never had points from before this time.
+    pub since: Time,
+    /// Its last points did not come from a subscription, so InfluxDB cannot fill its gaps.
+    pub is_fed_directly: bool,
+    last: FxHashMap<u64, Time>,
+    /// The size of `last` after old series were last dropped.
+    kept: usize,
+    /// The first and last time that was read of each series. These points may still arrive live.
+    read: FxHashMap<u64, (Time, Time)>,
+    /// When the last read ended.
+    read_at: Option<Time>,
+}
+
+codec!(Seen { since, is_fed_directly, last, kept, read, read_at });
+
+impl Seen {
+    /// The time of the newest point of a series, if that is recent.
+    pub fn last(&self, series: SeriesKey) -> Option<Time> {
+        self.last.get(&series.0).copied()
+    }
+
+    /// Records a point of a subscription.
+    pub fn add(&mut self, series: SeriesKey, time: Time, now: Time) {
+        if time > now.plus(MAX_AHEAD) {
+            return;
+        }
+        let last = self.last.entry(series.0).or_insert(time);
+        *last = time.max(*last);
+        if self.last.len() > 2 * self.kept {
+            let oldest = now.minus(MAX_LATENESS).minus(MAX_LATENESS);
+            self.last.retain(|_, last| *last >= oldest);
+            self.kept = self.last.len();
+        }
+    }
+
+    /// Records a point that was read from InfluxDB.
+    pub fn add_read(&mut self, series: SeriesKey, time: Time, now: Time) {
+        self.add(series, time, now);
+        let (_, last) = self.read.entry(series.0).or_insert((time, time));
+        *last = time.max(*last);
+    }
+
+    pub fn end_read(&mut self, now: Time) {
+        self.read_at = Some(now);
+    }
+
+    /// True if a point that was read from InfluxDB may still arrive live.
+    pub fn expects_copies(&mut self, now: Time) -> bool {
+        if self.read_at.take_if(|at| now > at.plus(IN_TRANSIT)).is_some() {
+            self.read = FxHashMap::default();
+        }
+        !self.read.is_empty()
+    }
+
+    /// True if the task has had this live point from InfluxDB.
+    pub fn was_read(&self, series: SeriesKey, time: Time) -> bool {
+        self.read.get(&series.0).is_some_and(|(first, last)| (*first..=*last).contains(&time))
+    }
+}

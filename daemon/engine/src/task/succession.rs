@@ -1,0 +1,79 @@
+//! Carries the state of a task over to its next version, and gives the other nodes their history.
+
+use model::{Duration, Time};
+
+use super::Task;
+use crate::graph::Sending;
+use crate::node::alert::Alert;
+use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
+use crate::{World, snapshot};
+
+impl Task {
+    /// Gives a task that has just started the state of those nodes of an `old` version that it continues.
+    ///
+    /// A node continues another if it and all nodes before it compute the same. An alert keeps its levels as long as
+    /// it has the same ids.
+    pub fn inherit(&mut self, old: &Self, now: Time) {
+        let is_same_input = self.dbrps == old.dbrps;
+        let predecessors = self.plan.predecessors(&old.plan, is_same_input);
+        let pairs = || predecessors.iter().enumerate().filter_map(|(id, old)| Some((id, (*old)?)));
+        // Nodes can exchange their state only in its encoded form.
+        let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].node.save())).collect();
+        let times = SnapshotTimes { gap: (now, now), taken: now };
+        let bytes = Snapshot { times, seen: old.seen.clone(), nodes }.encode();
+        let mut read = || -> Result<_, snapshot::SnapshotError> {
+            let (_, mut from) = snapshot::open(&bytes)?;
+            from.read::<usize>()?;
+            self.seen = from.read()?;
+            for (id, old_id) in pairs() {
+                from.read::<model::Str>()?;
+                let slot = &mut self.graph.slots[id];
+                slot.node.restore(&mut from)?;
+                slot.is_empty = old.graph.slots[old_id].is_empty;
+                if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
+                    slot.node.succeed(alert);
+                }
+            }
+            Ok(from.groups)
+        };
+        let groups = read().expect("a node can read the state of one that it continues");
+        let resumption = Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
+        self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
+    }
+
+    /// The history that the nodes without state need. It is huge if the script does not tell.
+    pub fn lookback(&self) -> Duration {
+        // The results of an agent come at any time, so they could not be told from those of live points.
+        if !self.plan.agents().is_empty() {
+            return Duration(0);
+        }
+        self.plan.lookback(|id| self.graph.slots[id].is_empty)
+    }
+
+    /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.
+    /// With `None`, they go on without.
+    pub fn take_history(&mut self, past: Option<Self>) {
+        for (slot, past) in self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots)) {
+            if slot.is_empty {
+                slot.node = past.node;
+            }
+        }
+        self.graph.slots.iter_mut().for_each(|slot| slot.is_empty = false);
+    }
+
+    /// Sets what the task sends for its next input. After [`Sending::Nothing`], each alert sends its level if that
+    /// differs from the one in its topic.
+    pub fn set_sending(&mut self, sending: Sending, now: Time, world: &dyn World) {
+        self.graph.begin_call(now);
+        self.graph.context.sending = sending;
+        for id in 0..self.graph.slots.len() {
+            let (node, mut out) = self.graph.node(id, world);
+            node.sending_changed(&mut out);
+        }
+    }
+
+    /// True while a node waits for a response.
+    pub fn is_waiting(&self) -> bool {
+        self.graph.slots.iter().any(|slot| slot.is_busy())
+    }
+}

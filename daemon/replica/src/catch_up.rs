@@ -1,0 +1,273 @@
+//! Gives a task the past that it lacks, from InfluxDB: first the history of its new nodes, then the points of a gap.
+//!
+//! Both run in virtual time, so that timers fire between the same points as they would have. A batch task reads no
+//! points, but makes the queries that fall due.
+
+use std::sync::Arc;
+
+use engine::{Answer, MAX_LATENESS, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
+use model::{Duration, Point, Time};
+use rustc_hash::FxHashSet;
+
+use crate::state::{Missed, State, TaskSpec};
+
+/// Points whose times are this close to each other are handled at the same virtual time.
+const SAME_MOMENT: Duration = Duration(100_000_000);
+
+/// A request for the points of the task between two times, in order of time. Each is answered by a [`Slice`], and the
+/// same request asks for the next one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Read {
+    pub from: Time,
+    pub until: Time,
+}
+
+/// The next part of a [`Read`].
+#[derive(Clone, Debug)]
+pub enum Slice {
+    Points(Arc<[Arc<Point>]>),
+    End,
+    Failed(String),
+}
+
+/// A time whose points the task has not got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Gap {
+    pub from: Time,
+    pub until: Time,
+    pub why: String,
+}
+
+enum Stage {
+    /// A second task gets the history, because nodes that have kept their state must not get those points again.
+    History {
+        past: Box<Task>,
+        /// The points that those nodes have had.
+        had: Seen,
+        has_points: bool,
+    },
+    Gap(Missed),
+}
+
+/// The result of [`CatchUp::step`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Progress {
+    Stepped,
+    Waiting,
+    /// Fetch the next slice.
+    Needs(Read),
+    Done,
+}
+
+/// One stage of catching up.
+pub(crate) struct CatchUp {
+    stage: Stage,
+    read: Read,
+    /// The virtual time.
+    clock: Time,
+    sending: Sending,
+    /// The points of the current slice that the task lacks, the next one last. The flag marks those that have also
+    /// arrived live.
+    points: Vec<(Arc<Point>, SeriesKey, bool)>,
+    is_reading: bool,
+    has_all: bool,
+    /// It has ended early, for this reason.
+    failure: Option<String>,
+}
+
+impl CatchUp {
+    /// Begins the next stage that the state needs. `gaps` gets the part that is too long ago.
+    pub(crate) fn begin(
+        state: &mut State,
+        spec: &TaskSpec,
+        now: Time,
+        gaps: &mut Vec<Gap>,
+    ) -> Option<Self> {
+        let present = state.missed.map_or(state.began, |missed| missed.clock);
+        let lookback = state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(MAX_LATENESS.0)));
+        if spec.catch_up.0 > 0
+            && lookback.0 > 0
+            && let Ok(past) = spec.start()
+        {
+            let read = Read { from: present.minus(lookback), until: present };
+            let stage = Stage::History { past: Box::new(past), had: state.task.seen.clone(), has_points: false };
+            return Some(Self::new(stage, read, read.from, spec));
+        }
+        state.task.take_history(None);
+        let mut missed = state.missed?;
+        let earliest = now.minus(spec.catch_up);
+        if missed.since < earliest {
+            if missed.origin != SnapshotOrigin::Peer {
+                let why = "it is longer ago than [task] catch-up".to_owned();
+                gaps.push(Gap { from: missed.since, until: earliest, why });
+            }
+            state.task.skip(missed.origin, missed.clock, earliest);
+            (missed.since, missed.clock) = (earliest, missed.clock.max(earliest));
+        }
+        let from = missed.since.minus(MAX_LATENESS).max(state.task.seen.since);
+        Some(Self::new(Stage::Gap(missed), Read { from, until: now }, missed.clock, spec))
+    }
+
+    fn new(stage: Stage, read: Read, clock: Time, spec: &TaskSpec) -> Self {
+        let (sending, has_all) = (Sending::All, spec.is_batch());
+        let (points, is_reading, failure) = Default::default();
+        Self { stage, read, clock, sending, points, is_reading, has_all, failure }
+    }
+
+    pub(crate) fn is_history(&self) -> bool {
+        matches!(self.stage, Stage::History { .. })
+    }
+
+    /// The task that gets the points.
+    pub(crate) fn task<'a>(&'a mut self, state: &'a mut State) -> &'a mut Task {
+        match &mut self.stage {
+            Stage::History { past, .. } => past,
+            Stage::Gap(_) => &mut state.task,
+        }
+    }
+
+    /// True if [`CatchUp::step`] may have work.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.is_reading
+    }
+
+    /// Takes the points of a slice that the task lacks. `queued` are the live points that wait meanwhile.
+    pub(crate) fn handle_slice<'a>(
+        &mut self,
+        slice: Slice,
+        state: &State,
+        queued: impl Iterator<Item = &'a Arc<Point>>,
+    ) {
+        self.is_reading = false;
+        let points = match slice {
+            Slice::Points(points) => points,
+            Slice::End => return self.has_all = true,
+            Slice::Failed(why) => return self.failure = Some(why),
+        };
+        let first = points.first().map_or(Time(i64::MAX), |point| point.time);
+        let queued = queued.filter(|point| point.time >= first);
+        let live: FxHashSet<_> = queued.map(|point| (SeriesKey::of(point), point.time)).collect();
+        for point in points.iter().rev() {
+            let series = SeriesKey::of(point);
+            let is_live = live.contains(&(series, point.time));
+            // The history ends where the nodes with state are, so that all go on from the same point.
+            let is_wanted = match &self.stage {
+                Stage::History { had, .. } => {
+                    !is_live && point.time <= had.last(series).unwrap_or(self.read.until)
+                }
+                Stage::Gap(_) => state.task.seen.last(series).is_none_or(|last| last < point.time),
+            };
+            if is_wanted {
+                self.points.push((point.clone(), series, is_live));
+            }
+        }
+    }
+
+    pub(crate) fn handle_answer(
+        &mut self,
+        state: &mut State,
+        (token, answer): (Token, Answer),
+        is_batch: bool,
+        world: &dyn World,
+    ) {
+        match (&answer, &mut self.stage) {
+            (Answer::Failed(why), _) if is_batch => self.failure = Some(why.clone()),
+            (Answer::Series(found), Stage::History { has_points, .. }) => {
+                *has_points |= !found.is_empty();
+            }
+            _ => {}
+        }
+        let clock = self.clock;
+        self.task(state).handle_answer(clock, token, answer, world);
+    }
+
+    /// Ends the stage early.
+    pub(crate) fn fail(&mut self, why: &str) {
+        self.failure.get_or_insert_with(|| why.to_owned());
+    }
+
+    /// Handles the next timeout, or at most `limit` points.
+    pub(crate) fn step(&mut self, state: &mut State, limit: usize, world: &dyn World) -> Progress {
+        if self.failure.is_some() {
+            return Progress::Done;
+        }
+        let next = self.points.last().map(|(point, _, is_live)| (point.time, *is_live));
+        if next.is_none() && !self.has_all {
+            let has_asked = std::mem::replace(&mut self.is_reading, true);
+            return if has_asked { Progress::Waiting } else { Progress::Needs(self.read) };
+        }
+        if limit == 0 || self.task(state).is_waiting() {
+            return Progress::Waiting;
+        }
+        let reached = next.map_or(self.read.until, |(time, _)| time.min(self.read.until));
+        if let Some(due) = self.task(state).poll_timeout().filter(|due| *due <= reached) {
+            let clock = self.advance(due, false, state, world);
+            self.task(state).handle_timeout(clock, world);
+        } else if let Some((time, is_live)) = next {
+            let clock = self.advance(reached, is_live, state, world);
+            let is_next = |(point, _, live): &&(Arc<Point>, _, bool)| {
+                *live == is_live && point.time < time.plus(SAME_MOMENT)
+            };
+            let run = self.points.iter().rev().take(limit).take_while(is_next);
+            let run: Vec<_> = run.map(|(point, ..)| point.clone()).collect();
+            let done = self.task(state).handle_points(clock, &run, world);
+            for (point, series, _) in self.points.drain(self.points.len() - done..).rev() {
+                state.task.seen.add_read(series, point.time, clock);
+            }
+            if let Stage::History { has_points, .. } = &mut self.stage {
+                *has_points = true;
+            }
+        } else {
+            return Progress::Done;
+        }
+        Progress::Stepped
+    }
+
+    /// Moves the virtual time forward, and returns it.
+    fn advance(&mut self, to: Time, is_live: bool, state: &mut State, world: &dyn World) -> Time {
+        self.clock = self.clock.max(to);
+        let sending = match &mut self.stage {
+            Stage::History { .. } => Sending::Nothing,
+            Stage::Gap(missed) => {
+                (missed.since, missed.clock) = (missed.since.max(to), self.clock);
+                state.missed = Some(*missed);
+                match is_live {
+                    _ if self.clock < missed.enabled => Sending::Nothing,
+                    true if !missed.has_crashed() => Sending::All,
+                    _ => Sending::Changes,
+                }
+            }
+        };
+        let clock = self.clock;
+        if std::mem::replace(&mut self.sending, sending) != sending {
+            self.task(state).set_sending(sending, clock, world);
+        }
+        clock
+    }
+
+    /// Ends the stage. Returns the time that the task still lacks.
+    pub(crate) fn end(self, state: &mut State, now: Time, world: &dyn World) -> Option<Gap> {
+        let Self { stage, read, failure, .. } = self;
+        let from = match stage {
+            Stage::History { past, has_points, .. } => {
+                // Without points, InfluxDB may not be the source of the task, and a `deadman` must not count that time.
+                let past = (has_points && failure.is_none()).then_some(*past);
+                if past.is_some() {
+                    state.task.seen.since = state.task.seen.since.min(read.from);
+                }
+                state.task.take_history(past);
+                read.from
+            }
+            Stage::Gap(missed) => {
+                state.missed = None;
+                if failure.is_some() {
+                    state.task.skip(missed.origin, missed.clock, now);
+                }
+                missed.since
+            }
+        };
+        state.task.seen.end_read(now);
+        state.task.set_sending(Sending::All, now, world);
+        failure.map(|why| Gap { from, until: read.until, why })
+    }
+}

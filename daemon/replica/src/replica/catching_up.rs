@@ -1,0 +1,82 @@
+//! The phase in which a task that has no member to copy from reads what it lacks. [`CatchUp`] has the details.
+
+use std::time::Duration;
+
+use engine::World;
+use member::Now;
+
+use super::{Output, Phase, Replica};
+use crate::catch_up::{CatchUp, Progress, Slice};
+use crate::write_log::GRACE;
+
+/// Live points wait no longer than this.
+const MAX_TIME: Duration = Duration::from_mins(2);
+
+pub(super) struct CatchingUp {
+    pub(super) deadline: Duration,
+    /// `None` before the first step, and between two stages.
+    pub(super) stage: Option<CatchUp>,
+    /// Whatever went wrong until this time no longer matters when the phase ends.
+    settled: Duration,
+}
+
+impl Replica {
+    /// Lets the task go on with its own state, after reading what that lacks.
+    pub(super) fn go_on(&mut self, now: Duration) {
+        let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
+        if self.spec.catch_up.0 > 0 && lacks_past {
+            self.phase = Phase::CatchingUp(Box::new(CatchingUp { deadline: now + MAX_TIME, stage: None, settled: now }));
+            self.report_progress();
+        } else {
+            self.state.task.take_history(None);
+            self.run_from(now);
+        }
+    }
+
+    /// Handles the outcome of an [`Output::Read`].
+    pub fn handle_slice(&mut self, slice: Slice) {
+        if let Phase::CatchingUp(phase) = &mut self.phase
+            && let Some(stage) = &mut phase.stage
+        {
+            let mut queued = self.inbox.iter().map(|it| &it.points[..]);
+            let first = queued.next().map(|points| &points[self.done..]);
+            stage.handle_slice(slice, &self.state, first.into_iter().chain(queued).flatten());
+        }
+    }
+
+    /// Returns false if it has to wait.
+    pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        let Phase::CatchingUp(phase) = &mut self.phase else { return false };
+        let mut gaps = Vec::new();
+        if phase.stage.is_none() {
+            phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
+            if phase.stage.as_ref().is_some_and(|stage| !stage.is_history()) {
+                // The read includes the writes that are overdue now.
+                phase.settled = now.elapsed + GRACE;
+            }
+        }
+        self.outputs.extend(gaps.into_iter().map(Output::Gap));
+        let Some(stage) = &mut phase.stage else {
+            let settled = phase.settled;
+            self.run_from(settled);
+            return true;
+        };
+        if phase.deadline <= now.elapsed {
+            stage.fail("InfluxDB or the task was too slow");
+        }
+        if let Some((_, token, answer)) = self.answers.pop_front() {
+            stage.handle_answer(&mut self.state, (token, answer), self.spec.is_batch(), world);
+            return true;
+        }
+        match stage.step(&mut self.state, limit, world) {
+            Progress::Stepped => return true,
+            Progress::Waiting => return false,
+            Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),
+            Progress::Done => {
+                let gap = phase.stage.take().and_then(|it| it.end(&mut self.state, now.wall, world));
+                self.outputs.extend(gap.map(Output::Gap));
+            }
+        }
+        true
+    }
+}
