@@ -33,6 +33,16 @@ pub struct Event {
     /// A hash of the script and vars of the task that raised it; 0 without a task.
     pub version: u64,
     pub body: Arc<Body>,
+    /// Set for a recovery that no task raised.
+    pub forced: Option<Forced>,
+}
+
+/// Marks a recovery that is due to a change of its task, or to a request. Its script may be gone, so
+/// it carries the inline handlers that it is for, and any member can deliver it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Forced {
+    /// The id and the JSON of each handler.
+    pub inline: Arc<[(Str, Str)]>,
 }
 
 /// The part of an event that does not depend on the topic.
@@ -81,7 +91,14 @@ pub struct Data {
 pub struct EventOrigin {
     pub source: Source,
     pub task: Str,
+    /// The version of the task that `source` refers to: see [`Event::version`].
+    pub version: u64,
+    /// Measurement.
+    pub name: Str,
+    pub group: Str,
     pub tags: Tags,
+    /// True if the node does not send recoveries.
+    pub no_recoveries: bool,
 }
 
 /// The alert node that raised an event, written as its anonymous topic: `main:TASK:NODE`, or
@@ -125,7 +142,7 @@ impl fmt::Display for Source {
 
 impl Event {
     pub fn new(topic: Str, body: Arc<Body>) -> Self {
-        Self { topic, previous: Level::Ok, hops: 0, version: 0, body }
+        Self { topic, previous: Level::Ok, hops: 0, version: 0, body, forced: None }
     }
 
     /// Decodes the wire form. Returns `None` if it is damaged.
@@ -136,13 +153,24 @@ impl Event {
 
     /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.
     pub fn published_to(&self, topic: Str) -> Option<Self> {
-        let next = || Self { topic, previous: Level::Ok, hops: self.hops + 1, ..self.clone() };
+        let forced = self.forced.as_ref().map(|_| Forced::default());
+        let next =
+            || Self { topic, previous: Level::Ok, hops: self.hops + 1, forced, ..self.clone() };
         (self.hops < MAX_HOPS).then(next)
     }
 
     /// True if the level differs from the previous one: `changed()` in a match.
     pub fn changed(&self) -> bool {
         self.previous != self.body.level
+    }
+
+    /// [`Body::state`] with the version of the task.
+    pub fn state(&self) -> EventState {
+        EventState { origin: self.origin(), ..self.body.state() }
+    }
+
+    pub fn origin(&self) -> EventOrigin {
+        EventOrigin { version: self.version, ..self.body.origin() }
     }
 
     /// Approximate size in bytes, for queue limits.
@@ -180,9 +208,18 @@ impl Body {
         }
     }
 
+    /// A body does not know the version of its task, so that is 0.
     pub fn origin(&self) -> EventOrigin {
-        let Data { task, tags, .. } = &self.data;
-        EventOrigin { source: self.source.clone(), task: task.clone(), tags: tags.clone() }
+        let Data { task, name, group, tags, recoverable, .. } = &self.data;
+        EventOrigin {
+            source: self.source.clone(),
+            task: task.clone(),
+            version: 0,
+            name: name.clone(),
+            group: group.clone(),
+            tags: tags.clone(),
+            no_recoveries: !recoverable,
+        }
     }
 
     /// The event's rows. For a stream point, the row is built here.

@@ -46,7 +46,9 @@ pub use delivery::{
     Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, Outcome, Token,
 };
 pub use details::{Details, ServerInfo};
-pub use event::{Body, Data, Event, EventOrigin, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source};
+pub use event::{
+    Body, Data, Event, EventOrigin, Forced, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source,
+};
 pub use glob::{BadPattern, Glob};
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
 pub use inhibit::{Inhibitor, Inhibitors};

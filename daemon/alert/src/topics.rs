@@ -103,7 +103,7 @@ impl Entry {
 
     fn state(&self) -> EventState {
         match self {
-            Self::Event(event) => event.body.state(),
+            Self::Event(event) => event.state(),
             Self::Restored(state) => state.clone(),
         }
     }

@@ -5,6 +5,8 @@
 
 mod deliver;
 mod delivery_order;
+mod edit;
+mod ending;
 mod handlers;
 mod history;
 mod journal;

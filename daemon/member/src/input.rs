@@ -68,6 +68,9 @@ pub enum Input {
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.
     TaskStarted(TaskStarted),
+    /// A task has another definition. This comes after the old one has stopped, if it ran here at all, and before the
+    /// new one starts.
+    TaskEdited(TaskEdit),
     /// A local task has fallen behind, has taken over its state, or its windows have filled.
     TaskProgressed(Str, TaskProgress),
     /// A local task goes on while this member is cut off, or has since learnt if it was right.
@@ -140,6 +143,27 @@ pub struct TaskStarted {
     /// Hash of the script and vars. Two members run the same task only if the versions are equal.
     pub version: u64,
     pub progress: TaskProgress,
+}
+
+/// What becomes of the alerts of a task whose definition has changed.
+#[derive(Clone, Debug)]
+pub struct TaskEdit {
+    pub id: Str,
+    /// The version of the new definition, as in [`alert::Event::version`].
+    pub version: u64,
+    /// The inline handlers of the old definition, as in [`TaskStarted`].
+    pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
+    /// Each alert node of the old definition, and its successor in the new one.
+    pub alerts: Vec<(AlertTopics, Option<AlertTopics>)>,
+}
+
+/// The topics of an alert node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlertTopics {
+    pub source: alert::Source,
+    /// True if it has inline handlers, so that `source` is also a topic.
+    pub is_anonymous: bool,
+    pub named: Option<Str>,
 }
 
 /// The reason that a call got no response.

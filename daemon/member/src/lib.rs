@@ -27,8 +27,8 @@ pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
-    CallError, CallId, Command, Confirmation, InboundId, Input, Now, SeenFile, SpecFile,
-    TaskStarted, Ticket, Unanswered,
+    AlertTopics, CallError, CallId, Command, Confirmation, InboundId, Input, Now, SeenFile,
+    SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
 pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};

@@ -106,6 +106,7 @@ impl Member {
                 self.events.restore_state(&topic, &id, state);
             }
             Input::TaskStarted(task) => self.task_started(task),
+            Input::TaskEdited(edit) => self.events.edit_task(&edit),
             Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
             Input::TaskConfirmed(id, confirmation) => self.task_confirmed(id, confirmation),
             Input::CutOff(is_cut_off) => self.set_cut_off(is_cut_off),

@@ -2,6 +2,7 @@
 
 mod cut_off;
 mod direct_probe;
+mod ending;
 mod future;
 mod history;
 mod limits;

@@ -291,10 +291,10 @@ fn the_bytes_of_this_version_do_not_change() {
             62   34db31c1a2660c82
             123  1fee7ea3bd9d4278
             55   603d9645c5da481a
-            157  8a893ccf1e8e0db3
+            158  b53934132308c902
             62   289b98a2a0e536f8
             60   8cc8dd57d89a7797
-            193  4f75ede3273b0944
+            206  fad410cff3405de0
             95   50a6a16a4fb40d49
             66   cfc24e8491e9ced1
             64   8eb3f7c16a13dbdd
@@ -307,7 +307,7 @@ fn the_bytes_of_this_version_do_not_change() {
             75   25a405fe1b8a7a39
             75   db901d6a78d8eca7
             9    6ae1955bebe84c4c
-            143  35e574cfea4c763a
+            156  7d4984cbf93818a2
             6    857dae8c70573206
             21   87491e5fc0a4fd7c
             26   0eaf8e202f0f8763

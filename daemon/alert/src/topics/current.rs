@@ -22,7 +22,7 @@ pub struct CurrentAlert {
 impl Entry {
     fn current(&self, topic: &Str, id: &Str) -> CurrentAlert {
         let (message, duration, origin) = match self {
-            Self::Event(event) => (&event.body.message, event.body.duration, event.body.origin()),
+            Self::Event(event) => (&event.body.message, event.body.duration, event.origin()),
             Self::Restored(state) => (&state.message, state.duration, state.origin.clone()),
         };
         let (level, time, message) = (self.level(), self.time(), message.clone());
@@ -41,6 +41,15 @@ impl Topics {
                 let states = topic.states.iter().filter(move |(_, entry)| entry.level() == level);
                 states.map(move |(id, entry)| entry.current(name, id))
             })
+        })
+    }
+
+    /// The alerts that are not OK in all topics, open or closed, in no particular order.
+    pub fn alerts_on(&self) -> impl Iterator<Item = CurrentAlert> {
+        let topics = self.open.iter().chain(&self.closed);
+        topics.filter(|(_, topic)| topic.level() > Level::Ok).flat_map(|(name, topic)| {
+            let states = topic.states.iter().filter(|(_, entry)| entry.level() > Level::Ok);
+            states.map(move |(id, entry)| entry.current(name, id))
         })
     }
 

@@ -126,7 +126,7 @@ impl Known {
             time: Time(at),
             duration: Duration(0),
             level,
-            origin: alert::EventOrigin::default(),
+            origin: alert::EventOrigin { task: "t0".into(), ..<_>::default() },
         };
         self.0.insert((topic.to_owned(), "m:k=a".to_owned()), state);
         self
@@ -165,6 +165,16 @@ fn a_group_goes_on_with_the_level_its_topics_had() {
     let known = Known::default().with(anonymous, Critical, 1_000_000_000);
     let out = raised(&[script], &settings(), &known, &["m,k=a v=1 30000000000"]);
     assert_eq!(out, "main:t0:alert2 m:k=a OK 29s\nx m:k=a OK 29s\n");
+}
+
+#[test]
+fn a_node_claims_an_imported_alert() {
+    let script =
+        "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20).topic('x').stateChangesOnly()";
+    let mut known = Known::default().with("x", alert::Level::Critical, 1);
+    known.0.values_mut().for_each(|state| state.origin = alert::EventOrigin::default());
+    let out = raised(&[script], &settings(), &known, &["m,k=a v=30 2", "m,k=a v=30 3"]);
+    assert_eq!(out, "restore x m:k=a CRITICAL\n");
 }
 
 #[test]

@@ -19,7 +19,7 @@ impl Events {
                 if self.order.unconfirmed.contains(&offer.event) => {}
             dedup::Output::Send(to, message) => self.effects.push_back(Effect::Send(to, message)),
             dedup::Output::Start { queue, handler, event, since } => {
-                if self.handlers.get(&handler).is_some() {
+                if self.handlers.for_event(&handler, &event).is_some() {
                     // A queue sends one event at a time, so its id is a unique key.
                     self.delivery.offer(now, &handler, queue.0, event, since);
                 } else {
@@ -47,7 +47,7 @@ impl Events {
     }
 
     pub(super) fn attempt(&mut self, attempt: Attempt) {
-        match self.handlers.get(&attempt.handler).cloned() {
+        match self.handlers.for_event(&attempt.handler, &attempt.event) {
             Some(handler) => self.output(Output::Attempt { attempt, handler }),
             None => self.delivery.remove_handler(&attempt.handler),
         }

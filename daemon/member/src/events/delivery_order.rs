@@ -106,6 +106,12 @@ impl Cluster for DeliveryOrder {
         if event.body.source.is_replay() || (inline && !self.deduplicate_inline) {
             return vec![self.me];
         }
+        if event.forced.is_some() {
+            // Its task is changing, so members would not agree on who runs it.
+            let mut order = self.of_topic(&event.topic);
+            order.sort_by_key(|id| !self.members[id]);
+            return order;
+        }
         let instances = self.tasks.get(&event.body.data.task);
         let rank = |id: &MemberId| {
             let instance = instances.and_then(|instances| instances.get(id));

@@ -14,6 +14,8 @@ pub(crate) struct Handlers {
     active: ByTopic,
     /// Inline handlers of tasks that were stopped or changed. They are kept until their last pending event is done.
     retired: ByTopic,
+    /// The handlers that come from scripts, whether active or retired.
+    inline: BTreeSet<HandlerName>,
     /// The open window of each `aggregate` handler.
     pub(super) aggregates: BTreeMap<HandlerName, Aggregate>,
 }
@@ -23,6 +25,20 @@ impl Handlers {
         [&self.active, &self.retired]
             .into_iter()
             .find_map(|all| all.get(&name.topic)?.get(&name.handler))
+    }
+
+    /// The handler that delivers an event. A forced recovery may bring its own.
+    pub(super) fn for_event(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
+        let carried = carried_by(event).into_iter().find(|(id, _)| *id == name.handler);
+        carried.map(|(_, handler)| handler).or_else(|| self.get(name).cloned())
+    }
+
+    pub(super) fn mark_inline(&mut self, name: HandlerName) {
+        self.inline.insert(name);
+    }
+
+    pub(super) fn is_inline(&self, topic: &Str, id: &Str) -> bool {
+        self.inline.contains(&HandlerName { topic: topic.clone(), handler: id.clone() })
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Handler>> {
@@ -58,6 +74,7 @@ impl Handlers {
 
     pub(crate) fn remove(&mut self, name: &HandlerName) {
         self.aggregates.remove(name);
+        self.inline.remove(name);
         for all in [&mut self.active, &mut self.retired] {
             let Some(topic) = all.get_mut(&name.topic) else { continue };
             topic.remove(&name.handler);
@@ -108,6 +125,15 @@ impl Handlers {
     pub(super) fn close_windows(&mut self, now: Time) -> impl Iterator<Item = Event> {
         self.aggregates.values_mut().filter_map(move |aggregate| aggregate.handle_timeout(now))
     }
+}
+
+/// Compiles the inline handlers that a forced recovery carries.
+pub(super) fn carried_by(event: &Event) -> Vec<(Str, Arc<Handler>)> {
+    let compile = |(id, json): &(Str, Str)| {
+        let spec = HandlerSpec::from_json(json.as_bytes()).ok()?;
+        Some((id.clone(), Arc::new(Handler::compile(Arc::new(spec)).ok()?)))
+    };
+    event.forced.iter().flat_map(|forced| forced.inline.iter()).filter_map(compile).collect()
 }
 
 pub(super) fn name_of(handler: &Handler) -> HandlerName {

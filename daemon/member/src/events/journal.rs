@@ -25,7 +25,7 @@ impl Events {
                 Record::Event { event, handlers, is_state } => {
                     let (topic, body) = (&event.topic, &event.body);
                     state = is_state
-                        .then(|| TopicState::new(topic, &body.id, body.position, body.state()));
+                        .then(|| TopicState::new(topic, &body.id, body.position, event.state()));
                     pending.extend(handlers.into_iter().map(|handler| (event.clone(), handler)));
                 }
                 Record::EventState(stored) => state = Some(stored),

@@ -7,7 +7,7 @@ use alert::{DeliveryRecord, DeliveryState, Event, HandlerName, Position};
 use dedup::{Message, Offer, QueueId};
 use model::{MemberId, Str};
 
-use super::handlers::name_of;
+use super::handlers::{carried_by, name_of};
 use super::states::{ok_without_texts, row_key};
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
@@ -87,7 +87,7 @@ impl Events {
         }
         if self.topics.stored(topic, &body.id).is_none() {
             // The task reads the topics, which keep no OK state over a restart.
-            let state = ok_without_texts(position, body.state().origin);
+            let state = ok_without_texts(position, event.origin());
             self.topics.restore(topic, body.id.clone(), state);
         }
         self.output(Output::LevelsChanged(body.data.task.clone()));
@@ -105,7 +105,7 @@ impl Events {
 
     fn handle_offer(&mut self, from: MemberId, Offer { event, handler }: Offer) {
         let name = HandlerName { topic: event.topic.clone(), handler };
-        if self.handlers.get(&name).is_none() {
+        if self.handlers.for_event(&name, &event).is_none() {
             // The handler was deleted, or belongs to a script that does not run here.
             return;
         }
@@ -165,7 +165,13 @@ impl Events {
     /// Returns the ids of the handlers that match an event, and records the event in the history.
     fn match_handlers(&mut self, event: &Event) -> Vec<Str> {
         let (mut matching, mut records) = (Vec::new(), Vec::new());
-        for (id, handler) in self.handlers.external(&event.topic) {
+        let carried = carried_by(event);
+        let carried = carried.iter().map(|(id, handler)| (id, handler));
+        // The inline handlers that are loaded may belong to another node than the one whose alert ends.
+        let external = self.handlers.external(&event.topic);
+        let external = external
+            .filter(|(id, _)| event.forced.is_none() || !self.handlers.is_inline(&event.topic, id));
+        for (id, handler) in external.chain(carried) {
             let wants = handler.wants(event);
             if wants == Ok(true) {
                 records.push(self.matched_record(event, id.clone()));

@@ -206,7 +206,10 @@ impl Events {
     }
 
     /// Sets the state of an event id, at the request of a restarted alert node.
-    pub(crate) fn restore_state(&mut self, topic: &Str, id: &Str, state: EventState) {
+    pub(crate) fn restore_state(&mut self, topic: &Str, id: &Str, mut state: EventState) {
+        if let Some(task) = self.order.task(self.me, &state.origin.task) {
+            state.origin.version = task.version;
+        }
         if !self.topics.restore(topic, id.clone(), state.clone()) {
             return;
         }

@@ -43,6 +43,8 @@ impl Events {
                         message,
                         &[("handler", &name), ("reason", &why)],
                     ));
+                } else {
+                    self.handlers.mark_inline(name);
                 }
             }
         }
@@ -225,6 +227,6 @@ impl Events {
 }
 
 /// Extracts the task from a topic named `main:TASK:NODE`.
-fn task_of(topic: &str) -> Option<&str> {
+pub(super) fn task_of(topic: &str) -> Option<&str> {
     topic.strip_prefix("main:")?.rsplit_once(':').map(|(task, _)| task)
 }

@@ -113,7 +113,7 @@ impl Events {
             return;
         };
         span.first = body.position.next(body.position.time);
-        span.replaced = Some(TopicState::new(&event.topic, &body.id, body.position, body.state()));
+        span.replaced = Some(TopicState::new(&event.topic, &body.id, body.position, event.state()));
         if span.last < span.first {
             ids.remove(&key);
         }
@@ -124,7 +124,7 @@ impl Events {
         let Unconfirmed { withdrawn, .. } = &mut self.order.unconfirmed;
         let (topic, body) = (&event.topic, &event.body);
         if withdrawn.remove(&(row_key(topic, &body.id), body.position)) {
-            let state = TopicState::new(topic, &body.id, body.position, body.state());
+            let state = TopicState::new(topic, &body.id, body.position, event.state());
             self.merge_states(std::iter::once(state));
         }
     }

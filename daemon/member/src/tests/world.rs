@@ -28,6 +28,8 @@ pub(super) struct World {
     number: u64,
     /// (member, handler, event id, event time) of each attempt.
     pub(super) sent: Vec<(usize, String, String, i64)>,
+    /// The event and the handler of each attempt.
+    pub(super) attempts: Vec<(Arc<Event>, Arc<alert::Handler>)>,
     pub(super) results: BTreeMap<u64, Result<Done, CommandError>>,
     pub(super) cut: BTreeSet<(usize, usize)>,
     /// Gossip addresses that refuse connections.
@@ -119,6 +121,7 @@ impl World {
             queue: BTreeMap::new(),
             number: 0,
             sent: Vec::new(),
+            attempts: Vec::new(),
             results: BTreeMap::new(),
             cut: BTreeSet::new(),
             undialable: BTreeSet::new(),
@@ -452,7 +455,8 @@ impl World {
                 };
                 self.schedule(after, Happening::Input(n, life, Input::Probed { id, result }));
             }
-            Output::Attempt { attempt, .. } => {
+            Output::Attempt { attempt, handler } => {
+                self.attempts.push((Arc::clone(&attempt.event), handler));
                 self.sent.push((
                     n,
                     attempt.handler.to_string(),

@@ -129,6 +129,7 @@ pub(super) mod tests {
                 source: Source::of_node(None, task, "alert2"),
                 task: task.into(),
                 tags: pairs.map(|(name, value)| (name.into(), value.into())).collect(),
+                ..EventOrigin::default()
             },
         }
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, EventOrigin, HandlerSpec, Inhibitors, Level, Position, Positions, Series,
-    SeriesRow, ServerInfo, Source,
+    Body, Data, EventOrigin, EventState, HandlerSpec, Inhibitors, Level, Position, Positions,
+    Series, SeriesRow, ServerInfo, Source,
 };
 use model::{Batch, Duration, Group, Str, Tags};
 
@@ -256,11 +256,11 @@ impl Evaluator {
             return;
         }
         let id = self.id(point);
-        let stored = |topic: &Option<Str>| out.topic_state(topic.as_ref()?, &id);
+        let mut stored = |topic: &Option<Str>| self.claim(topic.as_ref()?, &id, point, out);
         let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
             (Some(own), Some(named)) if own.level != named.level => (Some(own), self.named.clone()),
             (Some(own), _) => (Some(own), None),
-            (None, named) => (named, self.anonymous.clone()),
+            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous.clone()),
         };
         let active = state.as_ref().filter(|state| state.level != Level::Ok);
         let active = active.map(|state| (state.level, out.plausible(state.time)));
@@ -276,6 +276,35 @@ impl Evaluator {
             // It inhibits at once: its next event may be a long time away.
             self.inhibit(state, active.is_some());
         }
+    }
+
+    /// Reads the state of an id. An alert without origin, as after an import, becomes this node's, so that it ends
+    /// with the task.
+    fn claim(
+        &self,
+        topic: &Str,
+        id: &Str,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<EventState> {
+        let mut state = out.topic_state(topic, id)?;
+        if state.level != Level::Ok && state.origin.task.is_empty() {
+            state.origin = EventOrigin {
+                source: self.source.clone(),
+                task: self.task.clone(),
+                version: 0,
+                name: point.name.clone(),
+                group: GroupTexts::new(point.group).group,
+                tags: point.tags.clone(),
+                no_recoveries: self.alert.no_recoveries,
+            };
+            out.effect(Effect::Restore {
+                topic: topic.clone(),
+                id: id.clone(),
+                state: state.clone(),
+            });
+        }
+        Some(state)
     }
 
     /// Looks for an event in the topics that the state does not know. If its level is wrong, the next data sends

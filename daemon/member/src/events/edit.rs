@@ -1,0 +1,97 @@
+//! Carries the alerts of a task over to its new definition, and ends those that it can no longer raise.
+//!
+//! Every member does this by itself, possibly much later than the others. A state that is carried over gets the new
+//! version and the next position. So it wins a sync against the old state, and no member carries it over twice.
+
+use alert::{CurrentAlert, EventOrigin, EventState, Position};
+use model::Str;
+use rpc::TopicState;
+
+use super::Events;
+use super::states::ok_without_texts;
+use crate::input::{AlertTopics, TaskEdit};
+
+/// What becomes of an alert in one topic.
+enum Fate {
+    /// Its handlers get a recovery.
+    Ends,
+    /// It goes on in this topic, which may be the same.
+    GoesOn(Str),
+    /// The node no longer has inline handlers. As with any handler that is removed, they are told nothing.
+    Dropped,
+}
+
+impl Events {
+    pub(crate) fn edit_task(&mut self, edit: &TaskEdit) {
+        let is_old =
+            |it: &CurrentAlert| it.origin.task == edit.id && it.origin.version != edit.version;
+        let (mut ending, mut vacated, mut carried) = (Vec::new(), Vec::new(), Vec::new());
+        // Nodes may swap their topics, so everything is read before anything is written.
+        for alert in self.alerts_on(is_old) {
+            let node = edit.alerts.iter().find(|(old, _)| old.source == alert.origin.source);
+            let Some((old, new)) = node else { continue };
+            let Some(new) = new else {
+                ending.push(alert);
+                continue;
+            };
+            match fate(&alert.topic, old, new) {
+                Fate::Ends => ending.push(alert),
+                Fate::Dropped => vacated.push(alert),
+                Fate::GoesOn(topic) => {
+                    carried.extend(self.carried_over(&alert, &topic, new, edit.version));
+                    vacated.extend((topic != alert.topic).then_some(alert));
+                }
+            }
+        }
+        let reason = format!("the task {} was changed and no longer raises this alert", edit.id);
+        self.end_alerts(&ending, &edit.inline, &reason);
+        for CurrentAlert { topic, id, origin, .. } in vacated {
+            let last = self.states.position(&topic, &id);
+            self.replace_state(TopicState::new(&topic, &id, last, ok_without_texts(last, origin)));
+        }
+        for state in carried {
+            self.replace_state(state);
+        }
+    }
+
+    /// The state of an alert as one of the node `new`, unless the new version already has a state in that topic.
+    fn carried_over(
+        &self,
+        alert: &CurrentAlert,
+        topic: &Str,
+        new: &AlertTopics,
+        version: u64,
+    ) -> Option<TopicState> {
+        if self.topics.stored(topic, &alert.id).is_some_and(|it| it.origin.version == version) {
+            return None;
+        }
+        let state = self.topics.stored(&alert.topic, &alert.id)?;
+        // An imported state stays without a node, so that the node still claims it and adds its tags.
+        let is_imported = state.origin.task.is_empty();
+        let source = if is_imported { state.origin.source.clone() } else { new.source.clone() };
+        let state = EventState { origin: EventOrigin { source, version, ..state.origin }, ..state };
+        Some(TopicState::new(
+            topic,
+            &alert.id,
+            self.states.position(&alert.topic, &alert.id),
+            state,
+        ))
+    }
+
+    /// Stores a state right after both its own position and the state that it replaces.
+    fn replace_state(&mut self, state: TopicState) {
+        let last = Position::max(state.position, self.states.position(&state.topic, &state.id));
+        self.merge_state(TopicState { position: last.next(last.time), ..state });
+    }
+}
+
+/// A topic that is neither the anonymous nor the named one has got the alert from a `publish` handler, and follows the
+/// named one.
+fn fate(topic: &Str, old: &AlertTopics, new: &AlertTopics) -> Fate {
+    if *topic == old.source.0 {
+        return if new.is_anonymous { Fate::GoesOn(new.source.0.clone()) } else { Fate::Dropped };
+    }
+    let goes_on =
+        old.named.is_none() || old.named == new.named || new.named.as_ref() == Some(topic);
+    if goes_on { Fate::GoesOn(topic.clone()) } else { Fate::Ends }
+}

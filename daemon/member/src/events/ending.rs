@@ -1,0 +1,78 @@
+//! Ends alerts that no task will end.
+//!
+//! The position and the queue of such a recovery follow from the state that it ends. So all members may raise it, at
+//! any time, and it is still sent once. It comes before any event of a later point.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use alert::{
+    Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec, Level, Series,
+    Source,
+};
+use model::{Fields, Str};
+
+use super::Events;
+use super::states::row_key;
+use super::tasks::task_of;
+
+impl Events {
+    /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous topic belongs to
+    /// the node of that topic.
+    pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
+        let with_origin = |mut alert: CurrentAlert| {
+            if let Some(task) = task_of(&alert.topic).filter(|_| alert.origin.task.is_empty()) {
+                (alert.origin.source, alert.origin.task) =
+                    (Source(alert.topic.clone()), task.into());
+            }
+            alert
+        };
+        let mut alerts: Vec<_> = self.topics.alerts_on().map(with_origin).filter(matches).collect();
+        alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
+        alerts
+    }
+
+    /// Raises a recovery for each alert. `inline` has the handlers of their anonymous topics, and `reason` completes
+    /// the sentence "ID has ended: …".
+    pub(crate) fn end_alerts(
+        &mut self,
+        alerts: &[CurrentAlert],
+        inline: &BTreeMap<Str, Vec<HandlerSpec>>,
+        reason: &str,
+    ) {
+        let encode = |spec: &HandlerSpec| (spec.id.as_str().into(), spec.to_json().into());
+        let forced: BTreeMap<&Str, Forced> = inline
+            .iter()
+            .map(|(topic, specs)| (topic, Forced { inline: specs.iter().map(encode).collect() }))
+            .collect();
+        for alert in alerts {
+            let forced = Some(forced.get(&alert.topic).cloned().unwrap_or_default());
+            let event = Event::new(alert.topic.clone(), Arc::new(self.recovery(alert, reason)));
+            self.accept(Event { version: alert.origin.version, forced, ..event });
+        }
+        // An alert that was published to another topic has just ended there, too.
+        let ended: BTreeSet<_> = alerts.iter().map(|it| row_key(&it.topic, &it.id)).collect();
+        self.derived.retain(|it| !ended.contains(&row_key(&it.topic, &it.body.id)));
+    }
+
+    fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
+        let EventOrigin { source, task, name, group, tags, no_recoveries, .. } =
+            alert.origin.clone();
+        let (last, time) = (self.states.position(&alert.topic, &alert.id), self.now.wall);
+        let message = format!("{} has ended: {reason}", alert.id);
+        let (category, fields) = (Str::default(), Fields::default());
+        let (recoverable, series) = (!no_recoveries, Series::Point);
+        Body {
+            id: alert.id.clone(),
+            details: Details::of_plain(&message),
+            message: message.into(),
+            time,
+            duration: time.since(alert.since),
+            level: Level::Ok,
+            data: Data { name, task, category, group, tags, fields, recoverable, series },
+            quiet: no_recoveries,
+            source,
+            position: last.next(last.time),
+        }
+    }
+}

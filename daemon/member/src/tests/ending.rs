@@ -1,0 +1,216 @@
+//! Alerts follow an edit of their task, and end once if nothing can raise them any more.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Body, Event, HandlerSpec, Level, Outcome, Source};
+use model::{Str, Time};
+
+use super::world::World;
+use crate::{AlertTopics, Input, TaskEdit, TaskStarted};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// An alert node of the task `t`: its number, then `i` if it has an inline handler, then its named topic.
+fn node(text: &str) -> AlertTopics {
+    let (number, rest) = text.split_at(1);
+    let named = rest.trim_start_matches('i').trim();
+    AlertTopics {
+        source: Source::of_node(None, "t", &format!("alert{number}")),
+        is_anonymous: rest.starts_with('i'),
+        named: (!named.is_empty()).then(|| named.into()),
+    }
+}
+
+/// The handlers of all nodes have the same id, and differ in their URL.
+fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
+    let handler = |AlertTopics { source, .. }| {
+        let options = serde_json::json!({"url": format!("http://v{version}-{}", source.node())});
+        let spec = serde_json::json!({"id": "post0", "topic": source.0, "kind": "post", "options": options});
+        (source.0, vec![HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid")])
+    };
+    nodes.iter().map(|it| node(it)).filter(|it| it.is_anonymous).map(handler).collect()
+}
+
+fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
+    let (inline, progress) = (inline(nodes, version), rpc::TaskProgress::READY);
+    world.input(n, Input::TaskStarted(TaskStarted { id: "t".into(), inline, version, progress }));
+}
+
+/// Raises an event of a node on all members that are up.
+fn raise(world: &mut World, of: &str, version: u64, body: Body) {
+    let AlertTopics { source, is_anonymous, named } = node(of);
+    let topics: Vec<Str> =
+        is_anonymous.then(|| source.0.clone()).into_iter().chain(named).collect();
+    let body = Arc::new(Body { source, ..body });
+    for n in 0..world.nodes.len() {
+        for topic in &topics {
+            let event = Event { version, ..Event::new(topic.clone(), Arc::clone(&body)) };
+            world.input(n, Input::Raise(event));
+        }
+    }
+}
+
+/// Version 1 of the task runs, and each node has an alert on: `a`, `b` and so on.
+fn firing(members: usize, nodes: &[&str]) -> World {
+    let mut world = World::cluster(members);
+    for topic in ["x", "out"] {
+        world.put_handler(0, topic, "post", "post");
+    }
+    (0..members).for_each(|n| start(&mut world, n, nodes, 1));
+    world.run(2 * SECOND);
+    for (of, id) in nodes.iter().zip(["a", "b"]) {
+        raise(&mut world, of, 1, Body::sample(id, Time(10)));
+    }
+    world.run(SECOND);
+    world.attempts.clear();
+    world
+}
+
+/// Old nodes and their successors; an empty one is none.
+type Nodes<'a> = &'a [(&'a str, &'a str)];
+
+fn edit(world: &mut World, n: usize, nodes: Nodes) {
+    let (old, mut new): (Vec<_>, Vec<_>) = nodes.iter().copied().unzip();
+    new.retain(|it| !it.is_empty());
+    let pair = |(old, new): &(&str, &str)| (node(old), (!new.is_empty()).then(|| node(new)));
+    let (inline, alerts) = (inline(&old, 1), nodes.iter().map(pair).collect());
+    world.input(n, Input::TaskStopped { id: "t".into(), deleted: false });
+    world.input(n, Input::TaskEdited(TaskEdit { id: "t".into(), version: 2, inline, alerts }));
+    start(world, n, &new, 2);
+}
+
+/// Topic, id, level and host of each attempt.
+fn sent(world: &World) -> String {
+    let line = |(event, handler): &(Arc<Event>, Arc<alert::Handler>)| {
+        let url = handler.spec().options["url"].as_str().expect("a URL").replace("http://", "");
+        format!("{} {} {} {url}", event.topic, event.body.id, event.body.level)
+    };
+    sorted(world.attempts.iter().map(line))
+}
+
+/// Topic, id and node of each alert that is on.
+fn on(world: &World, n: usize) -> String {
+    let alerts = world.member(n).topics().alerts_on();
+    sorted(alerts.map(|it| format!("{} {} {}", it.topic, it.id, it.origin.source.node())))
+}
+
+fn sorted(lines: impl Iterator<Item = String>) -> String {
+    let mut lines: Vec<_> = lines.map(|line| line.replace("main:t:", "")).collect();
+    lines.sort();
+    lines.join(", ")
+}
+
+/// The edit, what is sent, and what is on afterwards.
+const EDITS: &[(Nodes, &str, &str)] = &[
+    (&[("2i x", "2i x")], "", "alert2 a alert2, x a alert2"),
+    (&[("2i x", "")], "alert2 a OK v1-alert2, x a OK receiver", ""),
+    (&[("2i x", "3i x")], "", "alert3 a alert3, x a alert3"),
+    (&[("2i x", "2i y")], "x a OK receiver", "alert2 a alert2"),
+    (&[("2i x", "2 x")], "", "x a alert2"),
+    (&[("2i", "3i"), ("3i", "2i")], "", "alert2 b alert2, alert3 a alert3"),
+    (&[("2 x", "3 x"), ("3 x", "4 x")], "", "x a alert3, x b alert4"),
+    (&[("2i", "3i"), ("3i", "")], "alert3 b OK v1-alert3", "alert3 a alert3"),
+];
+
+#[test]
+fn alerts_follow_an_edit_whenever_each_member_learns_of_it() {
+    for (nodes, wanted_sent, wanted_on) in EDITS {
+        for (members, apart) in [(1, 0), (3, 0), (3, 100), (3, 700), (3, 20_000)] {
+            let old: Vec<_> = nodes.iter().map(|(old, _)| *old).collect();
+            let mut world = firing(members, &old);
+            for n in 0..members {
+                edit(&mut world, n, nodes);
+                world.run(Duration::from_millis(apart));
+            }
+            world.run(40 * SECOND);
+            let case = format!("{nodes:?} on {members} members, {apart} ms apart");
+            assert_eq!(sent(&world), *wanted_sent, "{case}");
+            for n in 0..members {
+                assert_eq!(on(&world, n), *wanted_on, "{case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_member_that_was_down_sends_nothing_again() {
+    for (nodes, wanted_sent, wanted_on) in EDITS {
+        for synced_for in [0, 10] {
+            let old: Vec<_> = nodes.iter().map(|(old, _)| *old).collect();
+            let mut world = firing(3, &old);
+            world.kill(2);
+            (0..2).for_each(|n| edit(&mut world, n, nodes));
+            world.run(40 * SECOND);
+            world.start(2);
+            world.run(synced_for * SECOND);
+            edit(&mut world, 2, nodes);
+            world.run(40 * SECOND);
+            assert_eq!(sent(&world), *wanted_sent, "{nodes:?} {synced_for}");
+            for n in 0..3 {
+                assert_eq!(on(&world, n), *wanted_on, "{nodes:?} {synced_for}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_next_event_of_an_alert_counts_after_it_has_moved_or_ended() {
+    for successor in ["3i x", ""] {
+        let mut world = firing(3, &["2i x"]);
+        for n in 0..3 {
+            edit(&mut world, n, &[("2i x", successor)]);
+            start(&mut world, n, &["3i x"], 2);
+        }
+        world.run(5 * SECOND);
+        world.attempts.clear();
+        raise(&mut world, "3i x", 2, Body { level: Level::Warning, ..Body::sample("a", Time(11)) });
+        world.run(5 * SECOND);
+        assert_eq!(sent(&world), "alert3 a WARNING v2-alert3, x a WARNING receiver");
+        let level = world.member(0).topics().level_of("x", "a").map(|(level, _)| level);
+        assert_eq!(level, Some(Level::Warning));
+    }
+}
+
+#[test]
+fn a_recovery_gives_the_reason_and_outlives_a_restart() {
+    let mut world = firing(1, &["2i"]);
+    world.outcome = Outcome::Failed { retryable: true, text: "HTTP 503".into() };
+    edit(&mut world, 0, &[("2i", "")]);
+    world.run(SECOND);
+    world.kill(0);
+    world.attempts.clear();
+    world.outcome = Outcome::Delivered;
+    world.start(0);
+    world.run(5 * SECOND);
+    assert_eq!(sent(&world), "alert2 a OK v1-alert2");
+    let body = &world.attempts[0].0.body;
+    let message = "a has ended: the task t was changed and no longer raises this alert";
+    assert_eq!((&*body.message, &*body.data.name), (message, "cpu"));
+}
+
+#[test]
+fn a_node_without_recoveries_sends_none() {
+    let mut world = firing(1, &["2i x"]);
+    let mut body = Body::sample("a", Time(11));
+    body.data.recoverable = false;
+    raise(&mut world, "2i x", 1, body);
+    world.run(SECOND);
+    world.attempts.clear();
+    edit(&mut world, 0, &[("2i x", "")]);
+    world.run(SECOND);
+    assert_eq!((sent(&world), on(&world, 0)), (String::new(), String::new()));
+}
+
+#[test]
+fn a_published_alert_ends_once_in_each_topic() {
+    let mut world = firing(1, &["2 x"]);
+    world.put_handler(0, "x", "publish", "publish");
+    raise(&mut world, "2 x", 1, Body::sample("a", Time(11)));
+    world.run(SECOND);
+    world.attempts.clear();
+    edit(&mut world, 0, &[("2 x", "")]);
+    world.run(SECOND);
+    assert_eq!(sent(&world), "out a OK receiver, x a OK receiver");
+}
