@@ -5,6 +5,7 @@
 pub(crate) mod cluster_writer;
 pub(crate) mod inventory;
 pub(crate) mod outage;
+pub(crate) mod points;
 pub(crate) mod query;
 pub(crate) mod write;
 

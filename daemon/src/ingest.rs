@@ -1,6 +1,7 @@
 //! Logs writes, and routes their points to the tasks that want them.
 
 pub(crate) mod loopback_quota;
+mod newest;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash as _, Hasher as _};
@@ -16,6 +17,7 @@ use rustc_hash::FxHasher;
 use tokio::time::timeout;
 
 use self::loopback_quota::LoopbackQuota;
+use self::newest::NewestPoints;
 use crate::clock;
 use crate::workers::feed::{Admission, Feed, WRITE_TIMEOUT};
 use crate::workers::{Job, LoopbackPoints, POINT_BYTES, Worker};
@@ -43,6 +45,7 @@ pub(crate) struct Ingest {
     /// The memory that each interner may take.
     interner_bytes: Option<usize>,
     received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
+    pub(crate) newest: NewestPoints,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
     pub(crate) log: Arc<SharedLog>,
@@ -128,6 +131,10 @@ impl Ingest {
         // Free the body before waiting for slow tasks.
         drop(body);
         self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
+        if kind == WriteKind::Subscription {
+            let times = measurements.iter().map(|it| (&it.name, it.newest));
+            self.newest.note(&dbrp, times, clock::elapsed());
+        }
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)
         {
@@ -198,6 +205,16 @@ impl Ingest {
     pub(crate) fn is_wanted(&self, database: &Str, policy: &Str) -> bool {
         let routes = self.routes.read();
         routes.index.matches(database, policy).is_some()
+    }
+
+    /// The databases and retention policies that tasks read.
+    pub(crate) fn wanted_dbrps(&self) -> Vec<Dbrp> {
+        self.routes.read().index.pairs().cloned().collect()
+    }
+
+    /// See [`Index::measurements`].
+    pub(crate) fn wanted_measurements(&self, dbrp: &Dbrp) -> BTreeSet<Option<Str>> {
+        self.routes.read().index.measurements(dbrp)
     }
 
     /// Ingests points that the member generates itself. They are not counted as received.

@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::app::App;
+use crate::catch_up::probe::Prober;
 use crate::config::{Config, Environment};
 use crate::crashes::CrashFile;
 use crate::history::chronograf;
@@ -118,6 +119,7 @@ async fn start_parts(
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 
+    background.extend(start_catch_up(&app));
     background.extend(start_tasks(&app).await);
     app.tasks.compare_with_shared(Some(written)).await;
     background.push(tokio::spawn(statistics::feed(app.clone())));
@@ -142,6 +144,16 @@ fn comparison(app: &App) -> Comparison {
         influxdbs: app.tasks.runner.common.influxdbs.clone(),
         workers: app.tasks.runner.workers.clone(),
     }
+}
+
+/// Starts reading the points that tasks lack from InfluxDB, unless `[task] catch-up` is off.
+fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
+    if app.config.catch_up.is_zero() {
+        return Vec::new();
+    }
+    let reader = app.tasks.runner.common.reader.clone();
+    let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
+    vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
 }
 
 /// Creates the InfluxDB clients and starts syncing subscriptions.

@@ -163,8 +163,9 @@ impl Subscriptions {
         self.asks.lock()
     }
 
-    fn add(&self, name: &str, ask: mpsc::Sender<SyncRequest>) {
-        self.health_mut().insert(name.to_owned(), SubscriptionHealth::default());
+    fn add(&self, sync: &SubscriptionSync, ask: mpsc::Sender<SyncRequest>) {
+        let (name, compared) = (&sync.config.name, (!sync.is_udp()).then(|| sync.desired(self.names())));
+        self.health_mut().insert(name.clone(), SubscriptionHealth { compared, ..<_>::default() });
         self.asks().insert(name.to_owned(), ask);
     }
 
@@ -182,9 +183,17 @@ impl Subscriptions {
     }
 
     /// True if some InfluxDB should send this member the writes to a database and retention policy over HTTP.
-    pub(crate) fn includes(&self, (database, policy): &(Str, Str)) -> bool {
+    pub(crate) fn includes(&self, dbrp: &(Str, Str)) -> bool {
+        !self.sources(dbrp).is_empty()
+    }
+
+    /// The names of those InfluxDBs.
+    pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
         let source = Source { database: database.to_string(), policy: policy.to_string() };
-        self.health_mut().values().flat_map(|it| &it.compared).any(|it| it.includes(&source))
+        let sends = |it: &DesiredSubscriptions| !policy.is_empty() && it.includes(&source);
+        let health = self.health_mut();
+        let sending = health.iter().filter(|(_, it)| it.compared.as_ref().is_some_and(sends));
+        sending.map(|(name, _)| name.clone()).collect()
     }
 
     /// The state of each InfluxDB, by name.
@@ -255,9 +264,6 @@ impl SubscriptionSync {
     ) {
         let mut pause = MIN_BACKOFF;
         let mut asked = Some(first);
-        if let Some(health) = all.health_mut().get_mut(&self.config.name) {
-            health.compared = (!self.is_udp()).then(|| self.desired(all.names()));
-        }
         loop {
             let result = self.pass(all.names()).await;
             all.note(&self.config.name, &result);

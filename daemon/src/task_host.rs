@@ -179,6 +179,13 @@ impl World for TaskHost {
         self.member.look_blocking(move |m| m.topics().stored(&topic, &id)).ok().flatten()
     }
 
+    fn last_event(&self, topic: &str, id: &str) -> Option<Time> {
+        let (topic, id) = (topic.to_owned(), id.to_owned());
+        let last = self.member.look_blocking(move |m| m.last_event(&topic, &id)).ok().flatten();
+        // An event with a wrong time must not hold back the right ones.
+        last.filter(|time| *time <= clock::now())
+    }
+
     fn outage(&self, since: Time) -> Option<Outage> {
         self.influxdbs.outage(since)
     }

@@ -10,6 +10,7 @@ pub(crate) mod live;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod memory_limit;
+mod pause;
 mod put;
 mod ready;
 pub(crate) mod restart;
@@ -18,6 +19,7 @@ pub(crate) mod script;
 pub(crate) mod shared;
 pub(crate) mod snapshots;
 mod spread;
+mod succession;
 mod takeover;
 mod templates;
 mod vars;
@@ -35,7 +37,7 @@ use self::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
 use self::restart::TaskCrashes;
-use self::runner::StopReason;
+use self::runner::{Occasion, StopReason};
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::script::CheckedScript;
 use self::shared::SharedChanges;
@@ -45,7 +47,12 @@ use crate::clock;
 use crate::store::{Change, Store, StoreError, Table};
 
 const TASKS: Table<TaskDefinition> = Table::new("tasks");
+/// The definitions that tasks last ran with, for those that were changed and have not started since.
+const REPLACED: Table<TaskDefinition> = Table::new("replaced_tasks");
 const TEMPLATES: Table<TaskTemplate> = Table::new("templates");
+
+/// The snapshot of an idle task is written again after this time.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Maximum number of disagreements that are reported.
 const MAX_DISAGREEMENTS: usize = 1000;
@@ -114,6 +121,8 @@ enum Edit {
 struct Definitions {
     tasks: BTreeMap<String, (TaskDefinition, RunState)>,
     templates: BTreeMap<String, TaskTemplate>,
+    /// See [`REPLACED`].
+    replaced: BTreeMap<String, TaskDefinition>,
 }
 
 pub(crate) struct Tasks {
@@ -141,7 +150,8 @@ impl Tasks {
     ) -> Result<Self, StoreError> {
         let tasks = store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t, RunState::default())));
         let templates = store.list(TEMPLATES)?.into_iter().collect();
-        let known = Mutex::new(Definitions { tasks: tasks.collect(), templates });
+        let replaced = store.list(REPLACED)?.into_iter().collect();
+        let known = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
         let (runner, changing) = (Arc::new(runner), ().into());
         let (first_start, problems) = Default::default();
         Ok(Self { store, runner, known, changing, shared, spreads, first_start, problems })
@@ -153,7 +163,7 @@ impl Tasks {
         let first_start = Arc::new(());
         *self.first_start.lock() = Arc::downgrade(&first_start);
         for task in self.enabled() {
-            log_failure(&task.id, self.start_holding(&task.id, first_start.clone()).await);
+            log_failure(&task.id, self.start_on(&task.id, Occasion::Boot(first_start.clone())).await);
         }
     }
 
@@ -178,11 +188,19 @@ impl Tasks {
         }
         let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + interval, interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut next_refresh = tokio::time::Instant::now();
         loop {
-            ticks.tick().await;
-            let mut kept = self.ids();
-            kept.retain(|id| !self.is_elsewhere(id));
-            self.runner.save_all(kept).await;
+            let now = ticks.tick().await;
+            let is_refresh = next_refresh <= now;
+            if is_refresh {
+                next_refresh = now + REFRESH_INTERVAL;
+            }
+            let is_kept = |(task, state): &&(TaskDefinition, RunState)| match task.status {
+                TaskStatus::Enabled => !state.is_elsewhere,
+                TaskStatus::Disabled => clock::now() < task.modified.plus(pause::KEPT_FOR),
+            };
+            let kept = self.known.lock().tasks.values().filter(is_kept).map(|(task, _)| task.id.clone()).collect();
+            self.runner.save_all(kept, is_refresh).await;
         }
     }
 
@@ -283,6 +301,7 @@ impl Tasks {
         }
         let task = self.build(request, right)?;
         let id = task.id.clone();
+        self.check_before_storing(&task)?;
         self.commit(vec![Edit::PutTask(task)]).await?;
         self.follow_status(&id, TaskStatus::Disabled).await?;
         Ok(id)
@@ -291,6 +310,13 @@ impl Tasks {
     /// Checks that a task could be defined and started, without changing anything.
     pub(crate) fn check(&self, request: TaskRequest, right: &HostRight) -> TaskResult {
         self.runner.check(&self.build(request, right)?)
+    }
+
+    /// Refuses a definition that cannot start. A task that has never been enabled may still lack something in the
+    /// configuration, such as its InfluxDB.
+    fn check_before_storing(&self, task: &TaskDefinition) -> TaskResult {
+        self.check_script(task)?.plan.check_nodes().map_err(script::invalid)?;
+        if task.last_enabled.is_some() { self.runner.check(task) } else { Ok(()) }
     }
 
     /// Builds a new task from a request. It is disabled by default.
@@ -314,6 +340,8 @@ impl Tasks {
             modified: now,
             modified_by: right.author.clone(),
             last_enabled: (request.status == Some(TaskStatus::Enabled)).then_some(now),
+            has_run: false,
+            reloads: 0,
             privileged: right.is_full,
             managed: None,
         })
@@ -334,6 +362,13 @@ impl Tasks {
         let restarts = request.status == Some(TaskStatus::Enabled) && !state.is_started();
         let mut before = if restarts { TaskStatus::Disabled } else { old.status };
         let new = self.patched(&old, request, right)?;
+        if !new.runs_like(&old) {
+            self.check_before_storing(&new)?;
+        }
+        let is_same = (&new.id, &new.template_id, new.status) == (&old.id, &old.template_id, old.status);
+        if is_same && new.runs_like(&old) && !restarts {
+            return Ok(old.id);
+        }
         let (new_id, mut edits) = (new.id.clone(), vec![Edit::PutTask(new)]);
         if new_id != id {
             check_id("task", &new_id)?;
@@ -360,6 +395,7 @@ impl Tasks {
             modified_by: right.author.clone(),
             ..old.clone()
         };
+        new.succeed(old);
         Management::edited(&mut new.managed);
         let template = match &*request.template_id {
             _ if !request.defines() => "",
@@ -401,6 +437,19 @@ impl Tasks {
         Ok(new)
     }
 
+    /// Enables a task, and starts it without its state on all members.
+    pub(crate) async fn reload(&self, id: &str, right: &HostRight) -> TaskResult {
+        let _changing = self.begin_change().await;
+        let (old, _) = self.task(id).ok_or_else(|| TaskError::NotFound("no task exists".into()))?;
+        let request = TaskRequest { status: Some(TaskStatus::Enabled), ..TaskRequest::default() };
+        let mut new = self.patched(&old, request, right)?;
+        (new.has_run, new.reloads) = (true, old.reloads.wrapping_add(1));
+        new.last_enabled = Some(new.modified);
+        self.check_before_storing(&new)?;
+        self.commit(vec![Edit::PutTask(new)]).await?;
+        self.start(id).await
+    }
+
     /// Succeeds even if the task does not exist.
     pub(crate) async fn delete(&self, id: &str) -> TaskResult {
         let _changing = self.begin_change().await;
@@ -430,16 +479,25 @@ impl Tasks {
 
     /// Stores a change in one transaction, and stops the tasks that it deletes.
     async fn apply(&self, edits: Vec<Edit>) -> Result<(), StoreError> {
-        let mut changes = Vec::new();
+        let (mut changes, mut replaced) = (Vec::new(), Vec::new());
         for edit in &edits {
             match edit {
-                Edit::PutTask(task) => changes.push(Change::put(TASKS, &task.id, task)?),
-                Edit::DeleteTask(id) => changes.push(Change::delete(TASKS, id)),
+                Edit::PutTask(task) => {
+                    changes.push(Change::put(TASKS, &task.id, task)?);
+                    if let Some(old) = self.replaced_by(task) {
+                        changes.push(Change::put(REPLACED, &old.id, &old)?);
+                        replaced.push((old.id.clone(), old));
+                    }
+                }
+                Edit::DeleteTask(id) => {
+                    changes.extend([Change::delete(TASKS, id), Change::delete(REPLACED, id)]);
+                }
                 Edit::PutTemplate(it) => changes.push(Change::put(TEMPLATES, &it.id, it)?),
                 Edit::DeleteTemplate(id) => changes.push(Change::delete(TEMPLATES, id)),
             }
         }
         tokio::task::block_in_place(|| self.store.write(&changes))?;
+        self.known.lock().replaced.extend(replaced);
         for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
@@ -449,6 +507,7 @@ impl Tasks {
                 }
                 Edit::DeleteTask(id) => {
                     self.known.lock().tasks.remove(&id);
+                    self.known.lock().replaced.remove(&id);
                     self.runner.stop(&id, StopReason::Deleted).await;
                 }
                 Edit::PutTemplate(it) => {
@@ -460,6 +519,13 @@ impl Tasks {
         Ok(())
     }
 
+    /// The definition that a task has run with, if `new` is the first one to replace it.
+    fn replaced_by(&self, new: &TaskDefinition) -> Option<TaskDefinition> {
+        let known = self.known.lock();
+        let (old, _) = known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
+        (old.last_enabled.is_some() && !old.runs_like(new)).then(|| old.clone())
+    }
+
     /// Starts a task that is enabled now and was not `before`. Stops a task that is disabled now.
     async fn follow_status(&self, id: &str, before: TaskStatus) -> TaskResult {
         let Some((task, state)) = self.task(id) else { return Ok(()) };
@@ -467,7 +533,7 @@ impl Tasks {
             return if before == task.status { Ok(()) } else { self.start(id).await };
         }
         if state.is_started() || !state.error.is_empty() {
-            self.runner.stop(id, StopReason::Disabled).await;
+            self.runner.pause(id).await;
         }
         self.update_run_state(id, |state| *state = RunState::default());
         Ok(())
@@ -475,26 +541,32 @@ impl Tasks {
 
     /// Starts or restarts a task with its current definition, or leaves it to other members.
     async fn start(&self, id: &str) -> TaskResult {
-        self.start_holding(id, ()).await
+        self.start_on(id, Occasion::Change).await
     }
 
-    /// Drops `has_state` once the task has its state.
-    async fn start_holding(&self, id: &str, has_state: impl Send + 'static) -> TaskResult {
+    async fn start_on(&self, id: &str, occasion: Occasion) -> TaskResult {
         let Some((task, _)) = self.task(id) else { return Ok(()) };
         let runs_here = self.runs_here(&task).await;
-        self.place(id, runs_here, has_state).await
+        self.place(id, runs_here, occasion).await
     }
 
-    async fn place(&self, id: &str, runs_here: bool, has_state: impl Send + 'static) -> TaskResult {
+    async fn place(&self, id: &str, runs_here: bool, occasion: Occasion) -> TaskResult {
         let Some((task, state)) = self.task(id) else { return Ok(()) };
+        let replaced = self.known.lock().replaced.get(id).cloned();
         let started = if runs_here {
-            self.runner.run(&task, has_state).await
+            self.runner.run(&task, replaced.as_ref(), occasion).await
         } else {
             if state.executing || !state.error.is_empty() {
                 self.runner.stop(id, StopReason::Moved).await;
             }
+            replaced.iter().for_each(|old| self.runner.carry_alerts_over(old, &task));
             self.runner.check(&task)
         };
+        if started.is_ok() && replaced.is_some() {
+            self.known.lock().replaced.remove(id);
+            // If this fails, the next start repeats the hand-over, which then finds nothing to do.
+            let _ = tokio::task::block_in_place(|| self.store.write(&[Change::delete(REPLACED, id)]));
+        }
         if started.is_err() {
             self.runner.member.tell(Input::TaskFailed(id.into()));
         }

@@ -18,16 +18,16 @@ use std::time::Duration;
 
 use alert::Event;
 use connect::response::MemoryReservation;
-use engine::{Answer, Destination, Effect, NodeRequest, Snapshot, TaskKey, Token, World, Write};
+use engine::{Answer, Destination, Effect, NodeRequest, TaskKey, Token, World, Write};
 use member::Input;
 use model::{MemberId, Str};
-use replica::{Output, Points, StateOffer, Stop};
+use replica::{Cause, Output, Points, StateOffer, Stop};
 use rpc::{LogPosition, StateReply, StateRequest};
 use tokio::sync::oneshot;
 
 pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_line;
-pub(crate) use running::{Need, RunningTask, Supply};
+pub(crate) use running::{Need, Remains, RunningTask, Supply};
 pub(crate) use written::{LoopbackPoints, POINT_BYTES};
 
 use self::feed::Feed;
@@ -67,7 +67,7 @@ pub(crate) enum Job {
     /// Read from the tasks, optionally after one task has processed its queued points.
     Look { after: Option<TaskKey>, look: Look },
     /// Stop a task: flush its pending output, remove it and signal `done`.
-    Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Option<Snapshot>> },
+    Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Remains> },
     /// Remove a stopping task immediately, even if it is still waiting for something.
     Abort { key: TaskKey },
     /// Remove a task that has panicked while it was read.
@@ -268,9 +268,10 @@ impl Loop {
                 let (now, replica) = (clock::elapsed(), &mut running.replica);
                 match supply {
                     Supply::Response(it) => {
-                        replica.handle_response(now, it, &self.host.log().read());
+                        replica.handle_response(clock::both(), it, &self.host.log().read());
                     }
                     Supply::Loaded(state) => replica.handle_loaded(now, state.map(|it| *it)),
+                    Supply::Slice(slice) => replica.handle_slice(slice),
                 }
                 self.run_slice(key);
             }
@@ -374,9 +375,12 @@ impl Loop {
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
         let mut has_run = running.replica.step(now, if takes_points { SLICE } else { 0 }, host);
-        if running.replica.is_held(now.elapsed) {
+        let is_held = running.replica.is_held(now.elapsed);
+        if is_held {
             running.feed.widen();
-        } else if has_room && !running.agents.is_empty() && running.task().has_room() {
+        }
+        let may_compute = !is_held || running.replica.is_catching_up();
+        if may_compute && has_room && !running.agents.is_empty() && running.task().has_room() {
             for agent in &mut running.agents {
                 let said = agent.take();
                 if !said.is_empty() {
@@ -468,27 +472,38 @@ impl Loop {
         let is_suspended = how == Some(Stop::Suspend);
         let snapshot = is_suspended.then(|| running.replica.snapshot(clock::now())).flatten();
         running.feed.release(running.replica.take_freed());
-        let inbox = running.replica.into_points();
-        if how == Some(Stop::Restart) {
+        let (state, inbox) = running.replica.into_parts();
+        let remains = if how == Some(Stop::Restart) {
             self.held.insert(key, (inbox, running.feed));
+            state.map(|state| Remains::State(Box::new(state)))
         } else {
             release(&inbox, &running.feed);
-        }
+            snapshot.map(|snapshot| Remains::Snapshot(Box::new(snapshot)))
+        };
         if let Some(done) = done {
-            let _ = done.send(snapshot);
+            let _ = done.send(remains.unwrap_or(Remains::Nothing));
         }
     }
 }
 
 impl RunningTask {
     /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a node.
-    fn carry_out(&self, output: Output, host: &dyn Host) -> Option<Effect> {
+    fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
         // The receiver is gone only if the task is stopping.
         match output {
             Output::Ask(ask) => _ = self.needs.send(Need::Ask(ask)),
             Output::Load => _ = self.needs.send(Need::Load),
+            Output::Read(read) => _ = self.needs.send(Need::Read(read)),
+            Output::Gap(gap) => {
+                let (from, until, why) = (gap.from, gap.until, &gap.why);
+                tracing::warn!(service = "tasks", task = %self.id, %from, %until, why, "failed to read missed points from InfluxDB");
+                self.gap = Some(gap);
+            }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),
+            Output::FellBehind(cause @ Cause::Gap(_)) => {
+                tracing::debug!(service = "tasks", task = %self.id, %cause, "the task is behind");
+            }
             Output::FellBehind(cause) => {
                 let text = "the task is behind, and waits for the state of another member";
                 tracing::warn!(service = "tasks", task = %self.id, %cause, "{text}");

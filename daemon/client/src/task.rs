@@ -114,6 +114,11 @@ impl Client {
         self.get(&["tasks", id], &[]).await
     }
 
+    /// Enables a task, and starts it without its state. Its alerts keep their levels until it can judge them.
+    pub async fn reload_task(&self, id: &str) -> Result<Notes, Error> {
+        Ok(self.post(&["tasks", id, "reload"], json!({})).await?.notes())
+    }
+
     pub async fn set_task_enabled(&self, id: &str, enabled: bool) -> Result<Notes, Error> {
         let status = if enabled { "enabled" } else { "disabled" };
         self.update(&["tasks", id], &json!({"status": status})).await

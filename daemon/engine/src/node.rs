@@ -197,6 +197,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String>;
 
+    /// True if it depends on the configuration whether the node can start.
+    fn needs_configuration(&self) -> bool {
+        false
+    }
+
     /// How far the node can move times forward.
     fn lead(&self) -> Duration {
         Duration(0)

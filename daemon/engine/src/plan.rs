@@ -25,7 +25,7 @@ use crate::node::query::{PastQueries, QueryDefinition};
 use crate::node::sideload::SideloadDefinition;
 use crate::node::udf::UdfCall;
 use crate::node::where_::Where;
-use crate::node::{Edge, NodeDefinition, NodeKind};
+use crate::node::{Edge, NodeDefinition, NodeKind, StartContext};
 use crate::tag_filter::TagFilter;
 use crate::task::Settings;
 use crate::task_index::Filter;
@@ -308,6 +308,24 @@ impl Plan {
             node.definition.disagrees().or(node.is_nondeterministic.then_some(functions))
         };
         self.nodes.iter().filter_map(|node| Some((node.name.clone(), why(node)?))).collect()
+    }
+
+    /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in the options of
+    /// outputs.
+    pub fn check_nodes(&self) -> Result<(), String> {
+        self.check_templates()?;
+        let settings = &Settings::new(Str::default(), Vec::new());
+        for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
+            let (name, label) = (&node.name, node.kind.label);
+            let is_batch = self.task_type == TaskType::Batch;
+            node.definition.start(&StartContext { settings, name, label, is_batch })?;
+        }
+        Ok(())
+    }
+
+    /// Checks the templates of its alerts.
+    pub fn check_templates(&self) -> Result<(), String> {
+        self.all::<Alert>().try_for_each(Alert::check_templates)
     }
 
     /// Checks that all inputs of a node have the same edge, and that a UDF gets the edge it wants.

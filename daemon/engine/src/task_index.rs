@@ -130,6 +130,21 @@ impl Index {
         self.pairs.get(&(database.clone(), retention_policy.clone()))
     }
 
+    /// The databases and retention policies that tasks read from, in any order.
+    pub fn pairs(&self) -> impl Iterator<Item = &(Str, Str)> {
+        self.pairs.keys()
+    }
+
+    /// The measurements of a pair that tasks read. A single `None` stands for all.
+    pub fn measurements(&self, pair: &(Str, Str)) -> BTreeSet<Option<Str>> {
+        match self.pairs.get(pair) {
+            Some(matches) if matches.any.is_empty() => {
+                matches.by_measurement.keys().cloned().map(Some).collect()
+            }
+            found => found.map(|_| None).into_iter().collect(),
+        }
+    }
+
     /// The retention policies of a database that tasks read from.
     pub fn policies(&self, database: &str) -> BTreeSet<&Str> {
         let pairs = self.pairs.keys().filter(|(known, _)| **known == *database);

@@ -114,15 +114,19 @@ impl CatchUp {
         Self { stage, read, clock, sending, points, is_reading, has_all, failure }
     }
 
-    pub(crate) fn is_history(&self) -> bool {
-        matches!(self.stage, Stage::History { .. })
-    }
-
     /// The task that gets the points.
     pub(crate) fn task<'a>(&'a mut self, state: &'a mut State) -> &'a mut Task {
         match &mut self.stage {
             Stage::History { past, .. } => past,
             Stage::Gap(_) => &mut state.task,
+        }
+    }
+
+    /// The task that gets the history, in that stage.
+    pub(crate) fn past(&self) -> Option<&Task> {
+        match &self.stage {
+            Stage::History { past, .. } => Some(past),
+            Stage::Gap(_) => None,
         }
     }
 
@@ -147,13 +151,14 @@ impl CatchUp {
         let first = points.first().map_or(Time(i64::MAX), |point| point.time);
         let queued = queued.filter(|point| point.time >= first);
         let live: FxHashSet<_> = queued.map(|point| (SeriesKey::of(point), point.time)).collect();
-        for point in points.iter().rev() {
+        let times = self.read.from..=self.read.until;
+        for point in points.iter().rev().filter(|point| times.contains(&point.time)) {
             let series = SeriesKey::of(point);
             let is_live = live.contains(&(series, point.time));
             // The history ends where the nodes with state are, so that all go on from the same point.
             let is_wanted = match &self.stage {
                 Stage::History { had, .. } => {
-                    !is_live && point.time <= had.last(series).unwrap_or(self.read.until)
+                    !is_live && had.last(series).is_none_or(|last| point.time <= last)
                 }
                 Stage::Gap(_) => state.task.seen.last(series).is_none_or(|last| last < point.time),
             };
@@ -199,7 +204,7 @@ impl CatchUp {
         if limit == 0 || self.task(state).is_waiting() {
             return Progress::Waiting;
         }
-        let reached = next.map_or(self.read.until, |(time, _)| time.min(self.read.until));
+        let reached = next.map_or(self.read.until, |(time, _)| time);
         if let Some(due) = self.task(state).poll_timeout().filter(|due| *due <= reached) {
             let clock = self.advance(due, false, state, world);
             self.task(state).handle_timeout(clock, world);

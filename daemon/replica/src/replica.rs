@@ -95,6 +95,8 @@ enum Phase {
 pub struct Replica {
     spec: Arc<TaskSpec>,
     state: State,
+    /// Even while it is starting, `state` is that of its previous version.
+    has_inherited: bool,
     phase: Phase,
     inbox: VecDeque<Points>,
     /// The number of points of the first write that are done.
@@ -151,10 +153,18 @@ impl Replica {
         Self::new(spec, State::empty(task, now.wall), Phase::Starting(search), now)
     }
 
+    /// Like [`Replica::starting`], for a task that has the state of its previous version. All members go on from
+    /// the state of one, because they have changed versions between different points.
+    pub fn succeeding(spec: Arc<TaskSpec>, state: State, now: Now, log: &WriteLog) -> Self {
+        let search = Search::new(now.elapsed, log.last_shared(&spec.settings.dbrps));
+        Self { has_inherited: true, ..Self::new(spec, state, Phase::Starting(search), now) }
+    }
+
     fn new(spec: Arc<TaskSpec>, state: State, phase: Phase, now: Now) -> Self {
         let mut replica = Self {
             spec,
             state,
+            has_inherited: false,
             phase,
             inbox: VecDeque::new(),
             done: 0,
@@ -242,7 +252,7 @@ impl Replica {
 
     /// Returns `None` while it has no state, or still lacks its history.
     pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
-        (self.has_state() && self.state.task.lookback().0 == 0).then(|| self.state.snapshot(now))
+        self.has_state().then(|| self.state.snapshot(now)).flatten()
     }
 
     /// Queues points. Writes must come in the order of the log.
@@ -302,6 +312,10 @@ impl Replica {
                 if self.lacking(log).any(|(_, mut writes)| writes.next().is_some()) {
                     self.note_missed(both);
                 }
+                self.go_on(now);
+            }
+            _ if self.has_inherited => {
+                self.loaded = Some(now);
                 self.go_on(now);
             }
             _ => {
@@ -379,6 +393,10 @@ impl Replica {
     /// cut off, and its points would meet a state that is wrong or missing.
     fn give_up(&mut self, how: Stop) {
         self.confirm(Confirmation::Replaced);
+        if self.is_behind() {
+            // The next version prefers the state of another member then.
+            self.state.gap.1 = self.ran_until;
+        }
         if how != Stop::Restart {
             self.done = 0;
             self.freed += self.inbox.drain(..).map(|points| points.bytes).sum::<usize>();
@@ -390,7 +408,7 @@ impl Replica {
         if let Some(first) = self.inbox.front_mut() {
             first.points = first.points[self.done..].into();
         }
-        (self.has_state().then_some(self.state), self.inbox)
+        ((self.has_state() || self.has_inherited).then_some(self.state), self.inbox)
     }
 
     /// Decides what the task may do next, by what its member knows about writes.
@@ -503,7 +521,7 @@ impl Replica {
         let Some(asked) = search.ask(now) else { return };
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
         let own = self.standing(now, log);
-        let is_whole = self.is_behind() && own.missed == 0 && !own.has_stalled;
+        let is_whole = (self.is_behind() || self.has_inherited) && own.missed == 0 && !own.has_stalled;
         let request = StateRequest {
             task: self.spec.settings.task_id.clone(),
             key: self.spec.key,
@@ -525,7 +543,7 @@ impl Replica {
             missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
             has_stalled: self.is_behind() && is_recent(log.contact.stalled),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
-            since: if self.has_state() { self.state.gap.1 } else { Time(0) },
+            since: if self.has_state() || self.has_inherited { self.state.gap.1 } else { Time(i64::MAX) },
             member: self.spec.member,
         }
     }

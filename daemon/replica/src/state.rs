@@ -29,6 +29,12 @@ pub struct TaskSpec {
 }
 
 impl TaskSpec {
+    /// A task that waits for no other member, and reads nothing from InfluxDB.
+    pub fn new(plan: Plan, settings: Settings, member: MemberId) -> Self {
+        let (key, patience, catch_up, enabled) = Default::default();
+        Self { plan, settings, key, member, patience, catch_up, enabled }
+    }
+
     /// Starts the task without state.
     pub fn start(&self) -> Result<Task, String> {
         Task::start(&self.plan, &self.settings)
@@ -128,9 +134,11 @@ impl State {
         is_stored
     }
 
-    pub fn snapshot(&self, now: Time) -> Snapshot {
+    /// Returns `None` while the task lacks its history.
+    pub fn snapshot(&self, now: Time) -> Option<Snapshot> {
         let taken = self.missed.map_or(now, |missed| missed.since.min(missed.clock));
-        self.task.snapshot(SnapshotTimes { gap: self.gap, taken })
+        let times = SnapshotTimes { gap: self.gap, taken };
+        (self.task.lookback().0 == 0).then(|| self.task.snapshot(times))
     }
 
     /// Continues a task that has just started from the state of another member.

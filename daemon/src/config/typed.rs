@@ -54,6 +54,8 @@ pub struct Config {
     pub functions: BTreeMap<String, Function>,
     /// `[task] snapshot-interval`; 0 means only when the member stops.
     pub snapshot_interval: Duration,
+    /// `[task] catch-up`
+    pub catch_up: Duration,
     /// `[task] memory-limit` in bytes, if it is set.
     pub memory_limit: Option<usize>,
     pub tls: Tls,

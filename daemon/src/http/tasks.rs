@@ -31,6 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
         route("POST /tasks", Api, create_task),
         route("GET /tasks/{*path}", Read, get_task),
         route("PATCH /tasks/{*path}", Api, patch_task),
+        route("POST /tasks/{*path}", Api, reload_task),
         route("DELETE /tasks/{*path}", Api, delete_task),
         route("GET /templates", Api, list_templates),
         route("POST /templates", Api, create_template),
@@ -146,6 +147,14 @@ async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) 
         app.tasks.wait_until_ready(&id).await;
     }
     changed_task(&app, &id, is_redefined).await
+}
+
+/// `POST /tasks/ID/reload`
+async fn reload_task(app: AppState, right: Right, Path(path): Path<String>) -> ApiResult {
+    let id = path.strip_suffix("/reload").ok_or_else(|| ApiError::missing("Not Found"))?;
+    app.tasks.reload(id, &right).await?;
+    app.tasks.wait_until_ready(id).await;
+    changed_task(&app, id, false).await
 }
 
 async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {

@@ -1,12 +1,13 @@
 //! The kinds of problems. A new kind needs a function here, a line in [`KINDS`], a row in `docs/operate.md`, and a cause
 //! in `e2e/tests/processes/problems.rs`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip::Status;
 use member::Readiness;
-use replica::Cause;
+use model::{Str, Time};
+use replica::{Cause, Gap};
 
 use super::REMEMBERED;
 use super::observer::Observation;
@@ -47,7 +48,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 26] = [
+pub(super) const KINDS: [ProblemKind; 27] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -62,6 +63,7 @@ pub(super) const KINDS: [ProblemKind; 26] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("gap", Duration::ZERO, gaps),
     kind("behind", Duration::ZERO, lagging_tasks),
     kind("point-time", Duration::ZERO, point_times),
     kind("clock", Duration::ZERO, clocks),
@@ -221,10 +223,30 @@ fn losses(seen: &Observation<'_>) -> Vec<Symptom> {
     found.collect()
 }
 
+fn gaps(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "look in InfluxDB for incidents in that time, and check that this member may query it; this clears after an hour";
+    let mut by_reason = BTreeMap::<&str, Vec<_>>::new();
+    for (task, gap) in &seen.gaps {
+        by_reason.entry(&gap.why).or_default().push((task, gap));
+    }
+    let describe = |(why, gaps): (&str, Vec<(&Str, &Gap)>)| {
+        let second = |time: Time| time.truncate(model::Duration::from_secs(1));
+        let from = second(gaps.iter().map(|(_, gap)| gap.from).min()?);
+        let until = second(gaps.iter().map(|(_, gap)| gap.until).max()?);
+        let (subject, tasks) = match gaps[..] {
+            [(task, _)] => (format!("task {task}"), format!("task {task} has")),
+            _ => (why.to_owned(), format!("{} tasks have", gaps.len())),
+        };
+        let text = format!("{tasks} not seen the points from {from} to {until}: {why}");
+        Some(Symptom { count: gaps.len() as u64, ..symptom(subject, text, remedy) })
+    };
+    by_reason.into_iter().filter_map(describe).collect()
+}
+
 fn lagging_tasks(seen: &Observation<'_>) -> Vec<Symptom> {
     let found = seen.lagging_tasks.iter().map(|(cause, tasks)| {
         let (subject, remedy) = match cause {
-            Cause::MissedWrite(database) => (
+            Cause::MissedWrite(database) | Cause::Gap(database) => (
                 format!("database {database}"),
                 "check its subscription with SHOW SUBSCRIPTIONS, and the network between the writer and this member",
             ),

@@ -40,6 +40,9 @@ const CERTAIN_FAILURES: u64 = 3;
 /// A series that was dropped because of its times is named for this long.
 const MISTIMED: Duration = Duration::from_mins(10);
 
+/// A gap is a problem for this long after its end.
+const GAP_SHOWN: Duration = Duration::from_hours(1);
+
 /// The result of one check.
 pub(super) struct Observation<'a> {
     pub(super) app: &'a App,
@@ -48,6 +51,8 @@ pub(super) struct Observation<'a> {
     pub(super) failing_tasks: Vec<(Str, engine::Failure)>,
     /// The tasks that have been behind for long or often, by cause.
     pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
+    /// The recent times whose points tasks could not read from InfluxDB.
+    pub(super) gaps: Vec<(Str, replica::Gap)>,
     /// Recent losses: the things lost, their number, and the reason.
     pub(super) losses: Vec<(String, u64, String)>,
     /// Tasks that have recently dropped data because of its times.
@@ -80,6 +85,7 @@ pub(super) struct Audit {
 struct TaskFacts {
     failing: Vec<(Str, engine::Failure)>,
     lagging: BTreeMap<replica::Cause, Vec<Str>>,
+    gaps: Vec<(Str, replica::Gap)>,
     /// The number of points that each task has dropped because it could not keep up.
     dropped: Vec<(Str, u64)>,
     mistimed: Vec<(Str, engine::Dropped)>,
@@ -216,7 +222,7 @@ impl Observer {
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
-        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, dropped, mistimed } =
+        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, gaps, dropped, mistimed } =
             self.tasks(now).await;
         let losses = self.losses(member.overflowed, dropped, now);
         let up = member.members.iter().filter(|member| member.status.is_active());
@@ -239,6 +245,7 @@ impl Observer {
             member,
             failing_tasks,
             lagging_tasks,
+            gaps,
             losses,
             mistimed,
             skews,
@@ -258,7 +265,7 @@ impl Observer {
         let look = |running: &RunningTask| {
             let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
             let task = running.task();
-            (task.failure(), cause, running.feed.dropped(), task.dropped().clone())
+            (task.failure(), cause, running.feed.dropped(), task.dropped().clone(), running.gap.clone())
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {
@@ -268,7 +275,9 @@ impl Observer {
             is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
-        for (id, (failure, cause, dropped, mut off)) in seen {
+        for (id, (failure, cause, dropped, mut off, gap)) in seen {
+            let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
+            facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
             if let Some(cause) = cause {
                 facts.lagging.entry(cause).or_default().push(id.clone());
             }

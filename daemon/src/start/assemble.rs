@@ -18,6 +18,7 @@ use crate::auth::access::Needs;
 use crate::auth::admin::AdminAccess;
 use crate::auth::host::HostRight;
 use crate::auth::origin::Origins;
+use crate::catch_up::Reader;
 use crate::clock;
 use crate::config::Config;
 use crate::crashes::CrashFile;
@@ -185,6 +186,8 @@ impl Base {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
             cluster_writer: self.task_host.cluster_writer.clone(),
+            reader: Arc::new(Reader::new(self.influxdbs.clone(), subscriptions.clone())),
+            catch_up: model::Duration(config.catch_up.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
             disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),

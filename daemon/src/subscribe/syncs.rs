@@ -123,7 +123,7 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            self.all.add(&config.name, ask);
+            self.all.add(&sync, ask);
             let task = tokio::spawn(sync.run(self.all.clone(), asked, answer));
             tasks.running.insert(config.name.clone(), Running { config, task });
         }

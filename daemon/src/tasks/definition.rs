@@ -48,6 +48,12 @@ pub(crate) struct TaskDefinition {
     #[serde(default)]
     pub(crate) modified_by: String,
     pub(crate) last_enabled: Option<Time>,
+    /// It was enabled before, here or in another Kapacitor. See [`engine::Settings::has_run`].
+    #[serde(default)]
+    pub(crate) has_run: bool,
+    /// The number of times that it was told to drop its state.
+    #[serde(default)]
+    pub(crate) reloads: u32,
     /// True if all authors of its script and vars had the permission `exec`.
     pub(crate) privileged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,6 +88,18 @@ impl TaskDefinition {
     /// See [`Management::influxdb`].
     pub(super) fn influxdb(&self) -> Option<&str> {
         self.managed.as_ref()?.influxdb.as_deref()
+    }
+
+    /// Makes a new definition the successor of this `old` one.
+    pub(super) fn succeed(&mut self, old: &Self) {
+        (self.created, self.reloads) = (old.created, old.reloads);
+        self.has_run = old.has_run || old.last_enabled.is_some();
+    }
+
+    /// True if both definitions make a task do the same.
+    pub(super) fn runs_like(&self, other: &Self) -> bool {
+        (&self.script, &self.vars, &self.dbrps, self.prefix(), self.influxdb(), self.privileged)
+            == (&other.script, &other.vars, &other.dbrps, other.prefix(), other.influxdb(), other.privileged)
     }
 
     /// Returns a hash of the script and the vars.

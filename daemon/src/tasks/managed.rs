@@ -132,10 +132,8 @@ impl Tasks {
             self.runner.check(&new)?;
         }
         if let Some((old, _)) = self.task(&new.id) {
-            new.created = old.created;
-            let is_same = (old.version(), &old.dbrps, old.prefix(), old.status, old.privileged)
-                == (new.version(), &new.dbrps, new.prefix(), new.status, new.privileged)
-                && old.influxdb() == new.influxdb();
+            new.succeed(&old);
+            let is_same = new.runs_like(&old) && new.status == old.status;
             // A new `last_enabled` restarts the task on all members.
             if is_same || !enabled {
                 new.last_enabled = old.last_enabled;

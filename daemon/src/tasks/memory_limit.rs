@@ -72,7 +72,7 @@ impl Tasks {
                 let deadline = *deadline.get_or_init(|| Instant::now() + TIME_SLICE);
                 let mut measurement = before[&running.id];
                 while !measurement.is_complete() && Instant::now() < deadline {
-                    running.task().measure(&mut measurement);
+                    running.replica.growing_task().measure(&mut measurement);
                 }
                 measurement
             };

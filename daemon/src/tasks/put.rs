@@ -48,13 +48,13 @@ impl Tasks {
 
     async fn replace(&self, mut new: TaskDefinition, status: Option<TaskStatus>) -> TaskResult {
         if let Some((old, state)) = self.task(&new.id) {
-            let is_same = (&new.script, &new.template_id, &new.dbrps, &new.vars, new.privileged)
-                == (&old.script, &old.template_id, &old.dbrps, &old.vars, old.privileged)
+            let is_same = new.runs_like(&old)
+                && new.template_id == old.template_id
                 && status.is_none_or(|status| status == old.status);
             if is_same && (state.is_started() || old.status == TaskStatus::Disabled) {
                 return Ok(());
             }
-            new.created = old.created;
+            new.succeed(&old);
             if old.status == TaskStatus::Enabled {
                 new.last_enabled = old.last_enabled;
             }

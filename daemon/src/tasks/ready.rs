@@ -22,13 +22,15 @@ impl Tasks {
             .task(id)
             .filter(|(it, state)| it.status == TaskStatus::Enabled && state.is_started());
         let Some((task, _)) = task else { return };
+        // Tasks that start together share their history, so none must wait for it here. Its points are queued meanwhile.
+        let reads_history = self.runner.reads_history(&task);
         let wait = async {
             let has_state = |running: &RunningTask| running.replica.has_state();
-            while self.runner.look_at(&[id], has_state).await.get(id) == Some(&false) {
+            while !reads_history && self.runner.look_at(&[id], has_state).await.get(id) == Some(&false) {
                 sleep(POLL_INTERVAL).await;
             }
             let others = self.others_to_run(id).await;
-            join_all(others.iter().map(|other| self.wait_for_member(&task, other))).await;
+            join_all(others.iter().map(|other| self.wait_for_member(&task, other, reads_history))).await;
         };
         let _ = timeout(MAX_WAIT, wait).await;
     }
@@ -44,13 +46,13 @@ impl Tasks {
         self.runner.member.look(look).await.unwrap_or_default()
     }
 
-    async fn wait_for_member(&self, task: &TaskDefinition, other: &Callee) {
-        let key = self.runner.shared_state_key(task);
+    async fn wait_for_member(&self, task: &TaskDefinition, other: &Callee, reads_history: bool) {
+        let key = self.runner.state_key(task);
         let (needs, read, since) = Default::default();
         let request = StateRequest { task: task.id.as_str().into(), key, needs, read, since };
         let is_starting = |reply| match reply {
             StateReply::Absent => true,
-            StateReply::Quiet(standing) => standing.is_starting,
+            StateReply::Quiet(standing) => standing.is_starting && !reads_history,
             StateReply::Running | StateReply::State(_) => false,
         };
         while self

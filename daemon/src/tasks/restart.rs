@@ -9,9 +9,9 @@ use model::Time;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep_until};
 
-use super::Tasks;
+use super::{Tasks, log_failure};
 use super::definition::TaskStatus;
-use super::runner::StopReason;
+use super::runner::{Occasion, StopReason};
 use crate::clock;
 use crate::crashes::Crashes;
 use crate::panics::Panic;
@@ -73,7 +73,7 @@ impl Tasks {
             }
         });
         if is_current {
-            self.runner.stop(&id, StopReason::Disabled).await;
+            self.runner.stop(&id, StopReason::Crashed).await;
             self.runner.common.functions.forget(&id);
             self.runner.member.tell(Input::TaskFailed(id));
         }
@@ -85,7 +85,7 @@ impl Tasks {
         let _changing = self.changing.lock().await;
         let Some((task, state)) = self.task(id) else { return };
         if task.status == TaskStatus::Enabled && !state.is_started() {
-            self.start_or_log(id).await;
+            log_failure(id, self.start_on(id, Occasion::AfterCrash).await);
         }
     }
 

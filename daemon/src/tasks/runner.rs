@@ -6,25 +6,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use alert::{Inhibitors, ServerInfo};
-use engine::{DeadmanTexts, Plan, Settings, Snapshot, Task, TaskKey};
+use alert::{HandlerSpec, Inhibitors, ServerInfo};
+use engine::{DeadmanTexts, Plan, Settings, Task, TaskKey};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::tz::TimeZone;
 use member::{Input, Member, NextSource, TaskStarted};
-use model::Str;
+use model::{MemberId, Str};
 use parking_lot::Mutex;
-use replica::{Replica, Stop, TaskSpec};
-use rpc::SpecKey;
+use replica::{Replica, State, Stop, TaskSpec};
 use tokio::sync::oneshot;
 use tokio::task::{JoinSet, block_in_place, spawn_blocking};
 use tokio::time::{Instant, timeout, timeout_at};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::definition::TaskDefinition;
+use super::definition::{TaskDefinition, TaskKind};
+use super::pause::PausedTask;
 use super::snapshots::SnapshotFiles;
 use super::takeover::Takeovers;
 use super::{TaskError, TaskResult, managed, script};
+use crate::catch_up::Reader;
 use crate::clock;
 use crate::config::Deadman;
 use crate::deliver::services::Services;
@@ -40,10 +41,13 @@ use crate::sideload::Sideloads;
 use crate::subscribe::Subscriptions;
 use crate::udf;
 use crate::workers::feed::Feed;
-use crate::workers::{Job, RunningTask, Worker};
+use crate::workers::{Job, Remains, RunningTask, Worker};
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A task that starts this long after it was enabled has run on other members, or before a restart.
+const NEW_FOR: model::Duration = model::Duration::from_secs(60);
 
 /// Tasks that are inspected in one go. Workers process points between two chunks.
 const INSPECT_CHUNK: usize = 200;
@@ -65,14 +69,26 @@ pub(super) struct TaskHandle {
     pub(super) worker: Worker,
     pub(super) feed: Arc<Feed>,
     pub(super) spec: Arc<TaskSpec>,
+    /// See [`TaskDefinition::reloads`].
+    pub(super) reloads: u32,
     /// The agents of its user-defined functions.
     pub(super) agents: Arc<Mutex<Vec<Arc<udf::AgentStatus>>>>,
 }
 
-/// The reason why a task stops on this member.
+/// The reason why a task starts on this member.
+pub(super) enum Occasion {
+    /// The member starts. The task holds the value until it has its state.
+    Boot(#[expect(dead_code, reason = "it is only held")] Arc<()>),
+    /// It has panicked, and its history may have the point that caused that.
+    AfterCrash,
+    /// It was enabled, edited or moved.
+    Change,
+}
+
+/// The reason why a task stops on this member and drops its state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum StopReason {
-    Disabled,
+    Crashed,
     Deleted,
     /// Other members have taken it over.
     Moved,
@@ -86,6 +102,9 @@ pub(crate) struct TaskContext {
     pub(crate) influxdbs: Arc<InfluxDbs>,
     pub(crate) cluster_writer: Arc<ClusterWriter>,
     pub(crate) subscriptions: Arc<Subscriptions>,
+    pub(crate) reader: Arc<Reader>,
+    /// `[task] catch-up`
+    pub(crate) catch_up: model::Duration,
     /// `[alert] delay-per-member`
     pub(crate) delay_per_member: Duration,
     pub(crate) disabled_handlers: BTreeSet<Str>,
@@ -111,12 +130,13 @@ pub(crate) struct Runner {
     inhibitors: Inhibitors,
     /// The running tasks, each with the supplier of its state, which ends when it is dropped.
     handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
+    pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
     /// Keys are consecutive, which spreads the tasks evenly over the workers.
     next_key: AtomicU64,
     next_start: AtomicU64,
     pub(super) snapshots: SnapshotFiles,
     /// Held from taking a snapshot until it is written, so that it cannot outlive its task.
-    saving: tokio::sync::Mutex<()>,
+    pub(super) saving: tokio::sync::Mutex<()>,
     pub(crate) takeovers: Takeovers,
 }
 
@@ -138,6 +158,7 @@ impl Runner {
             common,
             inhibitors: Inhibitors::default(),
             handles: Mutex::default(),
+            paused: Mutex::default(),
             next_key: AtomicU64::new(1),
             next_start: AtomicU64::new(1),
             snapshots,
@@ -163,6 +184,11 @@ impl Runner {
         self.handles.lock().get(id).map(|(handle, _)| handle.clone())
     }
 
+    /// Removes a task from the running ones.
+    pub(super) fn take_handle(&self, id: &str) -> Option<TaskHandle> {
+        self.handles.lock().remove(id).map(|(handle, _)| handle)
+    }
+
     /// See [`member::Output::LevelsChanged`].
     pub(crate) fn recheck_levels(&self, id: &str) {
         if let Some(handle) = self.handle(id) {
@@ -174,33 +200,36 @@ impl Runner {
         key.0 as usize % self.workers.len()
     }
 
-    /// Starts or restarts a task. A restart loses no points: they wait in the task's queue. `has_state` is
-    /// dropped once the task has its state.
+    /// Starts or restarts a task. A restart loses neither state nor points, which wait in the task's queue. `replaced`
+    /// is the definition that it last ran with, if that was another one.
     pub(super) async fn run(
         self: &Arc<Self>,
         task: &TaskDefinition,
-        has_state: impl Send + 'static,
+        replaced: Option<&TaskDefinition>,
+        occasion: Occasion,
     ) -> TaskResult {
-        let Some(old) = self.handle(&task.id) else {
-            return self.start(self.new_key(), Arc::default(), task, has_state).await;
+        let paused = match self.interrupt(&task.id).await {
+            None => self.take_paused(&task.id).await,
+            running => running,
         };
-        end(&task.id, &old, Stop::Restart, Instant::now() + STOP_TIMEOUT).await;
-        let TaskHandle { key, worker, feed, .. } = old;
-        self.stopped(&task.id, StopReason::Disabled).await;
-        self.start(key, feed, task, has_state).await.inspect_err(|_| {
-            self.ingest.disconnect(key);
-            worker.give(Job::Forget { key });
-            self.handles.lock().remove(&task.id);
-        })
+        if let Some(old) = replaced {
+            self.carry_alerts_over(old, task);
+        }
+        let old = paused.as_ref().map(|it| it.handle.clone());
+        let started = self.start(task, (paused, replaced), occasion).await;
+        if let Some(old) = old.filter(|_| started.is_err()) {
+            self.drop_points(&old);
+        }
+        started
     }
 
     /// Returns the error that [`Self::run`] would return, without starting the task.
     pub(super) fn check(&self, task: &TaskDefinition) -> TaskResult {
-        self.build(task, &self.settings(task)).map(drop)
+        self.build(task).map(drop)
     }
 
-    fn build(&self, task: &TaskDefinition, settings: &Settings) -> TaskResult<(Task, Plan)> {
-        let plan = self.plan(task)?;
+    pub(super) fn build(&self, task: &TaskDefinition) -> TaskResult<(Task, Plan)> {
+        let (plan, settings) = (self.plan(task)?, &self.settings(task));
         let clusters = &self.common.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
             let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
@@ -230,6 +259,7 @@ impl Runner {
                 .collect(),
             server: cluster.server,
             align_windows: cluster.align_windows,
+            has_run: task.has_run || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
             sections: self.common.services.sections(),
             influxdbs: self.common.influxdbs.names(),
             deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
@@ -243,9 +273,38 @@ impl Runner {
         }
     }
 
-    /// The key of a shared task's state on all members.
-    pub(super) fn shared_state_key(&self, task: &TaskDefinition) -> u64 {
-        state_key(task, true, &self.settings(task))
+    /// Hashes everything that the state of a task depends on.
+    pub(super) fn state_key(&self, task: &TaskDefinition) -> u64 {
+        let aligns = self.cluster().align_windows;
+        let inputs = (task.version(), &task.dbrps, task.prefix(), aligns, task.reloads);
+        xxh3_64(serde_json::json!(inputs).to_string().as_bytes())
+    }
+
+    pub(super) fn spec(&self, task: &TaskDefinition, member: MemberId) -> TaskResult<TaskSpec> {
+        Ok(TaskSpec {
+            plan: self.build(task)?.1,
+            settings: self.settings(task),
+            key: self.state_key(task),
+            member,
+            patience: self.common.delay_per_member,
+            catch_up: self.catch_up(task),
+            enabled: task.last_enabled.unwrap_or(task.created),
+        })
+    }
+
+    /// See [`TaskSpec::catch_up`].
+    fn catch_up(&self, task: &TaskDefinition) -> model::Duration {
+        let is_subscribed = || {
+            let dbrps = self.settings(task).dbrps;
+            dbrps.iter().any(|dbrp| self.common.subscriptions.includes(dbrp))
+        };
+        let is_stored = task.kind == TaskKind::Batch || (is_subscribed() && !self.reads_statistics(task));
+        if is_stored { self.common.catch_up } else { model::Duration(0) }
+    }
+
+    /// True if the task reads from InfluxDB when it starts without state.
+    pub(super) fn reads_history(&self, task: &TaskDefinition) -> bool {
+        self.catch_up(task).0 > 0 && self.build(task).is_ok_and(|(task, _)| task.lookback().0 > 0)
     }
 
     /// True if the task reads `[stats]`, which differ between members.
@@ -257,49 +316,47 @@ impl Runner {
 
     async fn start(
         self: &Arc<Self>,
-        key: TaskKey,
-        feed: Arc<Feed>,
         definition: &TaskDefinition,
-        has_state: impl Send + 'static,
+        (paused, replaced): (Option<PausedTask>, Option<&TaskDefinition>),
+        occasion: Occasion,
     ) -> TaskResult {
-        let settings = self.settings(definition);
-        let (task, plan) = self.build(definition, &settings)?;
-        let (id, version) = (settings.task_id.clone(), definition.version());
+        let (id, version) = (Str::from(definition.id.as_str()), definition.version());
         let name = id.clone();
         let look = move |member: &Member| {
-            let is_alone = matches!(member.next_source(&name, &[]), NextSource::Nobody);
-            (member.id(), is_alone, member.specs().value(&SpecKey::task(&name)).is_some())
+            (member.id(), matches!(member.next_source(&name, &[]), NextSource::Nobody))
         };
         let stopping = |_| TaskError::Failed("this member is shutting down".into());
-        let (member, is_alone, is_shared) = self.member.look(look).await.map_err(stopping)?;
-        let is_alone = is_alone && !self.ingest.log.read().has_contact(clock::elapsed());
-        let (state_key, patience) =
-            (state_key(definition, is_shared, &settings), self.common.delay_per_member);
-        let spec = Arc::new(TaskSpec { plan, settings, key: state_key, member, patience });
+        let (member, is_alone) = self.member.look(look).await.map_err(stopping)?;
+        let is_alone = (is_alone && !self.ingest.log.read().has_contact(clock::elapsed()))
+            || self.reads_statistics(definition);
+        let spec = Arc::new(self.spec(definition, member)?);
+        let mut task = spec.start().map_err(TaskError::Failed)?;
+        if matches!(occasion, Occasion::AfterCrash) {
+            task.take_history(None);
+        }
+        let queue = paused.as_ref().map(|it| (it.handle.key, it.handle.feed.clone()));
+        let (key, feed) = queue.unwrap_or_else(|| (self.new_key(), Arc::default()));
         let handle = TaskHandle {
             key,
             start: self.next_start.fetch_add(1, Ordering::Relaxed),
             worker: self.workers[self.worker_index(key)].clone(),
             feed: feed.clone(),
             spec: spec.clone(),
+            reloads: definition.reloads,
             agents: Arc::default(),
         };
-        let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
-        for handler in inline.values_mut().flatten() {
-            handler.privileged = definition.privileged;
-        }
-        let replica = if is_alone || self.reads_statistics(definition) {
-            let stored = block_in_place(|| self.load(&spec));
-            Replica::running(spec.clone(), task, stored, clock::both())
-        } else {
-            Replica::starting(spec.clone(), task, clock::both(), &self.ingest.log.read())
-        };
+        let inline = inline_handlers(&task, definition);
+        let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
+        let has_inherited = inherited.is_some();
+        let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
         let (mut running, needs) = RunningTask::new(key, replica, feed.clone());
         (running.start, running.version) = (handle.start, version);
+        running.is_saved.set(!has_inherited);
         running.writes_history =
             self.common.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
         let (progress, worker) = (running.replica.progress(), handle.worker.clone());
-        if !progress.is_taking_over {
+        let has_state = has_inherited || is_alone;
+        if has_state {
             running.agents = block_in_place(|| self.start_agents(&handle));
         }
         self.member.tell(Input::TaskStarted(TaskStarted { id, inline, version, progress }));
@@ -311,35 +368,54 @@ impl Runner {
             Target { worker, feed },
         );
         let mut supplier = JoinSet::new();
-        let has_state = progress.is_taking_over.then_some(has_state);
-        supplier.spawn(self.clone().supply(handle.clone(), needs, has_state));
+        supplier.spawn(self.clone().supply(handle.clone(), needs, (!has_state).then_some(occasion)));
         self.handles.lock().insert(definition.id.clone(), (handle, supplier));
         Ok(())
     }
 
-    /// Stops a task and drops its state. It gets no more points, and finishes its requests.
-    pub(super) async fn stop(&self, id: &str, reason: StopReason) {
-        let running = self.handles.lock().remove(id).map(|(handle, _)| handle);
-        if let Some(handle) = running {
-            self.ingest.disconnect(handle.key);
-            let after = match reason {
-                StopReason::Disabled | StopReason::Deleted => Stop::Remove,
-                StopReason::Moved | StopReason::TooLarge => Stop::Suspend,
-            };
-            end(id, &handle, after, Instant::now() + STOP_TIMEOUT).await;
+    fn replica(
+        &self,
+        spec: &Arc<TaskSpec>,
+        (task, inherited): (Task, Option<State>),
+        is_alone: bool,
+        occasion: &Occasion,
+    ) -> Replica {
+        if is_alone {
+            let is_boot = matches!(occasion, Occasion::Boot(_));
+            let state = inherited.or_else(|| block_in_place(|| self.load_or_recover(spec, is_boot)));
+            return Replica::running(spec.clone(), task, state, clock::both());
         }
-        self.stopped(id, reason).await;
+        let log = self.ingest.log.read();
+        match inherited {
+            Some(state) => Replica::succeeding(spec.clone(), state, clock::both(), &log),
+            None => Replica::starting(spec.clone(), task, clock::both(), &log),
+        }
     }
 
-    async fn stopped(&self, id: &str, reason: StopReason) {
+    /// Stops a task and drops its state. It gets no more points, and finishes its requests.
+    pub(super) async fn stop(&self, id: &str, reason: StopReason) {
+        if let Some(handle) = self.take_handle(id) {
+            self.ingest.disconnect(handle.key);
+            let how = match reason {
+                StopReason::Crashed | StopReason::Deleted => Stop::Remove,
+                StopReason::Moved | StopReason::TooLarge => Stop::Suspend,
+            };
+            handle.end(how, Instant::now() + STOP_TIMEOUT).await;
+        }
+        if let Some(paused) = self.take_paused(id).await {
+            self.drop_points(&paused.handle);
+        }
+        self.stopped(id, reason == StopReason::Deleted).await;
+        let _saving = self.saving.lock().await;
+        block_in_place(|| self.snapshots.remove(id));
+    }
+
+    pub(super) async fn stopped(&self, id: &str, deleted: bool) {
         self.wait_for_events().await;
-        let deleted = reason == StopReason::Deleted;
         if deleted {
             self.common.functions.forget(id);
         }
         self.member.tell(Input::TaskStopped { id: id.into(), deleted });
-        let _saving = self.saving.lock().await;
-        block_in_place(|| self.snapshots.remove(id));
     }
 
     /// Waits until the member has accepted all events that tasks have raised.
@@ -351,20 +427,21 @@ impl Runner {
 
     /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
     pub(super) async fn suspend_all(&self, deadline: Instant) {
+        self.save_paused(|_, _| true).await;
         let handles = std::mem::take(&mut *self.handles.lock());
         let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
             self.ingest.disconnect(handle.key);
-            let snapshot = end(&id, &handle, Stop::Suspend, deadline).await;
-            (id, handle.spec.key, snapshot)
+            let remains = handle.end(Stop::Suspend, deadline).await;
+            (id, handle.spec.key, remains)
         };
         let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
         let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
         let mut result = Ok(());
-        while let Some((id, key, snapshot)) = suspended.next().await {
-            if let Some(snapshot) = snapshot {
+        while let Some((id, key, remains)) = suspended.next().await {
+            if let Remains::Snapshot(snapshot) = remains {
                 let id = id.clone();
                 result =
-                    result.and(self.on_disk(move |files| files.write(&id, key, snapshot)).await);
+                    result.and(self.on_disk(move |files| files.write(&id, key, *snapshot)).await);
             }
             ids.push(id);
         }
@@ -379,7 +456,8 @@ impl Runner {
     }
 
     /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in `kept`.
-    pub(super) async fn save_all(&self, kept: Vec<String>) {
+    /// With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows when their gap began.
+    pub(super) async fn save_all(&self, kept: Vec<String>, is_refresh: bool) {
         let mut result = {
             let _saving = self.saving.lock().await;
             self.on_disk(move |files| {
@@ -393,8 +471,9 @@ impl Runner {
             let Some(TaskHandle { key, start, worker, spec, .. }) = self.handle(&id) else {
                 continue;
             };
+            let is_forced = is_refresh && spec.catch_up.0 > 0;
             let changed = move |running: &RunningTask| {
-                let is_due = running.start == start && !running.is_saved.replace(true);
+                let is_due = running.start == start && (!running.is_saved.replace(true) || is_forced);
                 is_due.then(|| running.replica.snapshot(clock::now())).flatten()
             };
             if let Some(snapshot) = worker.look(key, changed).await.flatten() {
@@ -405,7 +484,7 @@ impl Runner {
         warn_if_unsaved(result);
     }
 
-    async fn on_disk(
+    pub(super) async fn on_disk(
         &self,
         work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
@@ -469,27 +548,39 @@ impl Runner {
     }
 }
 
-/// Waits until a task has ended, and aborts it at the deadline. Returns its snapshot if it was suspended.
-async fn end(task: &str, at: &TaskHandle, how: Stop, deadline: Instant) -> Option<Snapshot> {
-    let (done, mut ended) = oneshot::channel();
-    at.worker.give(Job::Stop { key: at.key, how, done });
-    if let Ok(snapshot) = timeout_at(deadline, &mut ended).await {
-        return snapshot.ok()?;
+impl TaskHandle {
+    /// Waits until the task has ended, and aborts it at the deadline.
+    async fn end(&self, how: Stop, deadline: Instant) -> Remains {
+        let (done, mut ended) = oneshot::channel();
+        self.worker.give(Job::Stop { key: self.key, how, done });
+        if let Ok(remains) = timeout_at(deadline, &mut ended).await {
+            return remains.unwrap_or(Remains::Nothing);
+        }
+        let task = &self.spec.settings.task_id;
+        tracing::warn!(service = "tasks", %task, "aborting the task: its requests did not finish");
+        self.worker.give(Job::Abort { key: self.key });
+        timeout(STOP_TIMEOUT, ended).await.ok().and_then(Result::ok).unwrap_or(Remains::Nothing)
     }
-    tracing::warn!(service = "tasks", task, "aborting the task: its requests did not finish");
-    at.worker.give(Job::Abort { key: at.key });
-    timeout(STOP_TIMEOUT, ended).await.ok()?.ok()?
+
+    /// Ends the task, and returns its state. Its worker holds its points from now on.
+    pub(super) async fn end_for_restart(&self) -> Option<Box<State>> {
+        match self.end(Stop::Restart, Instant::now() + STOP_TIMEOUT).await {
+            Remains::State(state) => Some(state),
+            Remains::Snapshot(_) | Remains::Nothing => None,
+        }
+    }
 }
 
-/// Hashes everything that the state of a task depends on. Enabling a shared task starts it over on all
-/// members, even on one that is down at the time.
-fn state_key(task: &TaskDefinition, is_shared: bool, settings: &Settings) -> u64 {
-    let enabled = task.last_enabled.filter(|_| is_shared);
-    let inputs = (task.version(), &settings.dbrps, task.prefix(), settings.align_windows, enabled);
-    xxh3_64(serde_json::json!(inputs).to_string().as_bytes())
+/// The inline handlers of a task by anonymous topic, with the rights of its authors.
+pub(super) fn inline_handlers(task: &Task, definition: &TaskDefinition) -> BTreeMap<Str, Vec<HandlerSpec>> {
+    let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
+    for handler in inline.values_mut().flatten() {
+        handler.privileged = definition.privileged;
+    }
+    inline
 }
 
-fn warn_if_unsaved(result: io::Result<()>) {
+pub(super) fn warn_if_unsaved(result: io::Result<()>) {
     if let Err(error) = result {
         tracing::warn!(service = "tasks", %error, "failed to save the state of tasks");
     }

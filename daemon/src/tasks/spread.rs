@@ -13,6 +13,7 @@ use rpc::SpecKey;
 use tokio::time::{sleep, timeout};
 
 use super::definition::TaskDefinition;
+use super::runner::Occasion;
 use super::{Tasks, loaded, log_failure};
 
 /// The placement also changes with time, so it is checked at least this often.
@@ -74,7 +75,7 @@ impl Tasks {
                 self.misplaced().await.into_iter().partition(|(_, runs_here)| *runs_here);
             // Starts come first, because a task may be running nowhere.
             for (id, _) in starts {
-                log_failure(&id, self.place(&id, true, ()).await);
+                log_failure(&id, self.place(&id, true, Occasion::Change).await);
             }
             // A stop waits for the task's queue. On an overloaded member, that is short only if all stop at once.
             join_all(stops.iter().map(|(id, _)| self.leave_to_others(id))).await;
@@ -86,7 +87,7 @@ impl Tasks {
         let may_stop = move |member: &Member| !member.placement().runs_here(&name);
         // The successor may have failed since the decision.
         if self.runner.member.look(may_stop).await.unwrap_or(false) {
-            log_failure(id, self.place(id, false, ()).await);
+            log_failure(id, self.place(id, false, Occasion::Change).await);
         }
     }
 

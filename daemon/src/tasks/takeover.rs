@@ -13,7 +13,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::runner::{Runner, TaskHandle};
+use super::pause::KEPT_FOR;
+use super::runner::{Occasion, Runner, TaskHandle};
 use crate::clock;
 use crate::panics;
 use crate::udf::{Agent, Wake};
@@ -38,19 +39,24 @@ impl Default for Takeovers {
 }
 
 impl Runner {
-    /// Supplies the needs of a task for as long as it runs. `has_state` is dropped once it has a state.
+    /// Supplies the needs of a task for as long as it runs. `starting` is dropped once it has a state.
     pub(super) async fn supply(
         self: Arc<Self>,
         handle: TaskHandle,
         mut needs: mpsc::UnboundedReceiver<Need>,
-        mut has_state: Option<impl Send>,
+        mut starting: Option<Occasion>,
     ) {
+        let mut reading = None;
         while let Some(need) = needs.recv().await {
-            let is_starting = has_state.is_some();
+            let is_starting = starting.is_some();
             let supply = match need {
                 Need::Ask(ask) => Supply::Response(self.ask(&handle.spec, ask, is_starting).await),
                 Need::Load => {
-                    Supply::Loaded(block_in_place(|| self.load(&handle.spec)).map(Box::new))
+                    let is_boot = matches!(starting, Some(Occasion::Boot(_)));
+                    Supply::Loaded(block_in_place(|| self.load_or_recover(&handle.spec, is_boot)).map(Box::new))
+                }
+                Need::Read(read) => {
+                    Supply::Slice(self.common.reader.next(&handle.spec, read, &mut reading).await)
                 }
             };
             let is_state =
@@ -62,15 +68,24 @@ impl Runner {
                 supply,
                 agents,
             });
-            has_state.take_if(|_| is_state);
+            starting.take_if(|_| is_state);
         }
     }
 
-    /// Restores a task from the disk.
+    /// Like [`Self::load`]. A task that was running when its member crashed may have no snapshot yet.
+    pub(super) fn load_or_recover(&self, spec: &TaskSpec, is_boot: bool) -> Option<State> {
+        let recover = || State::recover(spec.start().ok()?, spec, clock::now());
+        self.load(spec).or_else(|| is_boot.then(recover).flatten())
+    }
+
+    /// Restores a task from the disk, unless it has been disabled for too long since then.
     pub(super) fn load(&self, spec: &TaskSpec) -> Option<State> {
         let stored = self.snapshots.read(&spec.settings.task_id, spec.key)?;
+        if stored.times.taken.plus(KEPT_FOR) < spec.enabled {
+            return None;
+        }
         let task = spec.start().ok()?;
-        let restored = panics::catch(|| State::restore(task, &stored, clock::now())).ok()?;
+        let restored = panics::catch(|| State::restore(task, spec, &stored, clock::now())).ok()?;
         restored.map_err(|error| warn_unreadable(spec, error)).ok()
     }
 

@@ -27,6 +27,7 @@ impl Tasks {
         let (id, now) = (id_or_new("template", id)?, clock::now());
         let checked = script::check_template(script, &self.functions())?;
         checked.permit(right)?;
+        checked.plan.check_templates().map_err(script::invalid)?;
         let (script, vars) = (script.to_owned(), vars::to_json(checked.plan.vars(), true));
         let (kind, privileged) = (checked.kind, right.is_full);
         Ok(TaskTemplate {
@@ -82,13 +83,13 @@ impl Tasks {
         }
         Management::edited(&mut new.managed);
         edits.push(Edit::PutTemplate(new.clone()));
-        for (old, _) in self.tasks().into_iter().filter(|(task, _)| task.template_id == id) {
+        for (old, state) in self.tasks().into_iter().filter(|(task, _)| task.template_id == id) {
             let failed =
                 |e| TaskError::Failed(format!("error reloading associated task {}: {e}", old.id));
             let mut task = self.with_template(&old, &new, right).map_err(failed)?;
             // A new `last_enabled` makes other members restart the task, too.
-            task.last_enabled = old.last_enabled.map(|_| task.modified);
-            if task.status == TaskStatus::Enabled {
+            if task.status == TaskStatus::Enabled && !(task.runs_like(&old) && state.is_started()) {
+                task.last_enabled = Some(task.modified);
                 self.runner.check(&task).map_err(failed)?;
                 enabled.push(old.id);
             }
@@ -125,6 +126,7 @@ impl Tasks {
             dbrps: if dbrps.is_empty() { task.dbrps.clone() } else { dbrps },
             modified: clock::now(),
             modified_by: right.author.clone(),
+            has_run: task.has_run || task.last_enabled.is_some(),
             privileged: right.is_full,
             managed,
             ..task.clone()

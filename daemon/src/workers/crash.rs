@@ -68,7 +68,7 @@ impl Loop {
         self.busy.remove(&key);
         self.timeouts.retain(|(_, task)| *task != key);
         running.feed.release(running.replica.take_freed());
-        release(&running.replica.into_points(), &running.feed);
+        release(&running.replica.into_parts().1, &running.feed);
         self.held.insert(key, (VecDeque::new(), running.feed.clone()));
         let (id, start, worker) = (running.id.clone(), running.start, Worker::of(self.own.clone()));
         self.host.crashed(CrashedTask { id, key, start, worker, panic });

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine::{Snapshot, Task, TaskKey};
 use model::Str;
-use replica::{Ask, Replica, Response, State, Stop};
+use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
 use tokio::sync::{mpsc, oneshot};
 
 use super::feed::Feed;
@@ -17,12 +17,23 @@ use crate::udf::Agent;
 pub(crate) enum Need {
     Ask(Ask),
     Load,
+    Read(Read),
 }
 
 /// The outcome of a [`Need`].
 pub(crate) enum Supply {
     Response(Response),
     Loaded(Option<Box<State>>),
+    Slice(Slice),
+}
+
+/// What a task leaves when it has stopped.
+pub(crate) enum Remains {
+    Nothing,
+    /// After [`Stop::Suspend`].
+    Snapshot(Box<Snapshot>),
+    /// After [`Stop::Restart`].
+    State(Box<State>),
 }
 
 pub(crate) struct RunningTask {
@@ -41,10 +52,12 @@ pub(crate) struct RunningTask {
     pub(crate) writes_history: bool,
     /// It has done nothing since the last snapshot for the disk.
     pub(crate) is_saved: Cell<bool>,
+    /// The last time whose points it could not read from InfluxDB.
+    pub(crate) gap: Option<Gap>,
     pub(super) needs: mpsc::UnboundedSender<Need>,
     /// Distinguishes the requests of successive states.
     pub(super) run: u64,
-    pub(super) stopping: Option<(Stop, oneshot::Sender<Option<Snapshot>>)>,
+    pub(super) stopping: Option<(Stop, oneshot::Sender<Remains>)>,
     /// The wake-up time that is registered with the worker.
     pub(super) timeout: Option<Duration>,
 }
@@ -68,6 +81,7 @@ impl RunningTask {
             version: 0,
             writes_history: false,
             is_saved: Cell::new(true),
+            gap: None,
             needs,
             run: 0,
             stopping: None,

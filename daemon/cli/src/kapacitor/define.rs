@@ -12,7 +12,7 @@ use crate::flags::Flag;
 pub(crate) const TASK: Command = Command {
     name: "define",
     arguments: "<task ID>",
-    about: "Creates or updates a task.\nA new task is disabled. A running task is reloaded.",
+    about: "Creates or updates a task.\nA new task is disabled. A running task restarts, and keeps its state where the script allows.",
     flags: &[
         TICK,
         TYPE,
@@ -20,7 +20,7 @@ pub(crate) const TASK: Command = Command {
         Flag::value("template", "ID", "template to create the task from"),
         Flag::value("vars", "FILE", "JSON file with variables"),
         Flag::value("file", "FILE", "YAML or JSON file with template-id, dbrps and vars"),
-        Flag::switch("no-reload", "do not reload the task if it is running"),
+        Flag::switch("no-reload", "do not restart the task if it is running"),
     ],
     run: |call| Box::pin(task(call)),
 };

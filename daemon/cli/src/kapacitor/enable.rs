@@ -10,25 +10,32 @@ pub(crate) const ENABLE: Command = Command {
     arguments: "<task ID or pattern>...",
     about: "Starts tasks.",
     flags: &[],
-    run: |call| Box::pin(set_enabled(call, &[true])),
+    run: |call| Box::pin(change(call, Change::Enable)),
 };
 
 pub(crate) const DISABLE: Command = Command {
     name: "disable",
     about: "Stops tasks.",
-    run: |call| Box::pin(set_enabled(call, &[false])),
+    run: |call| Box::pin(change(call, Change::Disable)),
     ..ENABLE
 };
 
 pub(crate) const RELOAD: Command = Command {
     name: "reload",
-    about: "Restarts tasks.",
-    run: |call| Box::pin(set_enabled(call, &[false, true])),
+    about: "Restarts tasks without their state.\nAlerts keep their levels until a task has seen enough to judge them.",
+    run: |call| Box::pin(change(call, Change::Reload)),
     ..ENABLE
 };
 
-/// Takes each matching task through `states`. Changes nothing unless every pattern matches a task.
-async fn set_enabled(call: Call, states: &[bool]) -> CommandResult {
+#[derive(Clone, Copy)]
+enum Change {
+    Enable,
+    Disable,
+    Reload,
+}
+
+/// Changes each matching task. Changes nothing unless every pattern matches a task.
+async fn change(call: Call, change: Change) -> CommandResult {
     if call.line.arguments.is_empty() {
         return Err(Failure::usage("Must pass at least one task ID"));
     }
@@ -43,13 +50,19 @@ async fn set_enabled(call: Call, states: &[bool]) -> CommandResult {
     }
     let mut notes = Vec::new();
     for id in &ids {
-        for &enabled in states {
-            let step = format!("{} task {id}", if enabled { "enabling" } else { "disabling" });
-            terminal::progress(&step);
-            let new =
-                client.set_task_enabled(id, enabled).await.map_err(|e| format!("{step}: {e}"))?;
-            notes.extend(new.iter().filter(|_| enabled).map(|note| format!("{id}: {note}")));
-        }
+        let verb = match change {
+            Change::Enable => "enabling",
+            Change::Disable => "disabling",
+            Change::Reload => "reloading",
+        };
+        let step = format!("{verb} task {id}");
+        terminal::progress(&step);
+        let new = match change {
+            Change::Enable => client.set_task_enabled(id, true).await,
+            Change::Disable => client.set_task_enabled(id, false).await,
+            Change::Reload => client.reload_task(id).await,
+        };
+        notes.extend(new.map_err(|e| format!("{step}: {e}"))?.iter().map(|note| format!("{id}: {note}")));
     }
     Ok(Output::notes(notes))
 }

@@ -289,7 +289,8 @@ impl Import {
             terminal::progress(&format!("moving task {id}"));
             if !self.new.task(id).await?.executing {
                 self.copy_alert_states(id).await?;
-                let started = self.new.set_task_enabled(id, true).await;
+                // Unlike a new task, one that is reloaded does not change levels for lack of history.
+                let started = self.new.reload_task(id).await;
                 if !self.report.record(format!("task {id} keeps running there"), started)? {
                     self.new.set_task_enabled(id, false).await?;
                     continue;

@@ -143,6 +143,10 @@ impl Alert {
         !self.inhibits.is_empty() || !self.category.is_empty()
     }
 
+    pub(crate) fn check_templates(&self) -> Result<(), String> {
+        text::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
+    }
+
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {
         AlertOutline { node, topic: Some(self.topic.clone()).filter(|topic| !topic.is_empty()) }
     }
@@ -226,6 +230,10 @@ impl Alert {
 }
 
 impl NodeDefinition for Alert {
+    fn needs_configuration(&self) -> bool {
+        !self.handlers.is_empty()
+    }
+
     fn validate(&self) -> Result<(), String> {
         if !self.topic.is_empty() {
             // Handlers can be defined only for topics with such a name.

@@ -43,6 +43,10 @@ struct Definition {
 }
 
 impl NodeDefinition for Definition {
+    fn needs_configuration(&self) -> bool {
+        true
+    }
+
     fn validate(&self) -> Result<(), String> {
         let (urls, endpoints) = (self.urls.len(), self.endpoints.len());
         ensure(urls <= 1, format!("httpPost expects 0 or 1 arguments, got {urls}"))?;

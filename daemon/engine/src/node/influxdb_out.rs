@@ -64,6 +64,10 @@ pub(crate) struct InfluxDbOut {
 }
 
 impl NodeDefinition for InfluxDbOut {
+    fn needs_configuration(&self) -> bool {
+        true
+    }
+
     fn validate(&self) -> Result<(), String> {
         let (precision, consistency) = (&*self.precision, &*self.consistency);
         ensure(

@@ -89,6 +89,10 @@ impl QueryDefinition {
 }
 
 impl NodeDefinition for QueryDefinition {
+    fn needs_configuration(&self) -> bool {
+        true
+    }
+
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let (statement, schedule) = self.compile(start.settings)?;
         let mut next = Next::Never;

@@ -38,6 +38,10 @@ pub(crate) struct SideloadDefinition {
 }
 
 impl NodeDefinition for SideloadDefinition {
+    fn needs_configuration(&self) -> bool {
+        true
+    }
+
     fn validate(&self) -> Result<(), String> {
         self.defaults.validate()
     }

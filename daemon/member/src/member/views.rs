@@ -34,6 +34,11 @@ impl Member {
         self.membership.identity.cluster
     }
 
+    /// The time of the last event with this id in a topic. Unlike its topic, this remembers an OK over a restart.
+    pub fn last_event(&self, topic: &str, id: &str) -> Option<model::Time> {
+        self.events.states.version(topic, id).map(|(position, _)| position.time)
+    }
+
     /// The advertised RPC address.
     pub fn rpc_address(&self) -> &Str {
         &self.config.addresses.rpc

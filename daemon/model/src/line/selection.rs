@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
 
-use crate::{Point, Str, Tags};
+use crate::{Point, Str, Tags, Time};
 
 /// Selects the lines that become points. Also implemented for predicates on the measurement.
 pub trait Wanted {
@@ -56,10 +56,17 @@ pub struct Measurement {
     pub name: Str,
     /// The number of lines, wanted or not.
     pub lines: usize,
+    /// The newest time of these lines.
+    pub newest: Time,
     is_wanted: Option<bool>,
 }
 
 impl Measurement {
+    pub(super) fn count(&mut self, time: Time) {
+        self.lines += 1;
+        self.newest = self.newest.max(time);
+    }
+
     /// True if a line with these tags becomes a point.
     pub(super) fn wants(
         &self,
@@ -85,7 +92,7 @@ impl Selection {
             // `measurements` keeps the name alive, so its address cannot be reused.
             self.last = *self.indexes.entry(Arc::as_ptr(name).addr()).or_insert_with(|| {
                 let (name, is_wanted) = (name.clone(), wanted.measurement(name));
-                measurements.push(Measurement { name, lines: 0, is_wanted });
+                measurements.push(Measurement { name, lines: 0, newest: Time(i64::MIN), is_wanted });
                 measurements.len() - 1
             });
         }
@@ -95,7 +102,7 @@ impl Selection {
     pub(super) fn add(&mut self, point: Point, wanted: &dyn Wanted) {
         let index = self.index_of(&point.name, wanted);
         let measurement = &mut self.measurements[index];
-        measurement.lines += 1;
+        measurement.count(point.time);
         if measurement.wants(&point.tags, &mut Decision::default(), (wanted, wanted.version())) {
             self.points.push(Arc::new(point));
         }
@@ -110,7 +117,7 @@ mod tests {
 
     use super::*;
     use crate::line::{Interner, Precision, select};
-    use crate::{Time, Value};
+    use crate::Value;
 
     const DEFAULT: Time = Time(7);
 

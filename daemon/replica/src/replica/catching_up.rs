@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::World;
+use engine::{Task, World};
 use member::Now;
 
 use super::{Output, Phase, Replica};
@@ -33,6 +33,15 @@ impl Replica {
         }
     }
 
+    /// The task whose memory grows at present. While the history is read, that is a second one.
+    pub fn growing_task(&self) -> &Task {
+        let stage = match &self.phase {
+            Phase::CatchingUp(phase) => phase.stage.as_ref(),
+            _ => None,
+        };
+        stage.and_then(CatchUp::past).unwrap_or(&self.state.task)
+    }
+
     /// Handles the outcome of an [`Output::Read`].
     pub fn handle_slice(&mut self, slice: Slice) {
         if let Phase::CatchingUp(phase) = &mut self.phase
@@ -50,7 +59,7 @@ impl Replica {
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);
-            if phase.stage.as_ref().is_some_and(|stage| !stage.is_history()) {
+            if phase.stage.as_ref().is_some_and(|stage| stage.past().is_none()) {
                 // The read includes the writes that are overdue now.
                 phase.settled = now.elapsed + GRACE;
             }

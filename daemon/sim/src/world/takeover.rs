@@ -217,7 +217,7 @@ impl World {
         let times = SnapshotTimes::of(bytes).expect("a member wrote this snapshot");
         let origin = if node.was_stopped { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
         let stored = StoredSnapshot { bytes: bytes.clone().into(), times, origin };
-        let state = State::restore(crate::rules::start(&data.plan, id), &stored, now);
+        let state = State::restore(crate::rules::start(&data.plan, id), spec, &stored, now);
         (Some(state.expect("a member wrote this snapshot")), new_generation.unwrap_or(*generation))
     }
 }

@@ -155,10 +155,9 @@ impl World {
         let (Some(member), Some(data)) = (&self.nodes[n].member, &self.data) else { return };
         let is_alone = matches!(member.next_source(&id, &[]), NextSource::Nobody)
             && !self.nodes[n].runner.log.has_contact(self.moment(n).elapsed);
-        let (plan, settings, task) =
-            (data.plan.clone(), rules::settings(&id), rules::start(&data.plan, &id));
-        let (member, patience) = (member.id(), self.settings.delay);
-        let spec = Arc::new(TaskSpec { plan, settings, key: VERSION, member, patience });
+        let task = rules::start(&data.plan, &id);
+        let spec = TaskSpec::new(data.plan.clone(), rules::settings(&id), member.id());
+        let spec = Arc::new(TaskSpec { key: VERSION, patience: self.settings.delay, ..spec });
         let inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
         let complete_from = if data.source.writes == 0 { self.now } else { self.now + MEMORY };
         let now = self.moment(n);

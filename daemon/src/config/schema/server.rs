@@ -112,9 +112,12 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
     ConfigSection::table("task", "Tasks.").with(keys! {
         /// Has no effect: very old releases stored tasks there.
         "dir" = Text("./tasks");
-        /// Interval between snapshots of the state of tasks. A crash loses the changes since the
-        /// last snapshot. 0s: take a snapshot only when the member stops.
+        /// Interval between snapshots of the state of tasks. After a crash, tasks go on from the
+        /// last one. 0s: take a snapshot only when the member stops.
         "snapshot-interval" = Duration("1m0s"), ZeroOrWithin("1s", "24h");
+        /// How far back tasks read points from InfluxDB: those that they have missed, and the
+        /// history that a new rule needs. A longer time costs more queries at a start. 0s: never.
+        "catch-up" = Duration("1h0m0s"), ZeroOrWithin("1s", "168h");
         /// Memory that the state of all tasks may take together, in MiB. Above it, the largest task
         /// is stopped and reported. If it is too high, one task can exhaust the member's memory. 0:
         /// half of what the cgroup, the limits of the process and the host allow,
