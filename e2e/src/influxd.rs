@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::influx::Influx;
@@ -78,6 +79,17 @@ impl Influxd {
     pub fn kill(&mut self) {
         self.process.as_mut().expect("influxd was started").kill();
         self.process = None;
+    }
+
+    /// Suspends the process: it accepts connections, but never responds.
+    pub fn hang(&mut self) {
+        self.process.as_ref().expect("influxd was started").signal(Signal::STOP);
+    }
+
+    /// The number of `SELECT` statements that it has run.
+    pub fn reads(&self) -> usize {
+        let log = self.process.as_ref().expect("influxd was started").log();
+        log.lines().filter(|it| it.contains("Executing query") && it.contains("SELECT ")).count()
     }
 
     fn config(&self) -> String {

@@ -1,10 +1,12 @@
 //! The programs as users run them, with a real InfluxDB where one is needed.
 
 mod alerts;
+mod changes;
 mod cluster;
 mod corpus;
 mod durable;
 mod faults;
+mod gaps;
 mod influx;
 mod input;
 mod isolation;

@@ -12,6 +12,7 @@ use serde_json::{Value as Json, json};
 
 use crate::cluster::{add, everyone_lists};
 use crate::durable::SmallDisk;
+use crate::gaps::gets_points;
 
 /// The time in which every member reports a problem.
 const REPORTED: Duration = Duration::from_mins(2);
@@ -37,13 +38,14 @@ const MISTAKES: [&str; 12] = [
     "time-zone",
 ];
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
+const DOWNTIME: [&str; 1] = ["gap"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
 const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
-fn problems(member: &Member) -> Result<Vec<Json>, String> {
+pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
     Ok(member.json("/problems")?["problems"].as_array().cloned().expect("a list"))
 }
 
@@ -77,14 +79,14 @@ fn start(members: &mut [Member]) {
     everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
 }
 
-fn follow(member: &mut Member, influxd: &Influxd) {
+pub(crate) fn follow(member: &mut Member, influxd: &Influxd) {
     member.set("[[influxdb]]", "enabled", "true");
     member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
     member.set("[[influxdb]]", "subscriptions-sync-interval", "\"1s\"");
 }
 
 /// Writes a file below the member's directory.
-fn put(member: &Member, name: &str, content: &str) -> PathBuf {
+pub(crate) fn put(member: &Member, name: &str, content: &str) -> PathBuf {
     let path = member.directory().join(name);
     fs::create_dir_all(path.parent().expect("a folder")).expect("created");
     // Renamed, so that the member never reads half of it.
@@ -97,7 +99,7 @@ fn quoted(path: &Path) -> String {
     format!("{:?}", path.display().to_string())
 }
 
-fn set_load_directory(member: &mut Member) {
+pub(crate) fn set_load_directory(member: &mut Member) {
     let directory = quoted(&member.directory().join("load"));
     member.set("[load]", "enabled", "true").set("[load]", "dir", &directory);
 }
@@ -112,6 +114,7 @@ fn these_tests_cause_every_kind() {
         &BEFORE_TASKS[..],
         &MISTAKES,
         &OUTAGE,
+        &DOWNTIME,
         &ABSENCE,
         &JOINING,
         &MISSED_WRITES,
@@ -171,6 +174,26 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     influxd.kill();
     put(&members[1], "users.yaml", "- {password: sesame}");
     reported(&members, &OUTAGE, || drop(members[0].write("cpu,host=a value=99")));
+}
+
+#[test]
+fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
+    let (Some(mut influxd), Some(mut members)) = (Influxd::start(), prepare(2)) else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    for member in &mut members {
+        follow(member, &influxd);
+    }
+    start(&mut members);
+    members[0].define("cpu", &format!("{CPU}|alert().crit(lambda: FALSE).topic('cpu')"));
+    for member in &members {
+        gets_points(member, &influxd);
+    }
+    for member in &mut members {
+        member.stop(SOON);
+    }
+    influxd.kill();
+    members.iter_mut().for_each(Member::run);
+    reported(&members, &DOWNTIME, || ());
 }
 
 #[test]

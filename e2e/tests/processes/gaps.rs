@@ -1,0 +1,265 @@
+//! Members read from a real InfluxDB what they lack: the history of a new task, and the points of a gap.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::time::{Duration, Instant, SystemTime};
+
+use e2e::{Influxd, Member, Receiver, until};
+use serde_json::json;
+
+use crate::cluster::holds_nothing;
+use crate::problems::{follow, problems};
+
+const SOON: Duration = Duration::from_secs(30);
+
+/// The longest wait of live points for an InfluxDB that does not respond, with some slack.
+const DELAYED: Duration = Duration::from_secs(20);
+
+const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
+
+/// When each host was busy, in seconds ago.
+const BUSY: [(&str, Range<u64>); 4] =
+    [("on", 0..2400), ("due", 0..601), ("brief", 180..540), ("over", 2400..3720)];
+
+// Rules that go between `CPU` and `EVENT`.
+const HOUR: &str = r#"|window().period(1h).every(10s).align()|mean('v')
+    |alert().crit(lambda: "mean" > 50.0)"#;
+/// `%` fails unless `n` is an integer.
+const MINUTES: &str = r#"|stateDuration(lambda: "v" > 90.0 AND "n" % 2 == 1).unit(1m)
+    |alert().warn(lambda: "state_duration" >= 2).crit(lambda: "state_duration" >= 10)"#;
+const LEVELS: &str =
+    r#"|alert().info(lambda: "v" == 1.0).warn(lambda: "v" == 2.0).crit(lambda: "v" >= 3.0)"#;
+
+const EVENT: &str =
+    r#".id('{{ .TaskName }} {{ index .Tags "host" }}').stateChangesOnly().topic('pages')"#;
+
+#[test]
+fn a_new_task_is_right_at_once_and_sends_only_the_alerts_that_are_on() {
+    let Some(site) = Site::start(&[]) else { return };
+    site.influxd.query("CREATE DATABASE sums");
+    let sum = "|window().period(1h).every(10s).align()|sum('n')\
+               |influxDBOut().database('sums').measurement('sums').flushInterval(100ms)";
+    site.member.define("sum", &format!("{CPU}{sum}"));
+    site.define("hour", HOUR);
+    site.define("minutes", MINUTES);
+    let on = [("hour on", "CRITICAL"), ("minutes on", "CRITICAL")];
+    site.sends(&[&on[..], &[("minutes due", "WARNING")]].concat());
+
+    site.influxd.write("telegraf", &history(site.end, 0..1));
+    site.sends(&[&on[..], &[("minutes due", "WARNING CRITICAL")]].concat());
+    let ask = |query: &str| site.influxd.query(query)["results"][0]["series"][0]["values"].clone();
+    let sums = until(SOON, "the first live point of each host has caused a sum", || {
+        let sums = ask("SELECT sum FROM sums.autogen.sums");
+        let rows = sums.as_array().cloned().unwrap_or_default();
+        if rows.len() >= BUSY.len() { Ok(rows) } else { Err(sums) }
+    });
+    assert_eq!(sums.iter().map(|row| &row[1]).collect::<Vec<_>>(), [330; BUSY.len()]);
+    assert_eq!(ask("SHOW FIELD KEYS ON sums"), json!([["sum", "integer"]]));
+}
+
+#[test]
+fn new_tasks_share_their_reads() {
+    let Some(site) = Site::start(&[]) else { return };
+    let ids = (0..50).map(|n| format!("hour{n}"));
+    ids.clone().for_each(|id| site.define(&id, HOUR));
+    site.sends(&ids.map(|id| (format!("{id} on"), "CRITICAL")).collect::<Vec<_>>());
+    let reads = site.influxd.reads();
+    assert!((1..=15).contains(&reads), "50 tasks have caused {reads} reads");
+}
+
+#[test]
+fn nothing_is_read_if_catch_up_is_zero() {
+    let Some(mut site) = Site::start(&[("catch-up", "0s")]) else { return };
+    site.define("minutes", MINUTES);
+    site.define("levels", LEVELS);
+    site.member.stop(SOON);
+    site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
+    site.member.run();
+    site.influxd.write("telegraf", "cpu,host=live v=1,n=1i");
+    site.sends(&[("levels live", "INFO")]);
+    assert_eq!(site.influxd.reads(), 0);
+}
+
+#[test]
+fn an_incident_while_the_member_is_stopped_is_sent_late() {
+    an_incident_is_sent_late(|member| assert!(member.stop(SOON).success()));
+}
+
+#[test]
+fn an_incident_after_the_member_is_killed_is_sent_late() {
+    an_incident_is_sent_late(Member::kill);
+}
+
+/// The member misses a whole incident, and a point that reaches InfluxDB half a minute late.
+fn an_incident_is_sent_late(end: fn(&mut Member)) {
+    let Some(mut site) = Site::start(&[("snapshot-interval", "1s")]) else { return };
+    let stream = "stream|from().measurement('pump').groupBy('host')";
+    let batch = "batch|query('SELECT max(v) AS v FROM telegraf.autogen.pump')\
+                 .period(1s).every(1s).align().groupBy('host')";
+    site.member.define("stream", &format!("{stream}{LEVELS}{EVENT}"));
+    site.member.define_of("batch", "batch", &format!("{batch}{LEVELS}{EVENT}"));
+    site.member.define("count", &format!("{stream}|stateCount(lambda: TRUE)|httpOut('count')"));
+    let began = now();
+    site.pump(&[2, 0]);
+    site.sends(&[("stream a", "WARNING OK"), ("batch a", "WARNING OK")]);
+
+    end(&mut site.member);
+    site.influxd.write("telegraf", &format!("pump,host=late v=3 {}000000000", began - 30));
+    site.pump(&[3, 2, 0]);
+    site.member.run();
+    site.pump(&[1]);
+    let levels = "WARNING OK CRITICAL WARNING OK INFO";
+    site.sends(&[("stream a", levels), ("batch a", levels), ("stream late", "CRITICAL")]);
+    until(SOON, "each point is counted once", || {
+        let shown = site.member.json("/tasks/count/count")?;
+        let series = shown["series"].as_array().into_iter().flatten();
+        let counts = series.map(|it| (it["tags"]["host"].as_str(), it["values"][0][1].as_u64()));
+        let expected = [(Some("a"), Some(6)), (Some("late"), Some(1))];
+        let is_right = counts.collect::<BTreeMap<_, _>>() == expected.into();
+        if is_right { Ok(()) } else { Err(shown.to_string()) }
+    });
+}
+
+#[test]
+fn an_influxdb_that_hangs_delays_no_task_for_long() {
+    the_gap_is_a_problem(Influxd::hang);
+}
+
+#[test]
+fn an_influxdb_that_is_away_delays_no_task_for_long() {
+    the_gap_is_a_problem(Influxd::kill);
+}
+
+/// InfluxDB fails while the member is stopped. One task has a gap, and a new one lacks its history.
+fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
+    let Some(mut site) = Site::start(&[]) else { return };
+    site.define("old", LEVELS);
+    site.influxd.write("telegraf", "cpu,host=live v=1,n=1i");
+    site.sends(&[("old live", "INFO")]);
+    site.member.stop(SOON);
+    fail(&mut site.influxd);
+    site.member.run();
+
+    let (began, second) = (Instant::now(), now() + 1);
+    site.define("new", MINUTES);
+    let point = |host, time| format!("cpu,host={host} v=95,n=1i {time}000000000\n");
+    let points = [point("busy", second - 660), point("busy", second), point("live", second)];
+    site.member.write(&points.concat()).expect("accepted");
+    site.sends(&[
+        ("old live", "INFO CRITICAL"),
+        ("old busy", "CRITICAL"),
+        ("new busy", "CRITICAL"),
+    ]);
+    assert!(began.elapsed() < DELAYED, "the points have waited for {:?}", began.elapsed());
+
+    let gap = until(SOON, "the gap is a problem", || {
+        let all = problems(&site.member)?;
+        all.iter().find(|it| it["kind"] == "gap").cloned().ok_or_else(|| json!(all).to_string())
+    });
+    let is_time = |word: &&str| word.split(':').skip(1).any(|it| it.starts_with(char::is_numeric));
+    let times = gap["text"].as_str().expect("a text").split(' ').filter(is_time);
+    assert!(times.count() >= 2, "it has a beginning and an end: {gap}");
+}
+
+/// An InfluxDB with 70 minutes of history, a member that has subscribed since, and its receiver.
+struct Site {
+    member: Member,
+    influxd: Influxd,
+    receiver: Receiver,
+    /// The time of the first point after the history, in seconds.
+    end: u64,
+}
+
+impl Site {
+    /// `options` are those of `[task]`.
+    fn start(options: &[(&str, &str)]) -> Option<Self> {
+        let (influxd, mut member) = (Influxd::start()?, Member::prepare()?);
+        influxd.query("CREATE DATABASE telegraf");
+        let end = now() / 10 * 10;
+        influxd.write("telegraf", &history(end, 10..4200));
+        follow(&mut member, &influxd);
+        for (key, value) in options {
+            member.set("[task]", key, &format!("{value:?}"));
+        }
+        member.set("[logging]", "level", "\"INFO\"").run();
+        gets_points(&member, &influxd);
+        let receiver = Receiver::start();
+        member.define_post_handler("pages", "pager", &receiver.url("/")).expect("defined");
+        Some(Self { member, influxd, receiver, end })
+    }
+
+    fn define(&self, id: &str, rule: &str) {
+        self.member.define(id, &format!("{CPU}{rule}{EVENT}"));
+    }
+
+    fn sends(&self, expected: &[(impl AsRef<str>, &str)]) {
+        sends(&self.member, &self.receiver, expected);
+    }
+
+    /// Writes a value for each of the next seconds, and waits until these have passed: batch tasks
+    /// follow the clock.
+    fn pump(&self, values: &[u8]) {
+        let first = now() + 2;
+        let line = |(value, time)| format!("pump,host=a v={value} {time}000000000\n");
+        let lines: String = values.iter().zip(first..).map(line).collect();
+        self.influxd.write("telegraf", &lines);
+        until(SOON, "the time of the points has passed", || {
+            (now() >= first + values.len() as u64).then_some(()).ok_or("not yet")
+        });
+    }
+}
+
+/// The points of [`BUSY`] for these seconds before `end`, one every ten seconds. `n` adds up to 330 in
+/// any window of about an hour that ends there.
+fn history(end: u64, ago: Range<u64>) -> String {
+    let mut lines = String::new();
+    for ago in ago.rev().filter(|ago| ago.is_multiple_of(10)) {
+        let n = match ago {
+            ..=3300 => 1,
+            3301..=3720 => 0,
+            _ => 1000,
+        };
+        for (host, busy) in BUSY {
+            let value = if busy.contains(&ago) { 95 } else { 0 };
+            let _ = writeln!(lines, "cpu,host={host} v={value},n={n}i {}000000000", end - ago);
+        }
+    }
+    lines
+}
+
+fn now() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs()
+}
+
+/// Waits until the member's subscription to `telegraf` delivers points.
+pub(crate) fn gets_points(member: &Member, influxd: &Influxd) {
+    until(SOON, "the subscription delivers points", || {
+        influxd.write("telegraf", "probe v=1");
+        member.metric("kapacitor_points_received_total{database=\"telegraf\"")
+    });
+}
+
+/// Waits until the receiver has exactly these levels for each alert id, and the member holds no more.
+/// Ids that end with a space have no host, and are ignored: a `deadman` raises one until its first point.
+pub(crate) fn sends(member: &Member, receiver: &Receiver, expected: &[(impl AsRef<str>, &str)]) {
+    let expected: BTreeMap<_, _> = expected.iter().map(|(id, all)| (id.as_ref(), *all)).collect();
+    let compare = || {
+        let (alerts, mut sent) = (receiver.alerts(), BTreeMap::<&str, Vec<&str>>::new());
+        sent.extend(expected.keys().map(|id| (*id, Vec::new())));
+        for alert in alerts.iter().filter(|alert| !alert.id.ends_with(' ')) {
+            sent.entry(&alert.id).or_default().push(&alert.level);
+        }
+        let mut wrong = String::new();
+        for (id, levels) in sent {
+            let (wanted, levels) = (expected.get(id).copied().unwrap_or(""), levels.join(" "));
+            if levels != wanted {
+                let _ = write!(wrong, "\n{id}: expected {wanted:?}; got {levels:?}");
+            }
+        }
+        if wrong.is_empty() { Ok(()) } else { Err(wrong) }
+    };
+    until(SOON, "the right alerts are sent", compare);
+    holds_nothing(member);
+    assert_eq!(compare(), Ok(()));
+}
