@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Prints the tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (machine-dependent), alerts
-# through a cluster, misbehaving handlers, takeovers, throughput, a real influxd, simulated clusters, and a comparison with
-# Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager. Fails if a target
-# is missed.
+# through a cluster, misbehaving handlers, takeovers, throughput, a real influxd, new tasks that read their history, simulated
+# clusters, and a comparison with Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager.
+# Fails if a target is missed.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
 set -euo pipefail
@@ -52,6 +52,8 @@ echo
 "$here/throughput.py" --programs "$programs" --data "$data" || missed=1
 echo
 "$here/influxdb.py" --kapacitord "$programs/kapacitord" --rounds "$rounds" --data "$data" || missed=1
+echo
+"$here/history.py" --programs "$programs" --data "$data" || missed=1
 echo
 # A hundred members take about ten minutes.
 "$programs/simulate" measure --members 3,10,32$([ -n "${QUICK:-}" ] || echo ,100) || missed=1
