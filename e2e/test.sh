@@ -69,8 +69,13 @@ if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "members in one process" tests --test it
     simulated 50
     tier "processes, a real InfluxDB, recorded cases, faults" e2e/processes.sh
+    # Both comparisons mostly wait, and take about as long, so run them at the same time.
+    e2e/comparison/main.py --programs "$programs" --members 1 --faults restart-all,all-writes-refused,kill-all --rest 10 >"$log/gaps" 2>&1 &
+    gaps=$!
     tier "a cluster under faults, compared with an undisturbed member" \
         e2e/comparison/main.py --programs "$programs" --faults pause-3s,refused-writes,no-network-4s,join --rest 10
+    wait "$gaps"
+    tier "a single member with gaps, compared with an undisturbed member" bash -c "cat '$log/gaps'; exit $?"
     tier "demo" e2e/demo/demo.py --programs "$programs" --exit
     tier "demo with InfluxDB" e2e/demo/demo.py --programs "$programs" --influx --exit
     tier "the status page in a browser" e2e/browser/run.sh "$programs"

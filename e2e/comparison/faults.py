@@ -1,8 +1,10 @@
 """What goes wrong. Each function causes its trouble, and ends it before it returns. Its sleeps are the length of the trouble.
 
-In a fault, one member of each task still gets every point. A scenario is a case in which keeping quiet could go too far.
+In a fault, one member of each task still gets every point. In a gap, no member does, but InfluxDB has the points.
+A scenario is a case in which keeping quiet could go too far.
 """
 import collections, functools, os, random, shutil, subprocess, time
+from concurrent.futures import ThreadPoolExecutor
 
 import tasks
 from lab import DELAY, HTTP, INFLUXD, PATIENCE, UNDISTURBED
@@ -10,6 +12,7 @@ from world import check, until
 
 COPIES = 'kapacitor_task_copies_total'
 BUSY_LOOPS_PER_CORE = 8
+EDITS_AT_A_TIME = 8
 MAX_COPIES_WHEN_SATURATED = 3               # for each task on each member, in a minute
 
 
@@ -63,8 +66,7 @@ def dropped_subscription(stage):
     # The member may be just about to check its subscriptions. Then it misses nothing, and needs a second round.
     while missing < 5:
         dropped = time.time()
-        for name in influxd.subscriptions(victim):
-            influxd.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
+        influxd.drop_subscriptions(victim)
         until('%s subscribes again' % victim, lambda: influxd.subscriptions(victim), PATIENCE)
         missing = time.time() - dropped
 
@@ -110,6 +112,27 @@ def redefine(stage):
                 member.api('PATCH', '/tasks/state_count', change)
 
 
+def edit(stage):
+    """Makes harmless edits to all tasks, only in the cluster. Points keep coming, also while a task is disabled."""
+    lab, victim = stage.lab, stage.victim()
+    current = {**tasks.ALERTING, **tasks.STORING, 'state_count': tasks.state_count(stage.state_count_limit)}
+
+    def send(steps, name, task):
+        for step in steps:
+            body = {'script': tasks.script(lab, 'cluster', name, task)} if step == 'script' else {'status': step}
+            victim.api('PATCH', '/tasks/' + name, body)
+            if step == 'disabled':
+                stage.load.wait_for_a_write()
+
+    command_line, chronograf = ('script', 'disabled', 'enabled'), ('disabled', 'script', 'enabled')
+    for steps in command_line, chronograf:
+        for change in (lambda task: task), tasks.with_comment, tasks.with_idle_node:
+            current = {name: change(task) for name, task in current.items()}
+            with ThreadPoolExecutor(EDITS_AT_A_TIME) as pool:
+                list(pool.map(functools.partial(send, steps), current, current.values()))
+            time.sleep(3)
+
+
 def wipe(stage):
     """A member loses its disk, and joins again as a new one."""
     victim = stage.victim()
@@ -143,9 +166,67 @@ FAULTS = {
     'kill': kill,
     'partition': partition,
     'redefine': redefine,
+    'edit': edit,
     'wipe': wipe,
     'remove': remove,
     'none': none,
+}
+
+
+def start_all(stage):
+    for member in stage.lab.members:
+        member.start()
+    for member in stage.lab.members:
+        member.wait_until_ready()
+
+
+def stop_all(stage, seconds):
+    for member in stage.lab.members:
+        member.process.terminate()
+    for member in stage.lab.members:
+        member.wait_until_stopped()
+    time.sleep(seconds)
+    start_all(stage)
+
+
+def kill_all(stage):
+    for member in stage.lab.members:
+        member.kill()
+    time.sleep(5)
+    start_all(stage)
+
+
+def all_subscriptions_dropped(stage):
+    """The members check their subscriptions at different times, so one that comes back within 10 s is dropped again."""
+    influxd, members, end = stage.lab.influxd, stage.lab.members, time.time() + 10
+    while time.time() < end:
+        for member in members:
+            influxd.drop_subscriptions(member)
+        time.sleep(0.2)
+    until('a member subscribes again', lambda: any(map(influxd.subscriptions, members)), PATIENCE)
+
+
+def all_writes_refused(stage):
+    stage.refuse_writes(stage.lab.members)
+    time.sleep(20)
+    stage.lab.network.heal()
+
+
+def all_writes_blocked(stage):
+    """The members can still query InfluxDB. It gives up the oldest writes, and the others arrive late and out of order."""
+    for member in stage.lab.members:
+        stage.lab.network.block(member.number, INFLUXD, HTTP)
+    time.sleep(45)
+    stage.lab.network.heal()
+
+
+GAPS = {
+    'restart-all': functools.partial(stop_all, seconds=2),
+    'kill-all': kill_all,
+    'down-60s': functools.partial(stop_all, seconds=60),
+    'all-subscriptions-dropped': all_subscriptions_dropped,
+    'all-writes-refused': all_writes_refused,
+    'all-writes-blocked': all_writes_blocked,
 }
 
 

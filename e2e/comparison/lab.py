@@ -60,6 +60,10 @@ class Influxd(member.Server):
         rows = [row for series in self.query('SHOW SUBSCRIPTIONS') for row in series['values']]
         return [name for _, name, _, urls in rows if urllib.parse.urlsplit(urls[0]).hostname == subscriber.host]
 
+    def drop_subscriptions(self, subscriber):
+        for name in self.subscriptions(subscriber):
+            self.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
+
 
 class Receiver(member.Server):
     def __init__(self, dir, port):
@@ -98,6 +102,9 @@ class Member(member.Member):
 
     def stop(self):
         self.process.terminate()
+        self.wait_until_stopped()
+
+    def wait_until_stopped(self):
         until('%s exits' % self, lambda: self.process.poll() is not None, PATIENCE)
 
     def pause(self):

@@ -6,12 +6,15 @@ from world import until
 
 HOSTS = ['h%02d' % n for n in range(50)]
 HISTORY = 45                                # seconds of healthy points that fill all windows before the run begins
+# These hosts collect their points, as Telegraf does, and send them together. Host -> seconds between two flushes.
+LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
 
 
 class Points:
     def __init__(self, seed):
         self.seed, self.counters = seed, collections.Counter()
         self.frozen_at = None               # from this second on, each host stays as it is
+        self.unsent = collections.defaultdict(list)         # lines of each late host
 
     def in_episode(self, kind, host, second, cycle, shortest, longest):
         """Each host has one episode of each kind in each cycle. All times are in seconds."""
@@ -39,6 +42,17 @@ class Points:
             yield 'mem,host=%s value=%d %d' % (host, dice.randint(45, 55), timestamp)
             if not self.in_episode('dead', host, moment, 300, 16, 25):
                 yield 'beat,host=%s value=1 %d' % (host, timestamp)
+        if second >= 0:
+            yield from self.late_lines(second, timestamp)
+
+    def late_lines(self, second, timestamp):
+        """Once the points are frozen, nothing is held back, so none is unsent when the run ends."""
+        frozen = self.frozen_at is not None
+        for host, flush_interval in LATE_HOSTS.items():
+            value = 0 if frozen else random.Random('%d/%s/%d' % (self.seed, host, second)).randint(1, 9)
+            self.unsent[host].append('late,host=%s value=%di %d' % (host, value, timestamp))
+            if frozen or len(self.unsent[host]) == flush_interval:
+                yield from self.unsent.pop(host)
 
 
 class Load(threading.Thread):
@@ -71,6 +85,12 @@ class Load(threading.Thread):
 
     def has_arrived(self):
         return self.lab.undisturbed.metrics()['kapacitor_points_received_total'] >= self.written
+
+    def wait_for_a_write(self):
+        """Waits for a whole write that has not begun yet."""
+        with self.writing:
+            before = self.written
+        until('points are written', lambda: self.written > before, PATIENCE)
 
     def is_late(self):
         return time.time() > self.began + self.second + 1

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Compares a cluster under faults with one undisturbed member.
 
-Both get the same points from one real influxd, through subscriptions, and run the same 20 tasks. The cluster must send
+Both get the same points from one real influxd, through subscriptions, and run the same 22 tasks. The cluster must send
 the same alerts, store the same points, and end with the same state. In a scenario it must also never fall silent; if no
-member had all points there, only its final levels count, and that its members agree.
+member had all points there, only its final levels count, and that its members agree. After a gap it must have read
+the missing points from InfluxDB, and may leave out only the alerts of that time that repeat a level.
 
 Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
 Each run has its own network, so several can go in parallel.
@@ -11,7 +12,7 @@ Each run has its own network, so several can go in parallel.
 import argparse, os, signal, sys, time
 
 import network, tasks
-from faults import FAULTS, SCENARIOS, Stage
+from faults import FAULTS, GAPS, SCENARIOS, Stage
 from lab import DELAY, PATIENCE, Lab
 from load import Load
 from verdict import Comparison, Phase
@@ -21,6 +22,7 @@ START = 5                                   # writes before the first fault
 END = 10                                    # seconds of unchanging points after the last rest
 END_IF_INCOMPLETE = 45                      # the same if all members have missed points, which must leave the longest window
 LAST_TURN = 2 * DELAY                       # seconds that the cluster may take after the last point
+CHOICES = {**FAULTS, **GAPS}                # for --faults
 
 
 def parse_options():
@@ -30,7 +32,8 @@ def parse_options():
     p.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
     what = p.add_mutually_exclusive_group()
     what.add_argument('--faults', type=lambda text: text.split(','), default=[name for name in FAULTS if name != 'none'],
-                      metavar='A,B,…', help='each happens once, in order; default: all of ' + ', '.join(FAULTS))
+                      metavar='A,B,…', help='each happens once, in order; default: all of %s. Gaps happen only if named: %s'
+                      % (', '.join(FAULTS), ', '.join(GAPS)))
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
     p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
     p.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
@@ -38,8 +41,8 @@ def parse_options():
     p.add_argument('-v', '--verbose', action='store_true', help='lists each difference, and the problems that members report')
     options = p.parse_args()
     for name in options.faults:
-        if name not in FAULTS:
-            p.error('unknown fault %s: expected one of %s' % (name, ', '.join(FAULTS)))
+        if name not in CHOICES:
+            p.error('unknown fault %s: expected one of %s' % (name, ', '.join(CHOICES)))
     return options
 
 
@@ -47,13 +50,14 @@ def play(stage, steps, complete, options):
     """Causes the faults under load, and returns their phases."""
     lab, load = stage.lab, stage.load
     load.start()
-    beginnings = [('start', load.began)]
+    troubles = [('start', load.began, load.began)]
     until('the first points are written', lambda: load.second >= START and not load.is_late(), PATIENCE)
     tasks.wait_until_processed(lab, tasks.STORING)
     for name, fault in steps:
         lab.say(name)
-        beginnings.append((name, int(time.time())))
+        first = int(time.time())
         fault(stage)
+        troubles.append((name, first, int(time.time())))
         if options.verbose:
             for problem in lab.members[0].api('GET', '/problems')['problems']:
                 lab.say('  problem %s: %s' % (problem['kind'], problem['text']))
@@ -61,8 +65,8 @@ def play(stage, steps, complete, options):
     load.freeze()
     time.sleep(END if complete else END_IF_INCOMPLETE)
     load.stop()
-    ends = [first for _, first in beginnings[1:]] + [load.began + load.second]
-    return [Phase(name, first, end - 1) for (name, first), end in zip(beginnings, ends)]
+    ends = [first for _, first, _ in troubles[1:]] + [load.began + load.second]
+    return [Phase(name, first, recovered, end - 1) for (name, first, recovered), end in zip(troubles, ends)]
 
 
 def compare_when_done(lab, names, phases, complete):
@@ -84,7 +88,7 @@ def run(lab, options):
         steps, complete = [(options.scenario, scenario.play)], scenario.complete
         defined.update({**tasks.PULSES, **tasks.DIRECT})
     else:
-        steps, complete = [(name, FAULTS[name]) for name in options.faults], True
+        steps, complete = [(name, CHOICES[name]) for name in options.faults], True
     lab.start(options.members)
     tasks.define(lab, defined)
     lab.say('%d members run %d tasks, each on %d; seed %d' % (options.members, len(defined), lab.members_per_task(), options.seed))

@@ -62,6 +62,9 @@ class Network:
     def refuse(self, host, sender, port):
         self.filter(host, [sender], 'tcp dport %d reject with tcp reset' % port)
 
+    def block(self, host, sender, port):
+        self.filter(host, [sender], 'tcp dport %d drop' % port)
+
     def heal(self):
         while self.filtering:
             run(self.filtering.pop(), 'nft flush ruleset')

@@ -46,10 +46,13 @@ ALERTING = {
     'change': Task(stream() + "|changeDetect('status')", alert('status', "== 'bad'", '')),
     'batch': Task("""batch|query('SELECT mean("value") FROM "lab"."autogen"."cpu"')"""
                   ".period(10s).every(5s).offset(5s).align().groupBy('host')", alert('mean', '> 60')),
+    # Only integers have a remainder, so this also shows a point that has become a float.
+    'late_sum': Task(stream('late') + "|cumulativeSum('value').as('sum')", alert('sum', '% 140 >= 70')),
 }
 STORING = {
     'downsample': Task(stream() + window(10, 10) + "|sum('value').as('stored')", '|influxDBOut()'),
     'total': Task(stream() + "|cumulativeSum('value').as('stored')", '|sample(10s)|influxDBOut()'),
+    'late_total': Task(stream('late') + "|cumulativeSum('value').as('stored')", '|influxDBOut()'),
 }
 # Only the scenarios have these. A pulse is an alert for each write, so that silence shows.
 PULSE = Task(stream() + """|where(lambda: "host" == 'h00')""", alert('value', '> 0', ''))
@@ -58,10 +61,23 @@ DIRECT = {'direct': Task(stream('direct'), alert('value', '> 0', ''))}
 
 # The values of these tasks depend on more than the points that all members get, so their state is not compared.
 WITHOUT_SHARED_STATE = {'deadman', 'batch', 'direct'}
-# These tasks never forget a point. Once all members have missed one, their levels differ from the undisturbed member's.
-NEVER_FORGET = {'cumulative', 'sigma'}
+# These tasks never forget a point. Once all members have missed one, their results differ from the undisturbed member's.
+# For the same reason, no history from InfluxDB is long enough for a member that starts them without their state.
+NEVER_FORGET = {'cumulative', 'sigma', 'total', 'late_sum', 'late_total'}
+WITH_LATE_POINTS = {'late_sum', 'late_total'}
+# These tasks also send an alert when its level stays the same.
+REPEATING = {name for name, task in {**ALERTING, **PULSES, **DIRECT}.items() if CHANGES not in task.output}
 # Half of the alerts go through a topic handler, and half through a handler in the script.
 WITH_TOPIC = {*list(ALERTING)[1::2], 'pulse_2'}
+
+
+def with_comment(task):
+    return task._replace(nodes='// Reviewed.\n' + task.nodes)
+
+
+def with_idle_node(task):
+    """The new node comes directly before the output, and changes nothing that the output uses."""
+    return task._replace(output="|default().field('unused', 0)" + task.output)
 
 
 def script(lab, side, name, task):

@@ -8,22 +8,33 @@ late           it arrived more than 5 s after the undisturbed member's
 out of order   it arrived after a newer one with the same id
 other text     it has another computed value in its message
 points missing, points wrong      the same for the points of influxDBOut
+
+Two kinds of differences are by design. They have their own columns, and fail no check:
+repeats        an alert from the time of a gap was not sent, and has the same level as the one before it
+no state       a false alert, or a wrong level or point, from the time of a partition, of a task that never forgets a point;
+               only with --task-members, where a member that is cut off starts the tasks of the others
 """
 import collections
 
 import tasks
+from faults import GAPS
 from lab import DELAY, SIDES
+from load import LATE_HOSTS
 
 ALERTS_PER_FALSE_ONE = 1000
 LATE = 5                                    # seconds
 DEADMAN_INTERVAL = 5                        # seconds
 MAX_SILENCE = 2 * DELAY                     # seconds
+UNDER_WAY = 2                               # seconds before a fault whose points may not have been handled yet
+CATCHING_UP = 5                             # seconds after a gap whose points may still be read from InfluxDB
+REUNION = 12                                # seconds after a partition until the sides have met and given the tasks back
+NEVER_FALSE = {*GAPS, 'edit'}               # phases in which a single false alert is too many
 BEFORE_ANY_POINT = 'deadman/nil'            # raised if an interval ends between the task's definition and the first write
 COLUMNS = ['alerts', 'lost', 'false', 'duplicates', 'stuck', 'late', 'out of order', 'other text',
-           'points', 'points missing', 'points wrong']
+           'points', 'points missing', 'points wrong', 'repeats', 'no state']
 
-# A fault and the rest after it. Alerts and points belong to a phase by their own time, not by their arrival.
-Phase = collections.namedtuple('Phase', 'name first last')
+# A fault, which ends at `recovered`, and the rest after it. Alerts and points belong to a phase by their own time, not by their arrival.
+Phase = collections.namedtuple('Phase', 'name first recovered last')
 # One count in a column.
 Finding = collections.namedtuple('Finding', 'column id time detail')
 
@@ -115,6 +126,34 @@ def compare_points(lab):
             yield Finding('points wrong', *point, '%s instead of %s' % (stored[point], right.get(point)))
 
 
+def is_between(finding, first, last):
+    """Whether it is about a point that reached InfluxDB, or may have, between these times."""
+    lateness = max(LATE_HOSTS.values()) if task_of(finding.id) in tasks.WITH_LATE_POINTS else 0
+    return first - UNDER_WAY - lateness <= finding.time <= last
+
+
+def repeats_in(alerts):
+    """The keys of the alerts that have the same level as the previous one with their id."""
+    levels = {}
+    for alert in sorted(alerts, key=lambda a: a.time):
+        if task_of(alert.id) in tasks.REPEATING and levels.get(alert.id) == alert.level:
+            yield key(alert)
+        levels[alert.id] = alert.level
+
+
+def excuse(finding, phases, repeats, spread):
+    """Moves a difference that is by design to its own column."""
+    def during(names, after):
+        return any(is_between(finding, phase.first, phase.recovered + after) for phase in phases if phase.name in names)
+
+    column, id, time, detail = finding
+    if column == 'lost' and (id, time, detail) in repeats and during(GAPS, CATCHING_UP):
+        return finding._replace(column='repeats')
+    if spread and column in ('false', 'stuck', 'points wrong') and task_of(id) in tasks.NEVER_FORGET and during(['partition'], REUNION):
+        return Finding('no state', id, time, '%s: %s' % (column, detail))
+    return finding
+
+
 def compare_states(lab, names, complete):
     """Describes each task whose members differ: from the undisturbed one if some member was complete, else from each other."""
     runners = lab.runners()
@@ -147,13 +186,14 @@ class Comparison:
         self.phases, self.complete = phases, complete
         first, last = phases[0].first, phases[-1].last
         right, sent = (lab.receivers[side].alerts() for side in SIDES)
+        repeats, spread = set(repeats_in(right)), lab.task_members > 0
         right, sent = ([a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
                        for alerts in (right, align_deadman(sent, right)))
         findings = [*compare_alerts(sent, right), *compare_points(lab)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
             findings += [f for f in stuck if complete or task_of(f.id) not in tasks.NEVER_FORGET]
-        self.findings = [f for f in findings if first <= f.time <= last]
+        self.findings = [excuse(f, phases, repeats, spread) for f in findings if first <= f.time <= last]
         self.total = collections.Counter(f.column for f in self.findings)
         self.states = list(compare_states(lab, names, complete))
         self.silence = longest_silence(sent, first, last) if tasks.PULSES.keys() <= set(names) else None
@@ -168,6 +208,10 @@ class Comparison:
             yield 'no alert is lost', not n['lost'], '%d lost' % n['lost']
             yield ('at most 1 alert in %d is false' % ALERTS_PER_FALSE_ONE, n['false'] * ALERTS_PER_FALSE_ONE <= n['alerts'],
                    '%d in %d' % (n['false'], n['alerts']))
+            strict = [phase for phase in self.phases if phase.name in NEVER_FALSE]
+            if strict:
+                false = sum(f.column == 'false' and any(is_between(f, p.first, p.last) for p in strict) for f in self.findings)
+                yield 'no gap or edit causes a false alert', not false, '%d false' % false
             yield ('no point of influxDBOut is missing or wrong', not n['points missing'] and not n['points wrong'],
                    '%d missing, %d wrong' % (n['points missing'], n['points wrong']))
         yield 'no alert is stuck at a wrong level', not n['stuck'], '%d stuck' % n['stuck']
