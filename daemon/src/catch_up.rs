@@ -59,7 +59,12 @@ impl Reader {
     }
 
     /// Returns the next slice of a read. `open` keeps the task's place between calls.
-    pub(crate) async fn next(&self, spec: &TaskSpec, read: Read, open: &mut Option<Reading>) -> Slice {
+    pub(crate) async fn next(
+        &self,
+        spec: &TaskSpec,
+        read: Read,
+        open: &mut Option<Reading>,
+    ) -> Slice {
         let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
             let (sender, slices) = mpsc::channel(1);
             let (dbrps, wanted) = (spec.settings.dbrps.clone(), spec.plan.wanted());

@@ -163,9 +163,14 @@ impl Subscriptions {
         self.asks.lock()
     }
 
-    fn add(&self, sync: &SubscriptionSync, ask: mpsc::Sender<SyncRequest>) {
-        let (name, compared) = (&sync.config.name, (!sync.is_udp()).then(|| sync.desired(self.names())));
-        self.health_mut().insert(name.clone(), SubscriptionHealth { compared, ..<_>::default() });
+    fn add(
+        &self,
+        name: &str,
+        compared: Option<DesiredSubscriptions>,
+        ask: mpsc::Sender<SyncRequest>,
+    ) {
+        self.health_mut()
+            .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
         self.asks().insert(name.to_owned(), ask);
     }
 

@@ -37,8 +37,8 @@ use self::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
 use self::restart::TaskCrashes;
-use self::runner::{Occasion, StopReason};
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
+use self::runner::{Occasion, StopReason};
 use self::script::CheckedScript;
 use self::shared::SharedChanges;
 use self::spread::LocalTies;
@@ -163,7 +163,10 @@ impl Tasks {
         let first_start = Arc::new(());
         *self.first_start.lock() = Arc::downgrade(&first_start);
         for task in self.enabled() {
-            log_failure(&task.id, self.start_on(&task.id, Occasion::Boot(first_start.clone())).await);
+            log_failure(
+                &task.id,
+                self.start_on(&task.id, Occasion::Boot(first_start.clone())).await,
+            );
         }
     }
 
@@ -199,7 +202,14 @@ impl Tasks {
                 TaskStatus::Enabled => !state.is_elsewhere,
                 TaskStatus::Disabled => clock::now() < task.modified.plus(pause::KEPT_FOR),
             };
-            let kept = self.known.lock().tasks.values().filter(is_kept).map(|(task, _)| task.id.clone()).collect();
+            let kept = self
+                .known
+                .lock()
+                .tasks
+                .values()
+                .filter(is_kept)
+                .map(|(task, _)| task.id.clone())
+                .collect();
             self.runner.save_all(kept, is_refresh).await;
         }
     }
@@ -365,7 +375,8 @@ impl Tasks {
         if !new.runs_like(&old) {
             self.check_before_storing(&new)?;
         }
-        let is_same = (&new.id, &new.template_id, new.status) == (&old.id, &old.template_id, old.status);
+        let is_same =
+            (&new.id, &new.template_id, new.status) == (&old.id, &old.template_id, old.status);
         if is_same && new.runs_like(&old) && !restarts {
             return Ok(old.id);
         }
@@ -522,7 +533,8 @@ impl Tasks {
     /// The definition that a task has run with, if `new` is the first one to replace it.
     fn replaced_by(&self, new: &TaskDefinition) -> Option<TaskDefinition> {
         let known = self.known.lock();
-        let (old, _) = known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
+        let (old, _) =
+            known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
         (old.last_enabled.is_some() && !old.runs_like(new)).then(|| old.clone())
     }
 
@@ -565,7 +577,8 @@ impl Tasks {
         if started.is_ok() && replaced.is_some() {
             self.known.lock().replaced.remove(id);
             // If this fails, the next start repeats the hand-over, which then finds nothing to do.
-            let _ = tokio::task::block_in_place(|| self.store.write(&[Change::delete(REPLACED, id)]));
+            let _ =
+                tokio::task::block_in_place(|| self.store.write(&[Change::delete(REPLACED, id)]));
         }
         if started.is_err() {
             self.runner.member.tell(Input::TaskFailed(id.into()));

@@ -381,8 +381,10 @@ impl Out<'_> {
     }
 
     pub(crate) fn effect(&mut self, effect: Effect) {
-        let is_output =
-            matches!(effect, Effect::Inhibited { .. } | Effect::Loopback { .. } | Effect::Log { .. });
+        let is_output = matches!(
+            effect,
+            Effect::Inhibited { .. } | Effect::Loopback { .. } | Effect::Log { .. }
+        );
         if !is_output || self.sending() != Sending::Nothing {
             self.context.effects.push_back(effect);
         }

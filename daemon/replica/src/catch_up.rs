@@ -84,13 +84,18 @@ impl CatchUp {
         gaps: &mut Vec<Gap>,
     ) -> Option<Self> {
         let present = state.missed.map_or(state.began, |missed| missed.clock);
-        let lookback = state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(MAX_LATENESS.0)));
+        let lookback =
+            state.task.lookback().min(Duration(spec.catch_up.0.saturating_add(MAX_LATENESS.0)));
         if spec.catch_up.0 > 0
             && lookback.0 > 0
             && let Ok(past) = spec.start()
         {
             let read = Read { from: present.minus(lookback), until: present };
-            let stage = Stage::History { past: Box::new(past), had: state.task.seen.clone(), has_points: false };
+            let stage = Stage::History {
+                past: Box::new(past),
+                had: state.task.seen.clone(),
+                has_points: false,
+            };
             return Some(Self::new(stage, read, read.from, spec));
         }
         state.task.take_history(None);

@@ -39,7 +39,10 @@ impl fmt::Display for Cause {
                 )
             }
             Self::Gap(database) => {
-                write!(f, "writes to database {database:?} reached no member, and are read from InfluxDB")
+                write!(
+                    f,
+                    "writes to database {database:?} reached no member, and are read from InfluxDB"
+                )
             }
             Self::Stall => f.write_str("this member stalled for a second or more"),
             Self::CutOff => f.write_str("this member was cut off from the others"),

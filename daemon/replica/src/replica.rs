@@ -16,7 +16,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Answer, ClockStep, Effect, FromAgent, SeriesKey, Snapshot, SnapshotOrigin, Task, Token, World};
+use engine::{
+    Answer, ClockStep, Effect, FromAgent, SeriesKey, Snapshot, SnapshotOrigin, Task, Token, World,
+};
 use member::{Confirmation, Input, Now};
 use model::{MemberId, Point, Str, Time};
 use rpc::{LogPosition, Standing, StateRequest, TaskProgress, WriteKind};
@@ -414,7 +416,8 @@ impl Replica {
     /// Decides what the task may do next, by what its member knows about writes.
     pub fn check(&mut self, now: Duration, log: &WriteLog) {
         self.cleared_until = Duration::MAX;
-        self.trusted_until = if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Duration::MAX };
+        self.trusted_until =
+            if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Duration::MAX };
         if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log)) {
             match (self.cause(now, log), &self.phase) {
                 (Some(_), Phase::Stopping { how, .. }) => self.give_up(*how),
@@ -455,7 +458,8 @@ impl Replica {
     }
 
     fn has_gap(&self, log: &WriteLog) -> bool {
-        self.fills_gaps() && self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
+        self.fills_gaps()
+            && self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
     }
 
     /// The writes that other members got, and that this task lacks, with the time since when.
@@ -521,7 +525,8 @@ impl Replica {
         let Some(asked) = search.ask(now) else { return };
         let needs = (self.lag.copy_after <= now).then_some(search.needs);
         let own = self.standing(now, log);
-        let is_whole = (self.is_behind() || self.has_inherited) && own.missed == 0 && !own.has_stalled;
+        let is_whole =
+            (self.is_behind() || self.has_inherited) && own.missed == 0 && !own.has_stalled;
         let request = StateRequest {
             task: self.spec.settings.task_id.clone(),
             key: self.spec.key,
@@ -543,7 +548,11 @@ impl Replica {
             missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
             has_stalled: self.is_behind() && is_recent(log.contact.stalled),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
-            since: if self.has_state() || self.has_inherited { self.state.gap.1 } else { Time(i64::MAX) },
+            since: if self.has_state() || self.has_inherited {
+                self.state.gap.1
+            } else {
+                Time(i64::MAX)
+            },
             member: self.spec.member,
         }
     }
@@ -670,7 +679,12 @@ impl Replica {
 }
 
 /// Handles the first points of a subscription's write, except those that were read from InfluxDB. Returns how many are done.
-fn handle_subscribed(task: &mut Task, now: Time, mut points: &[Arc<Point>], world: &dyn World) -> usize {
+fn handle_subscribed(
+    task: &mut Task,
+    now: Time,
+    mut points: &[Arc<Point>],
+    world: &dyn World,
+) -> usize {
     let mut skipped = 0;
     if task.seen.expects_copies(now) {
         let was_read = |point: &&Arc<Point>| task.seen.was_read(SeriesKey::of(point), point.time);

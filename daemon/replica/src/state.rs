@@ -126,7 +126,13 @@ impl State {
     }
 
     /// Notes that the task has missed points. Returns false if InfluxDB does not have them.
-    pub(crate) fn miss(&mut self, spec: &TaskSpec, since: Time, clock: Time, origin: SnapshotOrigin) -> bool {
+    pub(crate) fn miss(
+        &mut self,
+        spec: &TaskSpec,
+        since: Time,
+        clock: Time,
+        origin: SnapshotOrigin,
+    ) -> bool {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
             self.missed.get_or_insert(Missed { since, clock, origin, enabled: spec.enabled });

@@ -62,7 +62,7 @@ fn spec(n: usize) -> Arc<TaskSpec> {
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     let settings = Settings { align_windows: true, ..Settings::new("t".into(), vec![dbrp()]) };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
-    Arc::new(TaskSpec { plan, settings, key: 1, member: id(n), patience: 10 * SECOND })
+    Arc::new(TaskSpec { key: 1, patience: 10 * SECOND, ..TaskSpec::new(plan, settings, id(n)) })
 }
 
 fn at(elapsed: Duration) -> Now {
@@ -173,7 +173,7 @@ impl Cluster {
                     Output::Ask(ask) => {
                         let response = self.ask(n, &ask);
                         let Host { replica, log, .. } = &mut self.hosts[n];
-                        replica.handle_response(self.now, response, log);
+                        replica.handle_response(at(self.now), response, log);
                     }
                     _ => {}
                 }
@@ -343,7 +343,7 @@ fn one_call_that_hangs_does_not_end_the_search_if_its_member_answers_again() {
     cluster.write(12, &[0, 1]);
     let Host { replica, log, holds_asks, .. } = &mut cluster.hosts[0];
     *holds_asks = false;
-    replica.handle_response(cluster.now, Response::Failed(id(1)), log);
+    replica.handle_response(at(cluster.now), Response::Failed(id(1)), log);
     cluster.write(2, &[0, 1]);
     assert_eq!((cluster.sums(), cluster.raised), (vec![18; 2], vec![]));
 }
@@ -381,7 +381,7 @@ fn a_copy_does_not_get_the_old_writes_that_its_source_has_gone_on_without() {
     cluster.write(3, &[0, 1]);
     for Host { replica, log, holds_asks, .. } in &mut cluster.hosts {
         *holds_asks = false;
-        replica.handle_response(cluster.now, Response::Unknown, log);
+        replica.handle_response(at(cluster.now), Response::Unknown, log);
     }
     cluster.write(3, &[0, 1]);
     assert_eq!((cluster.sums(), cluster.copies()), (vec![12; 2], vec![0, 1]));

@@ -195,8 +195,17 @@ impl WriteLog {
     fn remember(&mut self, now: Duration, dbrp: usize, fingerprint: u64) -> &mut Known {
         self.known.entry(fingerprint).or_insert_with(|| {
             self.expiry.push_back((now, fingerprint));
-            let (arrived, overdue_since, is_subscribed_elsewhere, is_gap, places) = Default::default();
-            Known { dbrp, first_seen: now, arrived, overdue_since, is_subscribed_elsewhere, is_gap, places }
+            let (arrived, overdue_since, is_subscribed_elsewhere, is_gap, places) =
+                Default::default();
+            Known {
+                dbrp,
+                first_seen: now,
+                arrived,
+                overdue_since,
+                is_subscribed_elsewhere,
+                is_gap,
+                places,
+            }
         })
     }
 

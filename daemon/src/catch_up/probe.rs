@@ -74,7 +74,8 @@ impl Prober {
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
         for name in self.ingest.wanted_measurements(dbrp) {
-            let known = self.ingest.newest.get(dbrp, name.as_ref()).map_or(since, |it| it.max(since));
+            let known =
+                self.ingest.newest.get(dbrp, name.as_ref()).map_or(since, |it| it.max(since));
             let times = known.plus(model::Duration(1))..known.max(clock::now()).plus(MAX_AHEAD);
             let measurements = Measurements { dbrp: dbrp.clone(), name };
             for client in self.reader.sources(dbrp) {

@@ -129,7 +129,12 @@ impl Round {
 
 impl Request {
     /// Returns false if the request is over.
-    async fn pass_on(&self, share: Option<Arc<[Arc<Point>]>>, failure: Option<&String>, end: Time) -> bool {
+    async fn pass_on(
+        &self,
+        share: Option<Arc<[Arc<Point>]>>,
+        failure: Option<&String>,
+        end: Time,
+    ) -> bool {
         let send = async |slice| self.slices.send_timeout(slice, PATIENCE).await.is_ok();
         if let Some(why) = failure {
             send(Slice::Failed(why.clone())).await;

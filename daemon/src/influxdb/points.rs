@@ -30,20 +30,30 @@ pub(crate) struct IntegerFields(BTreeMap<String, BTreeSet<String>>);
 impl Measurements {
     /// `"autogen"."cpu"`
     fn in_database(&self) -> String {
-        format!("{}.{}", ident(&self.dbrp.1), self.name.as_ref().map_or("/.*/".into(), |it| ident(it)))
+        format!(
+            "{}.{}",
+            ident(&self.dbrp.1),
+            self.name.as_ref().map_or("/.*/".into(), |it| ident(it))
+        )
     }
 
     fn select(&self, times: &Range<Time>, clauses: &str) -> String {
         let (database, Range { start, end }) = (ident(&self.dbrp.0), times);
         let from = self.in_database();
-        format!("SELECT * FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}", start.0, end.0)
+        format!(
+            "SELECT * FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
+            start.0, end.0
+        )
     }
 
     pub(crate) async fn integer_fields(&self, client: &Client) -> Result<IntegerFields, String> {
         let statement = format!("SHOW FIELD KEYS FROM {}", self.in_database());
         let of_series = |series: Series| {
             let named = |is_integer: bool| -> BTreeSet<String> {
-                let rows = series.values.iter().filter(|row| row.get(1).is_some_and(|it| it == "integer") == is_integer);
+                let rows = series
+                    .values
+                    .iter()
+                    .filter(|row| row.get(1).is_some_and(|it| it == "integer") == is_integer);
                 rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect()
             };
             // A field that has changed its type is listed twice, and is read as a float.
@@ -54,7 +64,11 @@ impl Measurements {
     }
 
     /// The time of the newest point in a range.
-    pub(crate) async fn newest(&self, client: &Client, times: &Range<Time>) -> Result<Option<Time>, String> {
+    pub(crate) async fn newest(
+        &self,
+        client: &Client,
+        times: &Range<Time>,
+    ) -> Result<Option<Time>, String> {
         let statement = self.select(times, "ORDER BY time DESC LIMIT 1");
         let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
         let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
@@ -75,7 +89,8 @@ impl Measurements {
         };
         let mut names = BTreeSet::new();
         while points.len() <= limit
-            && let Some(Some((all, _memory))) = within(CHUNK_LIMIT, parts.next::<Vec<Series>>()).await?
+            && let Some(Some((all, _memory))) =
+                within(CHUNK_LIMIT, parts.next::<Vec<Series>>()).await?
         {
             for series in all {
                 self.convert(series, integers, &mut names, points);

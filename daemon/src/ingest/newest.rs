@@ -23,7 +23,12 @@ struct Newest {
 
 impl NewestPoints {
     /// `now` is monotonic.
-    pub(crate) fn note<'a>(&self, dbrp: &Dbrp, times: impl Iterator<Item = (&'a Str, Time)>, now: Duration) {
+    pub(crate) fn note<'a>(
+        &self,
+        dbrp: &Dbrp,
+        times: impl Iterator<Item = (&'a Str, Time)>,
+        now: Duration,
+    ) {
         let mut all = self.0.lock();
         if all.len() >= COUNTED && !all.contains_key(dbrp) {
             return;

@@ -265,7 +265,13 @@ impl Observer {
         let look = |running: &RunningTask| {
             let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
             let task = running.task();
-            (task.failure(), cause, running.feed.dropped(), task.dropped().clone(), running.gap.clone())
+            (
+                task.failure(),
+                cause,
+                running.feed.dropped(),
+                task.dropped().clone(),
+                running.gap.clone(),
+            )
         };
         let seen = tasks.look_at(&tasks.running(), look).await;
         let is_tasks_fault = |failure: &engine::Failure| {

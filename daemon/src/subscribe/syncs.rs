@@ -123,7 +123,8 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            self.all.add(&sync, ask);
+            let compared = (!sync.is_udp()).then(|| sync.desired(self.all.names()));
+            self.all.add(&config.name, compared, ask);
             let task = tokio::spawn(sync.run(self.all.clone(), asked, answer));
             tasks.running.insert(config.name.clone(), Running { config, task });
         }

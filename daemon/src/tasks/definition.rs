@@ -99,7 +99,14 @@ impl TaskDefinition {
     /// True if both definitions make a task do the same.
     pub(super) fn runs_like(&self, other: &Self) -> bool {
         (&self.script, &self.vars, &self.dbrps, self.prefix(), self.influxdb(), self.privileged)
-            == (&other.script, &other.vars, &other.dbrps, other.prefix(), other.influxdb(), other.privileged)
+            == (
+                &other.script,
+                &other.vars,
+                &other.dbrps,
+                other.prefix(),
+                other.influxdb(),
+                other.privileged,
+            )
     }
 
     /// Returns a hash of the script and the vars.

@@ -26,11 +26,14 @@ impl Tasks {
         let reads_history = self.runner.reads_history(&task);
         let wait = async {
             let has_state = |running: &RunningTask| running.replica.has_state();
-            while !reads_history && self.runner.look_at(&[id], has_state).await.get(id) == Some(&false) {
+            while !reads_history
+                && self.runner.look_at(&[id], has_state).await.get(id) == Some(&false)
+            {
                 sleep(POLL_INTERVAL).await;
             }
             let others = self.others_to_run(id).await;
-            join_all(others.iter().map(|other| self.wait_for_member(&task, other, reads_history))).await;
+            join_all(others.iter().map(|other| self.wait_for_member(&task, other, reads_history)))
+                .await;
         };
         let _ = timeout(MAX_WAIT, wait).await;
     }

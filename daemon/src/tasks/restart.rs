@@ -9,9 +9,9 @@ use model::Time;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Tasks, log_failure};
 use super::definition::TaskStatus;
 use super::runner::{Occasion, StopReason};
+use super::{Tasks, log_failure};
 use crate::clock;
 use crate::crashes::Crashes;
 use crate::panics::Panic;

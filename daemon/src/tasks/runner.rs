@@ -259,7 +259,8 @@ impl Runner {
                 .collect(),
             server: cluster.server,
             align_windows: cluster.align_windows,
-            has_run: task.has_run || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
+            has_run: task.has_run
+                || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
             sections: self.common.services.sections(),
             influxdbs: self.common.influxdbs.names(),
             deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
@@ -298,7 +299,8 @@ impl Runner {
             let dbrps = self.settings(task).dbrps;
             dbrps.iter().any(|dbrp| self.common.subscriptions.includes(dbrp))
         };
-        let is_stored = task.kind == TaskKind::Batch || (is_subscribed() && !self.reads_statistics(task));
+        let is_stored =
+            task.kind == TaskKind::Batch || (is_subscribed() && !self.reads_statistics(task));
         if is_stored { self.common.catch_up } else { model::Duration(0) }
     }
 
@@ -368,7 +370,11 @@ impl Runner {
             Target { worker, feed },
         );
         let mut supplier = JoinSet::new();
-        supplier.spawn(self.clone().supply(handle.clone(), needs, (!has_state).then_some(occasion)));
+        supplier.spawn(self.clone().supply(
+            handle.clone(),
+            needs,
+            (!has_state).then_some(occasion),
+        ));
         self.handles.lock().insert(definition.id.clone(), (handle, supplier));
         Ok(())
     }
@@ -382,7 +388,8 @@ impl Runner {
     ) -> Replica {
         if is_alone {
             let is_boot = matches!(occasion, Occasion::Boot(_));
-            let state = inherited.or_else(|| block_in_place(|| self.load_or_recover(spec, is_boot)));
+            let state =
+                inherited.or_else(|| block_in_place(|| self.load_or_recover(spec, is_boot)));
             return Replica::running(spec.clone(), task, state, clock::both());
         }
         let log = self.ingest.log.read();
@@ -473,7 +480,8 @@ impl Runner {
             };
             let is_forced = is_refresh && spec.catch_up.0 > 0;
             let changed = move |running: &RunningTask| {
-                let is_due = running.start == start && (!running.is_saved.replace(true) || is_forced);
+                let is_due =
+                    running.start == start && (!running.is_saved.replace(true) || is_forced);
                 is_due.then(|| running.replica.snapshot(clock::now())).flatten()
             };
             if let Some(snapshot) = worker.look(key, changed).await.flatten() {
@@ -572,7 +580,10 @@ impl TaskHandle {
 }
 
 /// The inline handlers of a task by anonymous topic, with the rights of its authors.
-pub(super) fn inline_handlers(task: &Task, definition: &TaskDefinition) -> BTreeMap<Str, Vec<HandlerSpec>> {
+pub(super) fn inline_handlers(
+    task: &Task,
+    definition: &TaskDefinition,
+) -> BTreeMap<Str, Vec<HandlerSpec>> {
     let mut inline: BTreeMap<_, _> = task.handlers().into_iter().collect();
     for handler in inline.values_mut().flatten() {
         handler.privileged = definition.privileged;

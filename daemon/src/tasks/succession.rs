@@ -20,7 +20,8 @@ impl Runner {
         paused: Option<PausedTask>,
         replaced: Option<&TaskDefinition>,
     ) -> Option<State> {
-        let in_memory = paused.filter(|it| it.handle.reloads == task.reloads).and_then(|it| it.state);
+        let in_memory =
+            paused.filter(|it| it.handle.reloads == task.reloads).and_then(|it| it.state);
         let on_disk = || {
             let old = replaced.filter(|old| old.reloads == task.reloads)?;
             let old = TaskSpec { enabled: spec.enabled, ..self.spec(old, spec.member).ok()? };
@@ -32,7 +33,8 @@ impl Runner {
 
     /// Moves the alerts that are on to the nodes that raise them from now on, and ends those that have none.
     pub(super) fn carry_alerts_over(&self, old: &TaskDefinition, new: &TaskDefinition) {
-        let (Ok((old_task, old_plan)), Ok((new_task, new_plan))) = (self.build(old), self.build(new))
+        let (Ok((old_task, old_plan)), Ok((new_task, new_plan))) =
+            (self.build(old), self.build(new))
         else {
             return;
         };
@@ -41,7 +43,11 @@ impl Runner {
             let anonymous: BTreeMap<_, _> = task.handlers().into_iter().collect();
             move |AlertOutline { node, topic }| {
                 let source = Source::of_node(None, &new.id, &node);
-                AlertTopics { is_anonymous: anonymous.contains_key(&source.0), source, named: topic }
+                AlertTopics {
+                    is_anonymous: anonymous.contains_key(&source.0),
+                    source,
+                    named: topic,
+                }
             }
         };
         let (of_old, of_new) = (topics(&old_task), topics(&new_task));

@@ -53,7 +53,10 @@ impl Runner {
                 Need::Ask(ask) => Supply::Response(self.ask(&handle.spec, ask, is_starting).await),
                 Need::Load => {
                     let is_boot = matches!(starting, Some(Occasion::Boot(_)));
-                    Supply::Loaded(block_in_place(|| self.load_or_recover(&handle.spec, is_boot)).map(Box::new))
+                    Supply::Loaded(
+                        block_in_place(|| self.load_or_recover(&handle.spec, is_boot))
+                            .map(Box::new),
+                    )
                 }
                 Need::Read(read) => {
                     Supply::Slice(self.common.reader.next(&handle.spec, read, &mut reading).await)

@@ -66,7 +66,7 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
     let settings = Settings::new(id.into(), Vec::new());
     let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
     let member = MemberId::from_uuid(uuid::Uuid::nil());
-    let spec = Arc::new(TaskSpec { plan, settings, key: 0, member, patience: Duration::ZERO });
+    let spec = Arc::new(TaskSpec::new(plan, settings, member));
     let replica =
         Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
     (key, feed.clone(), RunningTask::new(key, replica, feed).0)

@@ -62,7 +62,9 @@ async fn change(call: Call, change: Change) -> CommandResult {
             Change::Disable => client.set_task_enabled(id, false).await,
             Change::Reload => client.reload_task(id).await,
         };
-        notes.extend(new.map_err(|e| format!("{step}: {e}"))?.iter().map(|note| format!("{id}: {note}")));
+        notes.extend(
+            new.map_err(|e| format!("{step}: {e}"))?.iter().map(|note| format!("{id}: {note}")),
+        );
     }
     Ok(Output::notes(notes))
 }

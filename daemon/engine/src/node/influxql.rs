@@ -15,7 +15,6 @@ use std::cmp::Ordering;
 use model::{Duration, Fields, Str, Value, ValueKind};
 use tick::{ArgType, Signature};
 
-use crate::plan::Lookback;
 use self::aggregate::AggregateNode;
 use self::holt_winters::HoltWinters;
 use self::reduce::Aggregate;
@@ -24,6 +23,7 @@ use super::{
     Args, Constructor, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode,
     StartContext, Transform, ensure,
 };
+use crate::plan::Lookback;
 
 /// The maximum window of `movingAverage`.
 const MAX_AVERAGE_POINTS: i64 = 1_000_000;

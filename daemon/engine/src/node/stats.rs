@@ -78,7 +78,9 @@ impl RunningNode for StatsNode {
     fn resume(&mut self, resumption: &Resumption<'_>) {
         let interval = self.definition.interval;
         // An edit may have shortened the interval.
-        self.next.take_if(|next| resumption.distorts(interval) || *next > resumption.taken.plus(interval).plus(interval));
+        self.next.take_if(|next| {
+            resumption.distorts(interval) || *next > resumption.taken.plus(interval).plus(interval)
+        });
     }
 
     fn point(&mut self, point: &GroupedPoint, _: &mut Out<'_>) {

@@ -77,7 +77,9 @@ impl<T: Transform> RunningNode for TransformNode<T> {
             Step::Drop => {}
             Step::Keep => out.point(point),
             Step::Replace(new) => out.point(&point.with(new)),
-            Step::AtLeast(new) => out.with_doubt(Doubt::LowerBound, |out| out.point(&point.with(new))),
+            Step::AtLeast(new) => {
+                out.with_doubt(Doubt::LowerBound, |out| out.point(&point.with(new)))
+            }
         }
     }
 

@@ -80,13 +80,20 @@ impl NodeDefinition for Window {
             count > 0,
             "window node must have either a non zero period or non zero period count",
         )?;
-        Ok(Box::new(CountWindow { window: *self, groups: Groups::default(), is_full: false, has_run }))
+        Ok(Box::new(CountWindow {
+            window: *self,
+            groups: Groups::default(),
+            is_full: false,
+            has_run,
+        }))
     }
 
     fn lookback(&self) -> Lookback {
         match self.period_count {
             // Its last batch was emitted up to `every` ago, and the point that triggers one may come as late again.
-            0 => Lookback::Time(Duration(self.period.0.saturating_add(self.every.0.saturating_mul(2)))),
+            0 => Lookback::Time(Duration(
+                self.period.0.saturating_add(self.every.0.saturating_mul(2)),
+            )),
             count => Lookback::Points(count),
         }
     }

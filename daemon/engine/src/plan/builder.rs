@@ -112,13 +112,8 @@ impl<'a> PlanBuilder<'a> {
     /// Adds the nodes of a `deadman`. Returns the id of its alert.
     fn add_deadman(&mut self, watched: usize, args: &[Value]) -> Result<usize, String> {
         let nodes = deadman::expand(Args(args), &self.nodes[watched].name)?.into_iter();
-        let mut last = watched;
-        for (kind, definition) in nodes {
-            last = self.add(kind, definition, vec![last]);
-            // Only the interval matters before the alert.
-            self.nodes[last].calls.add(deadman::SIGNATURE.name, &args[1..2]);
-        }
-        Ok(last)
+        Ok(nodes
+            .fold(watched, |parent, (kind, definition)| self.add(kind, definition, vec![parent])))
     }
 
     /// Adds the nodes of a chain call. Returns the id of the last.

@@ -64,13 +64,16 @@ impl Fingerprints {
         let chain = |own: u64, part: fn(&Self) -> u64| {
             hash((label, own, inputs.iter().map(part).collect::<Vec<_>>()))
         };
-        let computed = chain(own, |it| it.output);
         let grouping = node.calls.grouping.unwrap_or(first.grouping);
+        let state = match label {
+            // The counts by which a `deadman` knows its hosts depend only on which points there are.
+            "stats" => hash((first.selection, grouping)),
+            _ => chain(own, |it| it.output),
+        };
         let queried = node.get::<QueryDefinition>().map(|query| hash(query.measurements()));
         Self {
-            // The counts by which a `deadman` knows its hosts depend only on which points there are.
-            state: if label == "stats" { hash((first.selection, grouping)) } else { computed },
-            output: if matches!(label, "log" | "http_out") { first.output } else { computed },
+            state,
+            output: if matches!(label, "log" | "http_out") { first.output } else { state },
             selection: match label {
                 "from" | "query" | "where" | "join" | "union" => chain(own, |it| it.selection),
                 _ => first.selection,
@@ -137,7 +140,8 @@ impl Plan {
     /// Each alert node of the `old` plan, with the node that raises its alerts from now on.
     pub fn alert_successors(&self, old: &Self) -> Vec<(AlertOutline, Option<AlertOutline>)> {
         let predecessors = self.predecessors(old, false);
-        let outline = |node: &PlannedNode| Some(node.get::<Alert>()?.outline(Str::clone(&node.name)));
+        let outline =
+            |node: &PlannedNode| Some(node.get::<Alert>()?.outline(Str::clone(&node.name)));
         let pair = |node: &PlannedNode| {
             let successor = predecessors.iter().position(|it| *it == Some(node.id));
             Some((outline(node)?, successor.and_then(|id| outline(&self.nodes[id]))))

@@ -16,7 +16,10 @@ pub(crate) enum Lookback {
     Points(i64),
     /// The node counts in this field for how long a condition has held, in this unit or else in points. The
     /// thresholds of alerts tell how far that matters.
-    Streak { field: Str, unit: Option<Duration> },
+    Streak {
+        field: Str,
+        unit: Option<Duration>,
+    },
 }
 
 impl Plan {

@@ -37,7 +37,8 @@ impl Task {
             Ok(from.groups)
         };
         let groups = read().expect("a node can read the state of one that it continues");
-        let resumption = Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
+        let resumption =
+            Resumption { origin: SnapshotOrigin::Peer, taken: now, now, groups: &groups };
         self.graph.slots.iter_mut().for_each(|slot| slot.node.resume(&resumption));
     }
 
@@ -53,7 +54,9 @@ impl Task {
     /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.
     /// With `None`, they go on without.
     pub fn take_history(&mut self, past: Option<Self>) {
-        for (slot, past) in self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots)) {
+        for (slot, past) in
+            self.graph.slots.iter_mut().zip(past.into_iter().flat_map(|it| it.graph.slots))
+        {
             if slot.is_empty {
                 slot.node = past.node;
             }

@@ -92,7 +92,12 @@ impl Selection {
             // `measurements` keeps the name alive, so its address cannot be reused.
             self.last = *self.indexes.entry(Arc::as_ptr(name).addr()).or_insert_with(|| {
                 let (name, is_wanted) = (name.clone(), wanted.measurement(name));
-                measurements.push(Measurement { name, lines: 0, newest: Time(i64::MIN), is_wanted });
+                measurements.push(Measurement {
+                    name,
+                    lines: 0,
+                    newest: Time(i64::MIN),
+                    is_wanted,
+                });
                 measurements.len() - 1
             });
         }
@@ -116,8 +121,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::line::{Interner, Precision, select};
     use crate::Value;
+    use crate::line::{Interner, Precision, select};
 
     const DEFAULT: Time = Time(7);
 

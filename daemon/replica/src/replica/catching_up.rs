@@ -25,7 +25,11 @@ impl Replica {
     pub(super) fn go_on(&mut self, now: Duration) {
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
-            self.phase = Phase::CatchingUp(Box::new(CatchingUp { deadline: now + MAX_TIME, stage: None, settled: now }));
+            self.phase = Phase::CatchingUp(Box::new(CatchingUp {
+                deadline: now + MAX_TIME,
+                stage: None,
+                settled: now,
+            }));
             self.report_progress();
         } else {
             self.state.task.take_history(None);
@@ -82,7 +86,8 @@ impl Replica {
             Progress::Waiting => return false,
             Progress::Needs(read) => self.outputs.push_back(Output::Read(read)),
             Progress::Done => {
-                let gap = phase.stage.take().and_then(|it| it.end(&mut self.state, now.wall, world));
+                let gap =
+                    phase.stage.take().and_then(|it| it.end(&mut self.state, now.wall, world));
                 self.outputs.extend(gap.map(Output::Gap));
             }
         }

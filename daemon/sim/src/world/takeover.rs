@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::{SnapshotOrigin, SnapshotTimes};
 use member::{Callee, NextSource};
 use model::{MemberId, Str};
-use replica::{Ask, Response, State, StoredSnapshot};
+use replica::{Ask, Response, State, StoredSnapshot, TaskSpec};
 use rpc::{Call, Header, Request, StateReply, StateRequest, TaskState};
 
 use super::tasks::Topics;
@@ -141,9 +141,9 @@ impl World {
         if let Response::Absent(other) | Response::Failed(other) = response {
             self.note_refusal(n, id, other);
         }
-        let runner = &mut self.nodes[n].runner;
+        let (moment, runner) = (self.moment(n), &mut self.nodes[n].runner);
         if let Some(task) = runner.tasks.get_mut(id) {
-            task.replica.handle_response(now, response, &runner.log);
+            task.replica.handle_response(moment, response, &runner.log);
         }
         self.run_task(n, id);
     }
@@ -217,7 +217,8 @@ impl World {
         let times = SnapshotTimes::of(bytes).expect("a member wrote this snapshot");
         let origin = if node.was_stopped { SnapshotOrigin::Stop } else { SnapshotOrigin::Crash };
         let stored = StoredSnapshot { bytes: bytes.clone().into(), times, origin };
-        let state = State::restore(crate::rules::start(&data.plan, id), spec, &stored, now);
+        let spec = TaskSpec::new(data.plan.clone(), crate::rules::settings(id), node.id);
+        let state = State::restore(crate::rules::start(&data.plan, id), &spec, &stored, now);
         (Some(state.expect("a member wrote this snapshot")), new_generation.unwrap_or(*generation))
     }
 }

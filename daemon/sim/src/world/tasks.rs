@@ -262,6 +262,9 @@ impl World {
             Output::Load => {
                 self.later(n, Duration::ZERO, Job::Supply(task.clone(), start, Supply::Load));
             }
+            Output::Read(_) | Output::Gap(_) => {
+                unreachable!("the simulator has no InfluxDB to read")
+            }
             Output::FellBehind(cause) => {
                 self.say(|| format!("task {task} is behind on m{n}: {cause}"));
                 self.decided.add("behind", 1);

@@ -38,7 +38,9 @@ impl ConditionState {
 
     /// Drops the state of each condition for which `keeps` is false, in the order of [`Alert::function_calls`].
     pub(super) fn retain(&mut self, keeps: &[bool]) {
-        for (state, _) in self.enter.iter_mut().chain(&mut self.reset).zip(keeps).filter(|(_, it)| !**it) {
+        for (state, _) in
+            self.enter.iter_mut().chain(&mut self.reset).zip(keeps).filter(|(_, it)| !**it)
+        {
             *state = FunctionState::default();
         }
     }
