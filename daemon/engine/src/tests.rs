@@ -6,6 +6,7 @@
 mod alerts;
 mod chains;
 mod clock;
+mod edits;
 mod flow;
 mod index;
 mod influxdb_out;

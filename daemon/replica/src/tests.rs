@@ -1,5 +1,7 @@
 //! A few replicas of one task, with calls that take no time. The simulator has a network with faults.
 
+mod catch_up;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,0 +1,287 @@
+//! A single member whose InfluxDB has all points. Whatever happens to it, it must send what an undisturbed one sends.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::EventState;
+use engine::{Definition, Effect, Functions, Plan, Settings, SnapshotOrigin, SnapshotTimes};
+use model::line::{self, Interner, Precision};
+use model::{Point, Time};
+use rpc::WriteKind;
+
+use super::{at, dbrp, id};
+use crate::*;
+
+/// Each alerts if a point is missed or counted twice.
+const RULES: [&str; 5] = [
+    "|window().period(30s).every(10s).align().fillPeriod()|sum('v').as('x')|alert().crit(lambda: \"x\" > 14)",
+    "|stateDuration(lambda: \"v\" == 1).as('x')|alert().crit(lambda: \"x\" >= 10)",
+    "|difference('n').as('x')|alert().crit(lambda: \"x\" != 1 OR \"host\" == 'none')",
+    "|cumulativeSum('v').as('x')|alert().crit(lambda: \"x\" % 20 < 10)",
+    "|where(lambda: \"host\" == 'a' AND \"v\" == 0)|deadman(0.0, 5s)",
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Stop,
+    Crash,
+    /// The subscription fails, but InfluxDB answers.
+    Block,
+    /// InfluxDB cannot be reached at all.
+    Cut,
+}
+
+/// The last event of each id.
+#[derive(Default)]
+struct Topic(RefCell<BTreeMap<String, EventState>>);
+
+impl engine::World for Topic {
+    fn topic_state(&self, _: &str, id: &str) -> Option<EventState> {
+        self.0.borrow().get(id).cloned()
+    }
+}
+
+struct Lab {
+    spec: Arc<TaskSpec>,
+    second: u64,
+    log: WriteLog,
+    /// `None` while the member is down.
+    replica: Option<Replica>,
+    fault: Option<Fault>,
+    stored: Vec<Arc<Point>>,
+    /// The number of stored points that the member knows of.
+    known: usize,
+    is_reading: bool,
+    topic: Topic,
+    sent: Vec<String>,
+    gaps: Vec<Gap>,
+}
+
+fn spec(rule: &str, has_run: bool) -> Arc<TaskSpec> {
+    let script = format!(
+        "stream|from().groupBy('host'){rule}.id('{{{{ .Group }}}}').stateChangesOnly().topic('t')"
+    );
+    let (task_type, vars, functions) = (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
+    let definition = Definition { task_type, vars, template: false, functions, deadman: None };
+    let plan = Plan::build(&script, definition).expect("valid");
+    let settings = Settings { has_run, ..Settings::new("t".into(), vec![dbrp()]) };
+    let catch_up = model::Duration::from_secs(3600);
+    Arc::new(TaskSpec { catch_up, ..TaskSpec::new(plan, settings, id(0)) })
+}
+
+impl Lab {
+    fn new(rule: &str) -> Self {
+        let (second, replica, fault, stored, known, is_reading, topic, sent, gaps) = Default::default();
+        let (spec, log) = (spec(rule, false), WriteLog::new(0));
+        Self { spec, second, log, replica, fault, stored, known, is_reading, topic, sent, gaps }
+    }
+
+    fn now(&self) -> member::Now {
+        at(Duration::from_secs(self.second))
+    }
+
+    fn start(&mut self, state: Option<State>) {
+        let task = self.spec.start().expect("valid");
+        self.replica = Some(Replica::running(self.spec.clone(), task, state, self.now()));
+        self.work(self.now());
+    }
+
+    /// Host `a` writes each second. The points of `late` come in batches of 50 s.
+    fn write(&self) -> String {
+        let line = |host: &str, second: u64| {
+            let time = at(Duration::from_secs(second)).wall.0;
+            format!("m,host={host} v={}i,n={second}i {time}\n", second / 23 % 2)
+        };
+        let is_due = self.second.is_multiple_of(50);
+        let late = (self.second.saturating_sub(49)..=self.second).filter(|_| is_due);
+        late.map(|second| line("late", second)).chain([line("a", self.second)]).collect()
+    }
+
+    fn run_until(&mut self, end: u64) {
+        while self.second < end {
+            self.second += 1;
+            let (body, dbrp) = (self.write(), dbrp());
+            let interner = &mut Interner::new();
+            let points = line::parse(body.as_bytes(), Time(0), Precision::Nanos, interner, &dbrp.0, &dbrp.1);
+            let points: Arc<[_]> = points.expect("valid").into();
+            self.stored.extend(points.iter().cloned());
+            let now = at(self.now().elapsed + Duration::from_millis(100));
+            if let Some(replica) = self.replica.as_mut().filter(|_| self.fault.is_none()) {
+                let print = fingerprint(&dbrp, 0, body.as_bytes());
+                let write = self.log.add(now.elapsed, &dbrp, WriteKind::Subscription, print);
+                replica.handle_points(Points { write: write.expect("new"), points, bytes: 0 });
+                self.known = self.stored.len();
+            }
+            for quarter in 0..4 {
+                self.probe(now.elapsed + quarter * COMPARE_INTERVAL);
+                self.work(at(now.elapsed + quarter * COMPARE_INTERVAL));
+            }
+        }
+    }
+
+    fn probe(&mut self, now: Duration) {
+        for dbrp in self.log.watch(now, &[dbrp()]) {
+            let probe = match self.fault {
+                Some(Fault::Cut) => Probe::Unreachable,
+                _ if std::mem::replace(&mut self.known, self.stored.len()) < self.stored.len() => Probe::Gap,
+                _ => Probe::Nothing,
+            };
+            self.log.handle_probe(now, &dbrp, probe);
+        }
+    }
+
+    fn work(&mut self, now: member::Now) {
+        let Some(mut replica) = self.replica.take() else { return };
+        let mut is_busy = true;
+        while is_busy {
+            replica.check(now.elapsed, &self.log);
+            is_busy = replica.step(now, 7, &self.topic);
+            while let Some(output) = replica.poll_output() {
+                is_busy = true;
+                match output {
+                    Output::Effect(Effect::Raise { body, .. }) => {
+                        let second = body.time.since(at(Duration::ZERO).wall).0 / 1_000_000_000;
+                        self.sent.push(format!("{} {second:03} {}", body.id, body.level));
+                        self.topic.0.borrow_mut().insert(body.id.to_string(), body.state());
+                    }
+                    Output::Ask(_) => replica.handle_response(now, Response::Nobody, &self.log),
+                    Output::Read(_) => replica.handle_slice(self.read()),
+                    Output::Gap(gap) => self.gaps.push(gap),
+                    _ => {}
+                }
+            }
+        }
+        self.replica = Some(replica);
+    }
+
+    /// Returns all points, which are more than were asked for, and then the end.
+    fn read(&mut self) -> Slice {
+        if matches!(self.fault, Some(Fault::Cut)) {
+            return Slice::Failed("no route".into());
+        }
+        self.is_reading = !self.is_reading;
+        let mut points = self.stored.clone();
+        points.sort_by_key(|point| point.time);
+        if self.is_reading { Slice::Points(points.into()) } else { Slice::End }
+    }
+
+    fn snapshot(&self, origin: SnapshotOrigin) -> StoredSnapshot {
+        let now = self.now().wall.plus(model::Duration(900_000_000));
+        let snapshot = self.replica.as_ref().and_then(|it| it.snapshot(now));
+        let bytes = snapshot.expect("it has a state").encode();
+        let times = SnapshotTimes::of(&bytes).expect("valid");
+        StoredSnapshot { bytes: bytes.into(), times, origin }
+    }
+
+    fn restart(&mut self, stored: &StoredSnapshot) {
+        let task = self.spec.start().expect("valid");
+        let state = State::restore(task, &self.spec, stored, self.now().wall);
+        (self.log, self.known) = (WriteLog::new(1), self.stored.len());
+        self.start(Some(state.expect("valid")));
+    }
+
+    /// The fault lasts from second 130 to 190.
+    fn suffer(&mut self, fault: Fault) {
+        self.run_until(90);
+        let periodic = self.snapshot(SnapshotOrigin::Crash);
+        self.run_until(130);
+        let stored = match fault {
+            Fault::Stop => Some(self.snapshot(SnapshotOrigin::Stop)),
+            Fault::Crash => Some(periodic),
+            Fault::Block | Fault::Cut => None,
+        };
+        self.replica.take_if(|_| stored.is_some());
+        self.fault = Some(fault);
+        self.run_until(190);
+        self.fault = None;
+        stored.inspect(|stored| self.restart(stored));
+    }
+
+    /// The events by id and time.
+    fn finish(mut self) -> Vec<String> {
+        self.run_until(300);
+        assert_eq!(self.gaps, []);
+        self.sent.sort();
+        self.sent
+    }
+}
+
+fn undisturbed(rule: &str) -> Vec<String> {
+    let mut lab = Lab::new(rule);
+    lab.start(None);
+    lab.finish()
+}
+
+#[test]
+fn a_gap_changes_no_alert() {
+    for rule in RULES {
+        for fault in [Fault::Stop, Fault::Crash, Fault::Block, Fault::Cut] {
+            // While InfluxDB is unreachable, a `deadman` relies on `World::outage`.
+            if rule.contains("deadman") && matches!(fault, Fault::Cut) {
+                continue;
+            }
+            let mut lab = Lab::new(rule);
+            lab.start(None);
+            lab.suffer(fault);
+            assert_eq!(lab.finish(), undisturbed(rule), "{fault:?} {rule}");
+        }
+    }
+}
+
+#[test]
+fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
+    let mut lab = Lab::new(RULES[1]);
+    lab.start(None);
+    lab.run_until(10);
+    let stored = lab.snapshot(SnapshotOrigin::Stop);
+    (lab.replica, lab.fault) = (None, Some(Fault::Cut));
+    lab.run_until(20);
+    lab.restart(&stored);
+    let expected = Gap { from: stored.times.taken, until: lab.now().wall, why: "no route".into() };
+    assert_eq!(lab.gaps, [expected]);
+    assert!(lab.replica.is_some_and(|replica| !replica.is_quiet()));
+}
+
+#[test]
+fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
+    for (rule, on) in [
+        (RULES[0], ["host=a 120 CRITICAL"].as_slice()),
+        (RULES[1], &["host=a 125 CRITICAL"]),
+        (RULES[4], &["host=a 120 CRITICAL"]),
+    ] {
+        let mut lab = Lab::new(rule);
+        lab.run_until(132);
+        lab.start(None);
+        let is_of_a = |event: &String| event.starts_with("host=a");
+        assert_eq!(lab.sent.drain(..).filter(is_of_a).collect::<Vec<_>>(), on, "{rule}");
+        let later = |events: Vec<String>| -> Vec<_> {
+            events.into_iter().filter(|it| is_of_a(it) && it.as_str() > "host=a 133").collect()
+        };
+        assert_eq!(later(lab.finish()), later(undisturbed(rule)), "{rule}");
+    }
+}
+
+#[test]
+fn an_edit_keeps_the_old_nodes_and_gives_the_new_ones_their_history() {
+    let rule = |period: u32| {
+        format!(
+            "|eval(lambda: count(), lambda: \"v\").as('seen', 'v')|window().period({period}s).every(10s).align()
+             |eval(lambda: \"seen\" % 2 * 0 + \"v\").as('v')|sum('v')|alert().crit(lambda: \"sum\" > 24)"
+        )
+    };
+    let mut lab = Lab::new(&rule(10));
+    lab.start(None);
+    lab.run_until(95);
+    let (old, _) = lab.replica.take().expect("it runs").into_parts();
+    lab.spec = spec(&rule(50), true);
+    let task = lab.spec.start().expect("valid");
+    lab.start(Some(State::inherit(task, &old.expect("it has a state"), lab.now().wall)));
+    let later = |events: Vec<String>| -> Vec<_> {
+        events.into_iter().filter(|it| it.split(' ').nth(1) > Some("110")).collect()
+    };
+    let expected = later(undisturbed(&rule(50)));
+    assert!(expected.len() > 4);
+    assert_eq!(later(lab.finish()), expected);
+}
