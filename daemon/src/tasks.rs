@@ -375,7 +375,11 @@ impl Tasks {
         }
         // Old vars are kept even if the new script does not declare them: the old one may return.
         if !request.vars.is_empty() {
-            new.vars = script::normalize_vars(&new.script, &request.vars)?;
+            // A template can gain a required var only after its tasks have values for it.
+            new.vars = match template {
+                "" => script::normalize_vars(&new.script, &request.vars)?,
+                _ => vars::normalize(&request.vars)?,
+            };
         }
         let checked = self.check_script(&new)?;
         if right.is_full || new.script != old.script || new.vars != old.vars {

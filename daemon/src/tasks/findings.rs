@@ -24,7 +24,7 @@ pub(crate) struct Finding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FindingKind {
-    /// The task has a value for a var that its script does not declare any more.
+    /// The task has a value for a var that its script does not declare: not yet, or not any more.
     UnknownVar,
     /// The script selects points that the databases and retention policies of the task exclude.
     ExcludedData,

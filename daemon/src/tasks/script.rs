@@ -81,7 +81,7 @@ pub(super) fn normalize_vars(
     vars: &Map<String, Json>,
 ) -> TaskResult<Map<String, Json>> {
     parse(script)?;
-    let normalized = vars::to_json(&vars::from_json(vars)?, false);
+    let normalized = vars::normalize(vars)?;
     undeclared(script, &normalized).pop().map_or(Ok(normalized), |e| Err(TaskError::Invalid(e)))
 }
 

@@ -11,6 +11,11 @@ use super::{TaskError, TaskResult, script};
 
 type Vars = BTreeMap<String, Var>;
 
+/// Validates the vars of a request, whatever their names, and converts them to the stored format.
+pub(super) fn normalize(vars: &Map<String, Json>) -> TaskResult<Map<String, Json>> {
+    Ok(to_json(&from_json(vars)?, false))
+}
+
 pub(super) fn from_json(vars: &Map<String, Json>) -> TaskResult<Vars> {
     let mut budget = MAX_REGEXES;
     vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, &mut budget)?))).collect()

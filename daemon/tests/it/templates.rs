@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::daemon::Daemon;
+use crate::daemon::{ALERT, Daemon};
 
 const TEMPLATE: &str = "// What is watched.\nvar what string\n\nvar limit = 10.0\n\nstream\n    |from()\n        .measurement(what)\n    |where(lambda: \"value\" > limit)\n    |httpOut('out')\n";
 
@@ -59,6 +59,35 @@ async fn a_changed_template_changes_its_tasks_or_nothing() {
     daemon.get("/tasks/t/other").await;
     assert_eq!(daemon.ask("DELETE", "/templates/tpl", "").await.status, 204);
     assert_eq!(daemon.get("/tasks/t").await["executing"], true, "its tasks stay");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_task_can_get_a_value_before_its_template_gains_the_var() {
+    let daemon = Daemon::start().await;
+    daemon.send("POST", "/templates", &json!({"id": "tpl", "script": TEMPLATE})).await;
+    let text = |value: &str| json!({"type": "string", "value": value});
+    let task = json!({
+        "id": "t", "template-id": "tpl", "status": "enabled",
+        "dbrps": [{"db": "telegraf", "rp": "autogen"}], "vars": {"what": text("cpu")},
+    });
+    daemon.send("POST", "/tasks", &task).await;
+    for (name, note) in
+        [("limt", "has no var limt: did you mean limit?"), ("endpoint", "has no var endpoint")]
+    {
+        let vars = json!({"vars": {"what": text("cpu"), name: text("other")}});
+        let answer = daemon.send("PATCH", "/tasks/t", &vars).await;
+        assert!(answer.headers["x-kapacitor-note"].ends_with(note), "{answer:?}");
+    }
+    let script = format!("var endpoint string\n{}", TEMPLATE.replace("'out'", "endpoint"));
+    daemon.send("PATCH", "/templates/tpl", &json!({"script": script})).await;
+    daemon.get("/tasks/t/other").await;
+    // Without a template, script and vars change together, so an unknown var is a mistake.
+    daemon.define("own", ALERT).await;
+    let vars = json!({"vars": {"limt": text("1")}}).to_string();
+    assert_eq!(
+        daemon.ask("PATCH", "/tasks/own", &vars).await.error(),
+        "the script has no var limt"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
