@@ -47,7 +47,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 26] = [
+pub(super) const KINDS: [ProblemKind; 27] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -70,6 +70,7 @@ pub(super) const KINDS: [ProblemKind; 26] = [
     kind("member-not-ready", RESTART, members_not_ready),
     kind("options", Duration::ZERO, options),
     kind("file", Duration::ZERO, files),
+    kind("two-sources", Duration::ZERO, two_sources),
     kind("users", Duration::ZERO, users),
     kind("waiting-points", RETRY, waiting_points),
     kind("old-database", Duration::ZERO, old_database),
@@ -318,6 +319,15 @@ fn files(seen: &Observation<'_>) -> Vec<Symptom> {
         symptom(&file, format!("failed to load {file}: {error}"), remedy)
     };
     seen.app.loader.errors().into_iter().map(found).collect()
+}
+
+fn two_sources(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "remove the file and send SIGHUP, or delete the definition on a member without the file and give every member the file";
+    let found = seen.audit.two_sources.iter().map(|key| {
+        let text = format!("{key} is defined both in a load directory and for the whole cluster, so members may use different scripts");
+        symptom(key.to_string(), text, remedy)
+    });
+    found.collect()
 }
 
 fn users(seen: &Observation<'_>) -> Vec<Symptom> {

@@ -11,6 +11,7 @@ use alert::handler::Action;
 use gossip::Status;
 use member::{Member, MemberView, Readiness};
 use model::{MemberId, Str, Time};
+use rpc::SpecKey;
 use tokio::time::Instant;
 
 use super::Problems;
@@ -69,6 +70,8 @@ pub(super) struct Audit {
     /// Tasks and the members that did not run them. Each check confirms these.
     missing_tasks: Vec<(Str, Vec<(MemberId, Str)>)>,
     pub(super) disagreements: Vec<Disagreement>,
+    /// Definitions that are in the load directory, and are shared, too.
+    pub(super) two_sources: Vec<SpecKey>,
     /// Contradictions between options.
     pub(super) options: Vec<String>,
     /// Databases whose points have stopped, and the time of the last ones.
@@ -361,7 +364,10 @@ impl Observer {
             }
         }
         let silent = self.traffic.stopped(clock::now(), totals);
+        let two_sources =
+            if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
         Ok(tokio::task::block_in_place(|| Audit {
+            two_sources,
             tasks: findings.collect(),
             handlers: specs.into_iter().filter_map(handler).collect(),
             missing_tasks,

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use member::SeenFile;
+use member::{Member, SeenFile};
 use rpc::SpecKey;
 use serde::{Deserialize, Serialize};
 
+use super::Tasks;
 use crate::store::{Store, StoreError, Table};
 
 /// Has one row, with an empty key.
@@ -26,4 +27,18 @@ pub(super) fn keys(store: &Store) -> Result<BTreeSet<SpecKey>, StoreError> {
     let Loaded { templates, tasks, .. } = store.get(LOADED, "")?.unwrap_or_default();
     let templates = templates.iter().map(|id| SpecKey::template(id));
     Ok(templates.chain(tasks.iter().map(|id| SpecKey::task(id))).collect())
+}
+
+impl Tasks {
+    /// Returns the tasks and templates of the load directory that hide a shared definition with the same id.
+    pub(crate) async fn loaded_and_shared(&self) -> Vec<SpecKey> {
+        if self.shared.is_none() {
+            return Vec::new();
+        }
+        let loaded = keys(&self.store).unwrap_or_default();
+        let look = move |member: &Member| {
+            loaded.iter().filter(|key| member.specs().value(key).is_some()).cloned().collect()
+        };
+        self.runner.member.look(look).await.unwrap_or_default()
+    }
 }

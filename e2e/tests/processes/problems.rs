@@ -38,6 +38,7 @@ const MISTAKES: [&str; 12] = [
 ];
 const OUTAGE: [&str; 3] = ["influxdb", "waiting-points", "users"];
 const ABSENCE: [&str; 2] = ["member-away", "task-missing"];
+const SOURCES: [&str; 1] = ["two-sources"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
@@ -113,6 +114,7 @@ fn these_tests_cause_every_kind() {
         &MISTAKES,
         &OUTAGE,
         &ABSENCE,
+        &SOURCES,
         &JOINING,
         &MISSED_WRITES,
         &CRASHES,
@@ -189,6 +191,30 @@ fn absent_members_and_tasks_are_reported_by_every_member() {
     members[0].define("other", &format!("{CPU}|log()"));
     reported(&members[..2], &ABSENCE, || ());
     reported(&[joining], &JOINING, || ());
+}
+
+#[test]
+fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_removed() {
+    let Some(mut members) = prepare(2) else { return };
+    let script = format!("dbrp \"telegraf\".\"autogen\"\n{CPU}|httpOut('file')");
+    let file = put(&members[1], "load/tasks/oven.tick", &script);
+    set_load_directory(&mut members[1]);
+    members[1].set("[load]", "watch", "true");
+    start(&mut members);
+    let shared =
+        json!({"id": "oven", "script": script.replace("'file'", "'shared'"), "status": "enabled"});
+    members[0].send("POST", "/tasks", &shared).expect("defined");
+    // Any change of a task makes a member examine its definitions now instead of within a minute.
+    members[0].define("other", &format!("{CPU}|log()"));
+    reported(&members, &SOURCES, || ());
+    let doctor = members[0].ctl(&["doctor"]);
+    assert!(doctor.out.contains("task oven is defined both in a load directory"), "{doctor:?}");
+    fs::remove_file(file).expect("removed");
+    until(REPORTED, "the shared task runs, and the problem is gone", || {
+        members[1].get("/kapacitor/v1/tasks/oven/shared")?;
+        let all = problems(&members[0])?;
+        if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
+    });
 }
 
 #[test]

@@ -46,6 +46,10 @@ const NOT_IMPORTABLE: [(&str, &str); 3] = [
     ("replay", "replays cannot be imported"),
 ];
 
+/// The original's API does not tell whether it has a load directory.
+const LOAD_WARNING: &str = "Warning: if the old Kapacitor has a load directory, SIGHUP or a restart enables its tasks again.\n\
+                            Set enabled = false in its [load] section, and move the files out of the directory.\n";
+
 /// Prefix of the topics of handlers that are defined in a script.
 const ANONYMOUS: &str = "main:";
 
@@ -75,7 +79,8 @@ async fn run(call: Call) -> CommandResult {
     } else if !call.line.is_on("switch-over") {
         format!("can be moved now with -switch-over: {tasks}\n")
     } else if import.report.lacking_secrets.is_empty() {
-        format!("moved here: {}\n", counted(import.switch_over(&running).await?, "task"))
+        let moved = import.switch_over(&running).await?;
+        format!("moved here: {}\n{LOAD_WARNING}", counted(moved, "task"))
     } else {
         let sections = Vec::from_iter(import.report.lacking_secrets.clone()).join(", ");
         format!(

@@ -245,6 +245,8 @@ fn tasks_are_started_here_with_their_states_and_then_stopped_there() {
           task far: node k8sAutoscale is not built yet
           1 user: passwords cannot be read; create the users here
         moved here: 2 tasks
+        Warning: if the old Kapacitor has a load directory, SIGHUP or a restart enables its tasks again.
+        Set enabled = false in its [load] section, and move the files out of the directory.
     "#]]
     .assert_eq(&output);
 }
