@@ -6,6 +6,7 @@
 //! `member_handle` drives the state machine that makes all cluster decisions.
 
 mod app;
+mod apply;
 mod auth;
 mod certificate;
 mod clock;

@@ -5,7 +5,7 @@
 //! and `handlers/*.yaml|yml|json`. A definition whose file has disappeared is deleted. An invalid
 //! file is reported, and its previous definition stays in effect; all other files are loaded.
 
-mod files;
+pub(crate) mod files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -15,16 +15,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use alert::HandlerSpec;
+use client::folder::{HANDLERS, TASKS, TEMPLATES, list};
 use member::{Command, Done, SeenFile, SpecFile};
 use parking_lot::Mutex;
 use serde::Serialize;
 
+use self::files::Parse;
 pub(crate) use self::files::fingerprint;
 use crate::auth::host::HostRight;
 use crate::config::Config;
 use crate::member_handle::MemberHandle;
 use crate::tasks::loaded::{LOADED, Loaded};
 use crate::tasks::{TaskResult, Tasks};
+use crate::text_file::read_text;
 
 /// Maximum number of errors that are logged and shown.
 const MAX_SHOWN: usize = 100;
@@ -133,12 +136,12 @@ impl Load<'_> {
             result => drop(result?),
         }
         let mut loaded = before.clone();
-        let folder = self.read("templates", files::template);
+        let folder = self.read(TEMPLATES, files::template);
         for (id, (file, script)) in &folder.files {
             self.check(file, tasks.put_template(id, script, right).await);
         }
         self.prune(&mut loaded.templates, folder, Tasks::delete_template).await;
-        let folder = self.read("tasks", files::task);
+        let folder = self.read(TASKS, files::task);
         for (file, request) in folder.files.values() {
             self.check(file, tasks.put(request.clone(), right).await);
         }
@@ -159,15 +162,12 @@ impl Load<'_> {
     }
 
     /// Reads a folder. If two files define the same id, the first one wins.
-    fn read<K: Ord, V>(
-        &mut self,
-        name: &str,
-        read: fn(&Path) -> anyhow::Result<(K, V)>,
-    ) -> Folder<K, V> {
-        let paths = self.check(&self.dir.join(name), files::list(self.dir, name));
+    fn read<K: Ord, V>(&mut self, name: &str, parse: Parse<K, V>) -> Folder<K, V> {
+        let paths = self.check(&self.dir.join(name), list(self.dir, name));
         let mut folder: Folder<K, V> = Folder { files: BTreeMap::new(), complete: paths.is_some() };
         for file in paths.unwrap_or_default() {
-            let Some((key, value)) = self.check(&file, read(&file)) else {
+            let parsed = read_text(&file).map_err(Into::into).and_then(|text| parse(&file, &text));
+            let Some((key, value)) = self.check(&file, parsed) else {
                 folder.complete = false;
                 continue;
             };
@@ -208,7 +208,7 @@ impl Load<'_> {
                 && template.script != task.script
             {
                 let result = tasks.follow(&task, &template, right).await;
-                let file = self.dir.join("templates").join(template.id + ".tick");
+                let file = self.dir.join(TEMPLATES).join(template.id + ".tick");
                 self.check(
                     &file,
                     result.map_err(|e| format!("task {} is unchanged: {e}", task.id)),
@@ -218,7 +218,7 @@ impl Load<'_> {
     }
 
     async fn handlers(&mut self, loaded: &mut Loaded) {
-        let folder = self.read("handlers", files::handler);
+        let folder = self.read(HANDLERS, files::handler);
         for ((topic, id), (file, (spec, hash))) in &folder.files {
             let before = loaded.handlers.get(topic).and_then(|ids| ids.get(id)).copied();
             let put = self.put_handler(spec, SpecFile { hash: *hash, before }, file).await;

@@ -3,6 +3,7 @@
 //! Changes happen one at a time. Each is validated completely, then stored, and only then applied.
 //! Tasks run on worker threads.
 
+pub(crate) mod apply;
 pub(crate) mod definition;
 pub(crate) mod findings;
 pub(crate) mod inspect;
@@ -316,6 +317,7 @@ impl Tasks {
             last_enabled: (request.status == Some(TaskStatus::Enabled)).then_some(now),
             privileged: right.is_full,
             managed: None,
+            set: String::new(),
         })
     }
 
@@ -401,6 +403,10 @@ impl Tasks {
         }
         if !request.id.is_empty() {
             new.id = request.id;
+        }
+        // No folder has made a task with the new id, so none may prune it.
+        if new.id != old.id {
+            new.set.clear();
         }
         Ok(new)
     }

@@ -31,6 +31,9 @@ pub struct HandlerSpec {
     /// Set if a controller manages the handler.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub managed: Option<ManagedHandler>,
+    /// The set of `kapacitor apply` that it belongs to, or empty. The member sets this, too.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub set: String,
 }
 
 /// The data that a controller, such as the Kubernetes operator, attaches to a handler.

@@ -11,9 +11,11 @@ mod error;
 mod request;
 mod resource;
 
+pub mod apply;
 pub mod cluster;
 pub mod config;
 pub mod download;
+pub mod folder;
 pub mod managed;
 pub mod problem;
 pub mod recording;

@@ -9,7 +9,9 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
-use super::{check, cluster, config, history, logs, managed, metrics, page, problems, recordings};
+use super::{
+    apply, check, cluster, config, history, logs, managed, metrics, page, problems, recordings,
+};
 use super::{server, service_tests, silences, storage, tasks, topics, users, vars, write};
 use crate::app::App;
 use crate::auth::access::Needs::{
@@ -62,6 +64,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /problems", Read, problems::list),
         route("POST /subscriptions", Api, server::subscriptions),
         route("GET /debug/vars", Read, vars::vars),
+        route("POST /apply", Api, apply::post),
         route("GET /managed", Api, managed::list),
         route("POST /managed", Admin, managed::change),
         route("GET /silences", Read, silences::list),

@@ -196,6 +196,7 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
             privileged: false,
             modified_by: String::new(),
             managed: None,
+            set: String::new(),
             ..old.clone()
         }),
         patch,
@@ -241,8 +242,9 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
     let (is_renamed, context) = (new.id != old.id, "failed to update handler");
     // Without its revision, the controller sends the handler again.
-    let new =
-        HandlerSpec { managed: old.managed.as_ref().map(|_| ManagedHandler::default()), ..new };
+    let managed = old.managed.as_ref().map(|_| ManagedHandler::default());
+    let set = if is_renamed { String::new() } else { old.set.clone() };
+    let new = HandlerSpec { managed, set, ..new };
     let response = save(app, check(right, new, context)?, is_renamed, context).await?;
     if is_renamed {
         let (topic, id) = (old.topic.as_str().into(), old.id.as_str().into());

@@ -1,28 +1,23 @@
-//! Lists and parses the files of the load directory.
+//! Parses the files of a folder of definitions. The load directory and `/apply` share this.
 
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use alert::HandlerSpec;
 use anyhow::Context as _;
+use client::folder::{SUBFOLDERS, list};
 use serde_json::{Map, Value as Json, json};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::config;
 use crate::tasks::definition::{TASK_KEYS, TaskRequest, check_keys};
-use crate::text_file::read_text;
 
-/// The folders, and the extensions of the files that are loaded from them.
-const FOLDERS: [(&str, &[&str]); 3] = [
-    ("templates", &["tick"]),
-    ("tasks", &["tick", "yaml", "yml", "json"]),
-    ("handlers", &["yaml", "yml", "json"]),
-];
+/// Turns the path and the text of a file into an id and a definition.
+pub(crate) type Parse<K, V> = fn(&Path, &str) -> anyhow::Result<(K, V)>;
 
 /// Hashes the names and contents of all files. An unreadable file counts as empty.
 pub(crate) fn fingerprint(config: &config::Load) -> u64 {
     let Some(dir) = &config.dir else { return 0 };
-    FOLDERS.iter().flat_map(|(name, _)| list(dir, name).unwrap_or_default()).fold(
+    SUBFOLDERS.iter().flat_map(|(name, _)| list(dir, name).unwrap_or_default()).fold(
         0,
         |hash, file| {
             let hash = xxh3_64_with_seed(file.as_os_str().as_encoded_bytes(), hash);
@@ -31,33 +26,19 @@ pub(crate) fn fingerprint(config: &config::Load) -> u64 {
     )
 }
 
-/// Returns the files to load from a folder, sorted by name. A missing folder has none.
-pub(super) fn list(dir: &Path, folder: &str) -> io::Result<Vec<PathBuf>> {
-    let extensions = FOLDERS.iter().find(|(name, _)| *name == folder).map_or(&[][..], |(_, e)| *e);
-    let mut files: Vec<PathBuf> = match std::fs::read_dir(dir.join(folder)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        entries => entries?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?,
-    };
-    files.retain(|file| {
-        file.extension().is_some_and(|e| extensions.iter().any(|known| e == *known))
-    });
-    files.sort();
-    Ok(files)
-}
-
 /// Returns the id and the script of a template.
-pub(super) fn template(file: &Path) -> anyhow::Result<(String, String)> {
-    Ok((stem(file), read_text(file)?))
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Parse`")]
+pub(crate) fn template(file: &Path, text: &str) -> anyhow::Result<(String, String)> {
+    Ok((stem(file), text.to_owned()))
 }
 
 /// Returns the id and the definition of a task.
-pub(super) fn task(file: &Path) -> anyhow::Result<(String, TaskRequest)> {
+pub(crate) fn task(file: &Path, text: &str) -> anyhow::Result<(String, TaskRequest)> {
     if file.extension().is_some_and(|extension| extension == "tick") {
-        let request =
-            TaskRequest { id: stem(file), script: read_text(file)?, ..Default::default() };
+        let request = TaskRequest { id: stem(file), script: text.to_owned(), ..Default::default() };
         return Ok((stem(file), request));
     }
-    let mut fields = object(file)?;
+    let mut fields = object(text)?;
     fields.entry("id").or_insert_with(|| stem(file).into());
     // `dbrps` may be written as "db"."rp".
     for dbrp in fields.get_mut("dbrps").and_then(Json::as_array_mut).into_iter().flatten() {
@@ -70,8 +51,11 @@ pub(super) fn task(file: &Path) -> anyhow::Result<(String, TaskRequest)> {
 }
 
 /// Returns the topic and id of a handler, the handler, and the hash of its file.
-pub(super) fn handler(file: &Path) -> anyhow::Result<((String, String), (HandlerSpec, u64))> {
-    let fields = object(file)?;
+pub(crate) fn handler(
+    _: &Path,
+    text: &str,
+) -> anyhow::Result<((String, String), (HandlerSpec, u64))> {
+    let fields = object(text)?;
     check_keys(&fields, &HandlerSpec::KEYS)?;
     let content = serde_json::to_vec(&fields)?;
     // The parser's error may quote a value, and options contain secrets.
@@ -83,8 +67,8 @@ pub(super) fn handler(file: &Path) -> anyhow::Result<((String, String), (Handler
 }
 
 /// Parses YAML, which includes JSON.
-fn object(file: &Path) -> anyhow::Result<Map<String, Json>> {
-    match serde_yaml::from_str(&read_text(file)?)? {
+fn object(text: &str) -> anyhow::Result<Map<String, Json>> {
+    match serde_yaml::from_str(text)? {
         Json::Object(fields) => Ok(fields),
         _ => anyhow::bail!("invalid definition: expected keys with values"),
     }

@@ -52,6 +52,9 @@ pub(crate) struct TaskDefinition {
     pub(crate) privileged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) managed: Option<Management>,
+    /// The set of `kapacitor apply` that it belongs to, or empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) set: String,
 }
 
 /// Marks a definition that a controller manages (`/managed`).
@@ -104,6 +107,9 @@ pub(crate) struct TaskTemplate {
     pub(crate) privileged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) managed: Option<Management>,
+    /// The set of `kapacitor apply` that it belongs to, or empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) set: String,
 }
 
 pub(crate) const TASK_KEYS: &[&str] =

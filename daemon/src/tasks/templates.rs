@@ -38,6 +38,7 @@ impl Tasks {
             modified: now,
             privileged,
             managed: None,
+            set: String::new(),
         })
     }
 
@@ -75,10 +76,12 @@ impl Tasks {
                 return Err(TaskError::Failed(text.into()));
             }
             edits.push(Edit::DeleteTemplate(std::mem::replace(&mut new.id, request.id)));
+            new.set.clear();
         }
         if !request.script.is_empty() && request.script != new.script {
             let built = self.build_template(&new.id, &request.script, right)?;
-            new = TaskTemplate { created: new.created, managed: new.managed, ..built };
+            new =
+                TaskTemplate { created: new.created, managed: new.managed, set: new.set, ..built };
         }
         Management::edited(&mut new.managed);
         edits.push(Edit::PutTemplate(new.clone()));

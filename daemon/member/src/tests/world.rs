@@ -551,6 +551,7 @@ pub(super) fn put_handler(topic: &str, id: &str, kind: &str) -> Command {
         privileged: false,
         modified_by: String::new(),
         managed: None,
+        set: String::new(),
     };
     Command::PutHandler { spec: Arc::new(spec), create: true, file: None }
 }

@@ -354,6 +354,7 @@ fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
         privileged: false,
         modified_by: String::new(),
         managed: None,
+        set: String::new(),
     }
 }
 

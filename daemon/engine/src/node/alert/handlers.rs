@@ -122,6 +122,7 @@ pub(super) fn specs(
             privileged: false,
             modified_by: String::new(),
             managed: None,
+            set: String::new(),
         });
     }
     Ok(specs)

@@ -1,0 +1,94 @@
+//! Applies a folder of definitions (`kapacitor apply`): parses the files, plans all changes, and makes them only if
+//! no file has an error. Definitions that are unchanged are not written.
+
+mod handlers;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use client::apply::{Applied, ApplyRequest};
+use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
+use tokio::task::block_in_place;
+
+use self::handlers::HandlerPlan;
+use crate::app::App;
+use crate::auth::host::HostRight;
+use crate::load::files::{self, Parse};
+use crate::tasks::apply::report::{Files, Report};
+use crate::tasks::apply::scope::Scope;
+use crate::tasks::{TaskError, TaskResult};
+
+pub(crate) async fn apply(
+    app: &App,
+    request: &ApplyRequest,
+    right: &HostRight,
+    dry_run: bool,
+) -> TaskResult<Applied> {
+    let (scope, mut report) = (Scope::of(request, right)?, Report::default());
+    let (template_files, task_files, handler_files) = block_in_place(|| {
+        check_paths(request, &mut report);
+        (
+            parse(request, TEMPLATES, files::template, &mut report),
+            parse(request, TASKS, files::task, &mut report),
+            parse(request, HANDLERS, files::handler, &mut report),
+        )
+    });
+    let mut task_plan = app.tasks.begin_apply(scope).await?;
+    block_in_place(|| task_plan.plan(&template_files, &task_files, &mut report));
+    let handler_plan = HandlerPlan::new(app, &handler_files, scope, &mut report).await?;
+    let mut applied = report.finish()?;
+    let changed = task_plan.changed_tasks();
+    if dry_run {
+        drop(task_plan);
+    } else {
+        // Every task finds its handlers: they come before it, and go after it.
+        handler_plan.put(app).await.map_err(interrupted)?;
+        task_plan.commit().await.map_err(interrupted)?;
+        handler_plan.delete(app).await.map_err(interrupted)?;
+        app.tasks.wait_until_all_ready(&changed).await;
+    }
+    applied.notes.extend(app.tasks.notes_about(&changed).await);
+    Ok(applied)
+}
+
+fn interrupted(error: TaskError) -> TaskError {
+    TaskError::Failed(format!(
+        "{error}; some changes may have been made, so apply the folder again"
+    ))
+}
+
+fn subfolder_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(subfolder, _)| subfolder)
+}
+
+/// Rejects files that would be ignored.
+fn check_paths(request: &ApplyRequest, report: &mut Report) {
+    for path in request.files.keys() {
+        if !folder::takes(subfolder_of(path), Path::new(path)) {
+            let known = SUBFOLDERS.map(|(name, kinds)| format!("{name}/*.{}", kinds.join("|")));
+            report.fail(path, format!("unexpected file: expected {}", known.join(", ")));
+        }
+    }
+}
+
+/// Parses the files of a subfolder.
+fn parse<K: Ord, V>(
+    request: &ApplyRequest,
+    subfolder: &str,
+    parse: Parse<K, V>,
+    report: &mut Report,
+) -> Files<K, V> {
+    let mut parsed: Files<K, V> = BTreeMap::new();
+    for (path, text) in request.files.iter().filter(|(path, _)| subfolder_of(path) == subfolder) {
+        let Some((id, definition)) = report.check(path, parse(Path::new(path), text)) else {
+            continue;
+        };
+        match parsed.get(&id) {
+            Some((first, _)) => {
+                report.fail(path, format!("{first} defines the same ID: remove one of them"));
+            }
+            None => drop(parsed.insert(id, (path.clone(), definition))),
+        }
+    }
+    parsed
+}

@@ -1,0 +1,155 @@
+//! Plans and makes the changes of topic handlers for a folder.
+//!
+//! Any option may be a secret, and the output ends up in the logs of CI systems. So no value of an option is shown.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::{Handler, HandlerSpec, REDACTED};
+use member::{Command, Member};
+use rpc::{SpecKey, SpecState};
+use serde_json::Value as Json;
+
+use crate::app::App;
+use crate::tasks::apply::report::{Files, Report};
+use crate::tasks::apply::scope::{Origin, Scope, check_size};
+use crate::tasks::findings::missing_section;
+use crate::tasks::{TaskError, TaskResult};
+
+/// A topic, and the id of a handler in it.
+type HandlerId = (String, String);
+
+/// A handler that the cluster has.
+struct Existing {
+    spec: HandlerSpec,
+    is_loaded: bool,
+}
+
+impl Existing {
+    fn of(state: &SpecState) -> Option<Self> {
+        let spec = HandlerSpec::from_json(state.value.as_ref()?.as_bytes()).ok()?;
+        Some(Self { spec, is_loaded: state.history.first().is_some_and(|it| it.file.is_some()) })
+    }
+
+    fn origin(&self) -> Origin<'_> {
+        Origin::of(self.is_loaded, self.spec.managed.is_some(), &self.spec.set)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct HandlerPlan {
+    puts: Vec<Arc<HandlerSpec>>,
+    deletions: Vec<HandlerId>,
+}
+
+impl HandlerPlan {
+    pub(super) async fn new(
+        app: &App,
+        files: &Files<HandlerId, (HandlerSpec, u64)>,
+        scope: Scope<'_>,
+        report: &mut Report,
+    ) -> TaskResult<Self> {
+        let (existing, mut plan) = (existing(app).await?, Self::default());
+        let sections = app.services.sections();
+        for (id, (file, (spec, _))) in files {
+            let old = existing.get(id);
+            let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };
+            let (new, old) = (handler.spec(), old.map(|old| &old.spec));
+            report.change(name(id), old.map(|it| render(it, None)), Some(render(new, old)));
+            if let Some(finding) = missing_section(&sections, handler.action()) {
+                report.note(format!("{}: {finding}", name(id)));
+            }
+            plan.puts.push(new.clone());
+        }
+        for (id, old) in existing.iter().filter(|(id, _)| !files.contains_key(id)) {
+            if scope.prunes(&name(id), old.origin(), report) {
+                report.change(name(id), Some(render(&old.spec, None)), None);
+                plan.deletions.push(id.clone());
+            }
+        }
+        Ok(plan)
+    }
+
+    pub(super) async fn put(&self, app: &App) -> TaskResult {
+        for spec in self.puts.iter().cloned() {
+            let put = Command::PutHandler { spec, create: false, file: None };
+            app.member.command(put).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn delete(self, app: &App) -> TaskResult {
+        for (topic, id) in self.deletions {
+            let delete = Command::DeleteHandler { topic: topic.into(), id: id.into() };
+            app.member.command(delete).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+}
+
+fn failed(error: impl ToString) -> TaskError {
+    TaskError::Failed(error.to_string())
+}
+
+async fn existing(app: &App) -> TaskResult<BTreeMap<HandlerId, Existing>> {
+    let look = |member: &Member| {
+        let all = member.specs().iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
+        all.map(|(_, state)| state.clone()).collect::<Vec<_>>()
+    };
+    let states = app.member.look(look).await.map_err(|_| failed("this member is shutting down"))?;
+    let handlers = states.iter().filter_map(Existing::of);
+    Ok(handlers.map(|it| ((it.spec.topic.clone(), it.spec.id.clone()), it)).collect())
+}
+
+/// Checks the handler of a file. Returns `None` if it is unchanged.
+fn build(
+    spec: &HandlerSpec,
+    old: Option<&Existing>,
+    scope: Scope<'_>,
+) -> anyhow::Result<Option<Handler>> {
+    let new = Arc::new(HandlerSpec {
+        privileged: scope.right.is_full,
+        modified_by: scope.right.author.clone(),
+        set: scope.set_for(old.map(|old| &*old.spec.set)),
+        ..spec.clone()
+    });
+    if let Some(existing @ Existing { spec: old, .. }) = old {
+        if (&old.kind, &old.matching, &old.options, &old.set)
+            == (&new.kind, &new.matching, &new.options, &new.set)
+        {
+            return Ok(None);
+        }
+        scope.check_origin(existing.origin())?;
+    }
+    new.validate()?;
+    check_size(&SpecKey::handler(&new.topic, &new.id), &new.to_json())?;
+    let hidden = |error: String| anyhow::Error::msg(new.options.values().fold(error, hide));
+    let handler = Handler::compile(new.clone()).map_err(|error| hidden(error.to_string()))?;
+    scope.right.check(scope.right.needed_by(handler.action())).map_err(hidden)?;
+    Ok(Some(handler))
+}
+
+/// Hides the strings of an option wherever an error quotes them.
+fn hide(error: String, option: &Json) -> String {
+    match option {
+        Json::String(text) => error.replace(&format!("{text:?}"), REDACTED),
+        Json::Array(items) => items.iter().fold(error, hide),
+        Json::Object(fields) => fields.values().fold(error, hide),
+        _ => error,
+    }
+}
+
+fn name((topic, id): &HandlerId) -> String {
+    format!("handler {id} of topic {topic}")
+}
+
+/// Renders a handler for a diff, and marks the options that have another value in `old`.
+fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
+    let fields = [("set", &spec.set), ("kind", &spec.kind), ("match", &spec.matching)];
+    let fields = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    let options = spec.options.iter().map(|(name, value)| {
+        let is_changed = old.and_then(|old| old.options.get(name)).is_some_and(|it| it != value);
+        format!("option {name}: {REDACTED}{}\n", if is_changed { " (changed)" } else { "" })
+    });
+    fields.map(|(name, value)| format!("{name}: {value}\n")).chain(options).collect()
+}
