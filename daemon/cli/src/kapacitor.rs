@@ -1,6 +1,7 @@
 //! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are those of the original:
 //! 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4 invalid URL.
 
+mod apply;
 mod backup;
 mod define;
 mod delete;
@@ -35,6 +36,7 @@ pub static KAPACITOR: Tool = Tool {
     product: "Kapacitor OSS",
     about: "Manages the tasks, templates, topics and handlers of Kapacitor.",
     commands: &[
+        apply::COMMAND,
         define::TASK,
         define::TEMPLATE,
         define::HANDLER,

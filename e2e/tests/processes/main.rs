@@ -1,6 +1,7 @@
 //! The programs as users run them, with a real InfluxDB where one is needed.
 
 mod alerts;
+mod apply;
 mod cluster;
 mod corpus;
 mod durable;

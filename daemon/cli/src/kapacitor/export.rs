@@ -1,11 +1,14 @@
-//! `kapacitor export -o kubernetes`: prints templates, tasks and topic handlers as resources for the operator.
+//! `kapacitor export`: writes templates, tasks and topic handlers to a folder, or prints them as resources for the operator.
+
+mod folder;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::path::Path;
 
 use alert::{REDACTED, Topics};
 use client::task::{Task, Template, Var};
-use client::{HandlerSpec, Level};
+use client::{Client, HandlerSpec, Level};
 use model::Duration;
 use serde_json::{Map, Value as Json, json};
 
@@ -14,10 +17,15 @@ use crate::flags::Flag;
 
 pub(crate) const COMMAND: Command = Command {
     name: "export",
-    arguments: "",
-    about: "Prints all templates, tasks and topic handlers as Kubernetes resources.\n\
+    arguments: "[folder]",
+    about: "Exports all templates, tasks and topic handlers.\n\
+            Writes them to a new folder for `kapacitor apply`, or prints them as Kubernetes resources.\n\
             It also works with the original Kapacitor: select it with -url.",
-    flags: &[Flag::value("o", "kubernetes", "output format; kubernetes is the only one")],
+    flags: &[Flag::value(
+        "o",
+        "kubernetes",
+        "print Kubernetes resources (the default without a folder)",
+    )],
     run: |call| Box::pin(run(call)),
 };
 
@@ -29,27 +37,68 @@ const MARK: &str = "\x01\x02\x03";
 const ESCAPED_MARK: &str = r"\x01\x02\x03";
 
 async fn run(call: Call) -> CommandResult {
-    if call.value("o").is_some_and(|format| format != "kubernetes") {
-        return Err(Failure::usage("invalid value for flag -o: expected kubernetes"));
+    match (&call.arguments()[..], call.value("o")) {
+        ([], None | Some("kubernetes")) => Ok(resources(Definitions::read(&call.client()?).await?)),
+        ([], _) => Err(Failure::usage("invalid value for flag -o: expected kubernetes")),
+        ([dir], None) if !dir.is_empty() => {
+            let all = Definitions::read(&call.client()?).await?;
+            Ok(Output::notes(folder::write(Path::new(dir), all)?))
+        }
+        _ => Err(Failure::usage("Must provide either one folder or -o kubernetes.")),
     }
-    let (client, raw) = (call.client()?, [("script-format", "raw")]);
+}
+
+/// The definitions of a server, in a form that a member accepts.
+#[derive(Default)]
+struct Definitions {
+    templates: Vec<Template>,
+    tasks: Vec<Task>,
+    handlers: Vec<HandlerSpec>,
+}
+
+impl Definitions {
+    async fn read(client: &Client) -> Result<Self, Failure> {
+        let (mut all, raw) = (Self::default(), [("script-format", "raw")]);
+        // Old releases do not support all fields in a list, so each definition is read separately.
+        for Template { id, .. } in client.list("templates", "", &["id"]).await? {
+            let template = client.get(&["templates", &id], &raw).await?;
+            all.templates.push(Template { id, ..template });
+        }
+        for Task { id, .. } in client.tasks("", &["id"]).await? {
+            let mut task: Task = client.get(&["tasks", &id], &raw).await?;
+            if let Ok(program) = tick::parse(&task.script) {
+                // The original ignores values for undeclared vars, and lists the databases that the script declares.
+                let declared = program.declared_vars();
+                task.vars.retain(|name, _| declared.iter().any(|var| *var.name == **name));
+                if !program.dbrps().is_empty() {
+                    task.dbrps.clear();
+                }
+            }
+            all.tasks.push(task);
+        }
+        for topic in client.topics("", Level::Ok).await? {
+            if !Topics::is_anonymous(&topic.id) {
+                all.handlers.extend(client.handlers(&topic.id, "").await?);
+            }
+        }
+        Ok(all)
+    }
+}
+
+fn resources(all: Definitions) -> Output {
     let (mut export, mut templates) = (Export::default(), BTreeMap::new());
-    // Old releases do not support all fields in a list, so each definition is read separately.
-    for Template { id, .. } in client.list("templates", "", &["id"]).await? {
-        let Template { script, .. } = client.get(&["templates", &id], &raw).await?;
+    for Template { id, script, .. } in all.templates {
         let name = export.name("KapacitorTemplate", &id);
         export.print("KapacitorTemplate", &name, json!({"script": script}));
         templates.insert(id, name);
     }
-    for Task { id, .. } in client.tasks("", &["id"]).await? {
-        export.task(client.get(&["tasks", &id], &raw).await?, &templates);
+    for task in all.tasks {
+        export.task(task, &templates);
     }
-    for topic in client.topics("", Level::Ok).await? {
-        if !Topics::is_anonymous(&topic.id) {
-            client.handlers(&topic.id, "").await?.into_iter().for_each(|it| export.handler(it));
-        }
+    for handler in all.handlers {
+        export.handler(handler);
     }
-    Ok(Output { out: export.yaml, ..Output::notes(export.notes) })
+    Output { out: export.yaml, ..Output::notes(export.notes) }
 }
 
 #[derive(Default)]
@@ -62,15 +111,7 @@ struct Export {
 
 impl Export {
     fn task(&mut self, task: Task, templates: &BTreeMap<String, String>) {
-        let Task { id, template_id, script, mut vars, mut dbrps, status, .. } = task;
-        if let Ok(program) = tick::parse(&script) {
-            // The original ignores values for undeclared vars, and lists the databases that the script declares.
-            let declared = program.declared_vars();
-            vars.retain(|name, _| declared.iter().any(|var| *var.name == **name));
-            if !program.dbrps().is_empty() {
-                dbrps.clear();
-            }
-        }
+        let Task { id, template_id, script, vars, dbrps, status, .. } = task;
         let mut spec = match templates.get(&template_id) {
             Some(template) => json!({"template": template}),
             None => json!({"script": script}),

@@ -1,0 +1,100 @@
+//! Writes definitions as a folder for `kapacitor apply` or the load directory.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use alert::REDACTED;
+use client::HandlerSpec;
+use client::folder::{HANDLERS, TASKS, TEMPLATES};
+use client::task::{Task, Template, Var};
+use serde_json::{Value as Json, json};
+
+use super::{Definitions, plain};
+use crate::file;
+
+/// Handlers may contain secrets, so only their owner can read the files.
+const PRIVATE: u32 = 0o600;
+const PUBLIC: u32 = 0o666;
+
+/// Writes the files, and returns notes for the user. `dir` must be new or empty.
+pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String> {
+    if fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(format!("{} is not empty: choose a new folder", dir.display()));
+    }
+    let mut notes = Vec::new();
+    for Template { id, script, .. } in &all.templates {
+        create(dir, TEMPLATES, &format!("{id}.tick"), script)?;
+    }
+    for task in all.tasks {
+        let (name, text) = task_file(task, &all.templates);
+        create(dir, TASKS, &name, &text)?;
+    }
+    for HandlerSpec { id, topic, kind, options, matching, .. } in all.handlers {
+        if json!(options).to_string().contains(REDACTED) {
+            notes.push(format!(
+                "handler {id} of topic {topic} is left out: its secrets cannot be read"
+            ));
+            continue;
+        }
+        let fields =
+            json!({"id": id, "topic": topic, "kind": kind, "match": matching, "options": options});
+        create(dir, HANDLERS, &format!("{id}@{topic}.yaml"), &yaml(fields))?;
+    }
+    if dir.join(HANDLERS).exists() {
+        notes.push(format!(
+            "check {} for secrets before you commit it",
+            dir.join(HANDLERS).display()
+        ));
+    }
+    Ok(notes)
+}
+
+/// Returns the name and the content of a task's file: the script, if that says everything, or else YAML.
+fn task_file(task: Task, templates: &[Template]) -> (String, String) {
+    let Task { id, mut template_id, mut script, vars, dbrps, status, .. } = task;
+    if templates.iter().any(|it| it.id == template_id && it.script == script) {
+        script.clear();
+    } else if status == "enabled" && vars.is_empty() && dbrps.is_empty() {
+        return (format!("{id}.tick"), script);
+    } else {
+        template_id.clear();
+    }
+    let vars: Json = vars.into_iter().map(|(name, var)| (name, readable(var))).collect();
+    let fields = json!({"template-id": template_id, "status": status, "dbrps": dbrps, "vars": vars, "script": script});
+    (format!("{id}.yaml"), yaml(fields))
+}
+
+/// Writes a duration as `5m`, and not in nanoseconds.
+fn readable(var: Var) -> Json {
+    let value = if var.kind == "duration" { plain(var.clone()) } else { var.value };
+    json!(Var { value, ..var })
+}
+
+/// Leaves out the empty fields.
+fn yaml(mut definition: Json) -> String {
+    if let Some(fields) = definition.as_object_mut() {
+        fields.retain(|_, value| ![json!(""), json!([]), json!({})].contains(value));
+    }
+    serde_yaml::to_string(&definition).expect("JSON is valid YAML")
+}
+
+fn create(dir: &Path, subfolder: &str, name: &str, text: &str) -> Result<(), String> {
+    // The name comes from the server, and must not lead out of the folder.
+    if name.contains('/') {
+        return Err(format!("invalid file name {name:?}"));
+    }
+    let path = dir.join(subfolder).join(name);
+    let mode = if subfolder == HANDLERS { PRIVATE } else { PUBLIC };
+    let write = || -> io::Result<()> {
+        fs::create_dir_all(dir.join(subfolder))?;
+        fs::File::options()
+            .write(true)
+            .create_new(true)
+            .mode(mode)
+            .open(&path)?
+            .write_all(text.as_bytes())
+    };
+    write().map_err(|error| format!("failed to write {}: {}", path.display(), file::plain(&error)))
+}
