@@ -134,7 +134,7 @@ impl TaskPlan<'_> {
         }
         let built = self.tasks.build_template(id, script, self.scope.right)?;
         let created = old.as_ref().map_or(built.created, |old| old.created);
-        let new = TaskTemplate { set, created, ..built };
+        let new = TaskTemplate { created, set, ..built };
         self.push(Edit::PutTemplate(new.clone()))?;
         let before = old.as_ref().map(render::template);
         report.change(format!("template {id}"), before, Some(render::template(&new)));

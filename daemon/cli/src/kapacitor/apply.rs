@@ -77,7 +77,7 @@ fn read(dir: &Path) -> Result<ApplyRequest, String> {
     }
     let set_file = dir.join(SET_FILE);
     if !set_file.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-        request.set = file::read(&set_file.to_string_lossy())?.trim().to_owned();
+        request.set = file::read(&set_file.to_string_lossy())?.trim().into();
     }
     Ok(request)
 }
