@@ -3,6 +3,7 @@
 //! Changes happen one at a time. Each is validated completely, then stored, and only then applied.
 //! Tasks run on worker threads.
 
+pub(crate) mod apply;
 pub(crate) mod definition;
 pub(crate) mod findings;
 pub(crate) mod inspect;
@@ -354,6 +355,7 @@ impl Tasks {
             reloads: 0,
             privileged: right.is_full,
             managed: None,
+            set: String::new(),
         })
     }
 
@@ -422,7 +424,11 @@ impl Tasks {
         }
         // Old vars are kept even if the new script does not declare them: the old one may return.
         if !request.vars.is_empty() {
-            new.vars = script::normalize_vars(&new.script, &request.vars)?;
+            // A template can gain a required var only after its tasks have values for it.
+            new.vars = match template {
+                "" => script::normalize_vars(&new.script, &request.vars)?,
+                _ => vars::normalize(&request.vars)?,
+            };
         }
         let checked = self.check_script(&new)?;
         if right.is_full || new.script != old.script || new.vars != old.vars {
@@ -444,6 +450,10 @@ impl Tasks {
         }
         if !request.id.is_empty() {
             new.id = request.id;
+        }
+        // No folder has made a task with the new id, so none may prune it.
+        if new.id != old.id {
+            new.set.clear();
         }
         Ok(new)
     }
