@@ -151,7 +151,8 @@ fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     let (state, now) = (DeliveryState::Failing, clock::now());
     let delivery = DeliveryRecord::new(&handler.topic, handler.handler.clone(), state, now);
     let deliveries = vec![DeliveryRecord { reason, attempts: 1, ..delivery }];
-    AlertUpdate { body: Arc::clone(&event.body), is_raised: false, deliveries }
+    let is_forced = event.forced.is_some();
+    AlertUpdate { body: Arc::clone(&event.body), is_raised: false, is_forced, deliveries }
 }
 
 fn retryable(text: impl Into<String>) -> Outcome {

@@ -152,11 +152,11 @@ impl Writer {
 /// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves the work and the space.
 fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
     let (mut records, mut index) = (Vec::<AlertRecord>::new(), BTreeMap::new());
-    for AlertUpdate { body, deliveries, .. } in updates {
+    for update @ AlertUpdate { body, deliveries, .. } in updates {
         let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
         match records.get_mut(at) {
             Some(record) => record.update(deliveries.clone()),
-            None => records.push(AlertRecord::new(body, deliveries.clone())),
+            None => records.push(update.record()),
         }
     }
     records

@@ -1,5 +1,6 @@
 //! The HTTP API on port 9092: one file per resource, all routes in `http/routes.rs`.
 
+mod alerts;
 mod check;
 mod cluster;
 mod config;

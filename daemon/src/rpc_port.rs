@@ -28,6 +28,7 @@ use crate::net::ask::HISTORY;
 use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::net::remote_log::{LOG, RemoteFollowers};
 use crate::problems::{PROBLEMS, Problems};
+use crate::tasks::ending::{END_ALERTS, HAS_TASK};
 use crate::tasks::live::LIVE;
 
 #[derive(Clone)]
@@ -149,6 +150,11 @@ impl Port {
                 json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }
             LIVE => app.tasks.answer(parse(&json)?).await,
+            HAS_TASK => json!(app.tasks.task(&parse::<String>(&json)?).is_some()),
+            END_ALERTS => {
+                app.tasks.end_for_peer(parse(&json)?).await;
+                json!(null)
+            }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
             _ => return Err(Refusal::Malformed(format!("unknown query {about:?}").into())),
         };

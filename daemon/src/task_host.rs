@@ -218,7 +218,12 @@ impl Host for TaskHost {
     fn inhibited(&self, topic: &Str, body: Arc<alert::Body>) {
         let state = DeliveryState::Inhibited;
         let deliveries = vec![DeliveryRecord::new(topic, "".into(), state, clock::now())];
-        self.services.history.record(AlertUpdate { body, is_raised: false, deliveries });
+        self.services.history.record(AlertUpdate {
+            body,
+            is_raised: false,
+            is_forced: false,
+            deliveries,
+        });
     }
 
     fn loopback(&self, task: &RunningTask, written: LoopbackPoints) {

@@ -4,6 +4,7 @@
 //! Tasks run on worker threads.
 
 pub(crate) mod definition;
+pub(crate) mod ending;
 pub(crate) mod findings;
 pub(crate) mod inspect;
 pub(crate) mod live;
@@ -448,8 +449,9 @@ impl Tasks {
                     tasks.insert(task.id.clone(), (task, state));
                 }
                 Edit::DeleteTask(id) => {
-                    self.known.lock().tasks.remove(&id);
+                    let old = self.known.lock().tasks.remove(&id);
                     self.runner.stop(&id, StopReason::Deleted).await;
+                    self.end_alerts_of_deleted(&id, old.map(|(task, _)| task)).await;
                 }
                 Edit::PutTemplate(it) => {
                     self.known.lock().templates.insert(it.id.clone(), it);

@@ -62,6 +62,8 @@ pub(crate) enum Job {
     Dropped { key: TaskKey },
     /// See [`member::Output::LevelsChanged`].
     LevelsChanged { key: TaskKey },
+    /// See [`engine::Task::forget_group`].
+    ForgetGroup { key: TaskKey, node: Str, group: Str },
     /// The result of a request, and the memory reserved for it.
     Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
     /// Read from the tasks, optionally after one task has processed its queued points.
@@ -308,6 +310,13 @@ impl Loop {
             Job::LevelsChanged { key } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.replica.handle_levels_changed();
+                }
+            }
+            Job::ForgetGroup { key, node, group } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.forget_group(clock::now(), &node, &group, &*self.host);
+                    running.is_saved.set(false);
+                    self.busy.insert(key);
                 }
             }
             Job::Answer {

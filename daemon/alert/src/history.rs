@@ -30,6 +30,8 @@ pub struct AlertUpdate {
     pub body: Arc<Body>,
     /// True if the alert was just raised.
     pub is_raised: bool,
+    /// True for a recovery that no task raised: see [`crate::Forced`].
+    pub is_forced: bool,
     /// The changes at handlers; at least one.
     pub deliveries: Vec<DeliveryRecord>,
 }
@@ -43,6 +45,9 @@ pub struct AlertRecord {
     /// The time of the data that raised it.
     #[serde(with = "time")]
     pub time: Time,
+    /// For a forced recovery: the time of the event that it ends, in nanoseconds. Its own time differs between members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends: Option<i64>,
     pub level: Level,
     pub id: Str,
     pub task: Str,
@@ -123,6 +128,13 @@ impl DeliveryRecord {
     }
 }
 
+impl AlertUpdate {
+    pub fn record(&self) -> AlertRecord {
+        let ends = self.is_forced.then_some(self.body.position.time.0);
+        AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
+    }
+}
+
 impl AlertRecord {
     /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
@@ -132,6 +144,7 @@ impl AlertRecord {
         Self {
             raised,
             time: body.time,
+            ends: None,
             level: body.level,
             id: head(&body.id, MAX_MESSAGE),
             task: data.task.clone(),
@@ -154,7 +167,8 @@ impl AlertRecord {
 
     /// Equal for records of the same alert.
     pub fn key(&self) -> (Time, Level, Str, Str) {
-        (self.time, self.level, self.task.clone(), self.id.clone())
+        let time = self.ends.map_or(self.time, |ends| Time(ends.saturating_add(1)));
+        (time, self.level, self.task.clone(), self.id.clone())
     }
 
     /// Merges another record of the same alert into this one.
@@ -259,9 +273,10 @@ impl History {
         let asked = query.since..=query.until;
         let mut latest = BTreeMap::new();
         let mut is_change = |record: &AlertRecord| {
-            let (id, new) = ((record.task.clone(), record.id.clone()), (record.time, record.level));
+            let (id, new) =
+                ((record.task.clone(), record.id.clone()), (record.key().0, record.level));
             // An older record only reports a delivery of an alert that was left out.
-            let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= record.time);
+            let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= new.0);
             is_news && latest.insert(id, new).is_none_or(|(_, level)| level != record.level)
         };
         for record in records.into_iter().filter(|record| query.matches(record)) {

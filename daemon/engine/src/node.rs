@@ -300,6 +300,9 @@ pub(crate) trait RunningNode: Send {
     /// See [`crate::Task::recheck_levels`].
     fn recheck_levels(&mut self) {}
 
+    /// See [`crate::Task::forget_group`].
+    fn forget_group(&mut self, _id: &str, _out: &mut Out<'_>) {}
+
     /// True if the node fetches its own data. Its open request is abandoned when the task stops.
     fn is_source(&self) -> bool {
         false

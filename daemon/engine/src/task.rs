@@ -9,6 +9,7 @@ mod clock_step;
 mod dot;
 mod dropped;
 mod failure;
+mod forget;
 mod outline;
 mod snapshot;
 mod stats;

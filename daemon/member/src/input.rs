@@ -1,6 +1,6 @@
 //! The inputs of a member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +71,8 @@ pub enum Input {
     /// A task has another definition. This comes after the old one has stopped, if it ran here at all, and before the
     /// new one starts.
     TaskEdited(TaskEdit),
+    /// Ends alerts with a recovery. However many members do this, it is sent once.
+    EndAlerts(Ending),
     /// A local task has fallen behind, has taken over its state, or its windows have filled.
     TaskProgressed(Str, TaskProgress),
     /// A local task goes on while this member is cut off, or has since learnt if it was right.
@@ -155,6 +157,17 @@ pub struct TaskEdit {
     pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
     /// Each alert node of the old definition, and its successor in the new one.
     pub alerts: Vec<(AlertTopics, Option<AlertTopics>)>,
+}
+
+/// Alerts that end although no task has found them OK.
+#[derive(Clone, Debug)]
+pub struct Ending {
+    /// Topics and ids. Those that are not on are skipped.
+    pub alerts: BTreeSet<(Str, Str)>,
+    /// The inline handlers of their tasks, as in [`TaskStarted`].
+    pub inline: BTreeMap<Str, Vec<HandlerSpec>>,
+    /// Completes the message "ID has ended: …".
+    pub reason: String,
 }
 
 /// The topics of an alert node.

@@ -27,7 +27,7 @@ pub use config::{Config, Identity, NewCluster, Stored};
 pub use counters::{Counters, EventCounters};
 pub use error::CommandError;
 pub use input::{
-    AlertTopics, CallError, CallId, Command, Confirmation, InboundId, Input, Now, SeenFile,
+    AlertTopics, CallError, CallId, Command, Confirmation, Ending, InboundId, Input, Now, SeenFile,
     SpecFile, TaskEdit, TaskStarted, Ticket, Unanswered,
 };
 pub use member::{Member, Placement};

@@ -107,6 +107,7 @@ impl Member {
             }
             Input::TaskStarted(task) => self.task_started(task),
             Input::TaskEdited(edit) => self.events.edit_task(&edit),
+            Input::EndAlerts(ending) => self.events.end(&ending),
             Input::TaskProgressed(id, progress) => self.events.set_progress(&id, progress),
             Input::TaskConfirmed(id, confirmation) => self.task_confirmed(id, confirmation),
             Input::CutOff(is_cut_off) => self.set_cut_off(is_cut_off),

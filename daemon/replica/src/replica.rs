@@ -244,6 +244,11 @@ impl Replica {
         self.rechecks_levels = true;
     }
 
+    /// See [`Task::forget_group`].
+    pub fn forget_group(&mut self, now: Time, node: &str, group: &str, world: &dyn World) {
+        self.state.task.forget_group(now, node, group, world);
+    }
+
     /// Passes an agent's messages to its node. Leave them with the agent while the task [`Replica::is_held`].
     pub fn handle_agent(&mut self, now: Time, node: &str, said: Vec<FromAgent>, world: &dyn World) {
         self.state.task.handle_agent(now, node, said, world);

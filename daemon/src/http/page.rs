@@ -66,6 +66,7 @@ pub(super) fn routes() -> Vec<Route> {
         route("GET /", Read, start),
         route("GET /ui/alerts", Read, alerts_view::show),
         route("GET /ui/alert", Read, alert_view::show),
+        route("POST /ui/end-alert", Api, alert_view::end),
         route("GET /ui/silences", Read, silences_view::show),
         route("GET /ui/new-silence", Read, new_silence_view::preview),
         route("POST /ui/new-silence", Silence, new_silence_view::create),

@@ -9,8 +9,10 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
-use super::{check, cluster, config, history, logs, managed, metrics, page, problems, recordings};
-use super::{server, service_tests, silences, storage, tasks, topics, users, vars, write};
+use super::{alerts, check, cluster, config, history, logs, managed, metrics, page, problems};
+use super::{
+    recordings, server, service_tests, silences, storage, tasks, topics, users, vars, write,
+};
 use crate::app::App;
 use crate::auth::access::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
@@ -96,6 +98,7 @@ fn v1() -> impl Iterator<Item = Route> {
         missing_id("/users/", "username"),
         tasks::routes(),
         topics::routes(),
+        alerts::routes(),
         recordings::routes(),
     ];
     own.into_iter().chain(parts.into_iter().flatten())

@@ -5,7 +5,7 @@ use alert::handler::{Action, Sections};
 use engine::Filter;
 use model::nearest;
 
-use super::definition::{Dbrp, TaskDefinition};
+use super::definition::{Dbrp, TaskDefinition, TaskStatus};
 use super::{Tasks, script};
 use crate::influxdb::inventory::Inventory;
 
@@ -40,6 +40,9 @@ impl Tasks {
     /// Returns hints for the user who changed a task. With `ask`, it checks the data in InfluxDB, too.
     pub(crate) async fn notes(&self, id: &str, ask: bool) -> Vec<String> {
         let Some((task, _)) = self.task(id) else { return Vec::new() };
+        if task.status == TaskStatus::Disabled && !ask {
+            return self.note_alerts_on(id).await.into_iter().collect();
+        }
         let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db).collect();
         let influxdbs = &self.runner.common.influxdbs;
         let inventory = if ask { influxdbs.inventory(&databases).await } else { None };

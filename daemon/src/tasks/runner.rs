@@ -199,7 +199,11 @@ impl Runner {
         self.build(task, &self.settings(task)).map(drop)
     }
 
-    fn build(&self, task: &TaskDefinition, settings: &Settings) -> TaskResult<(Task, Plan)> {
+    pub(super) fn build(
+        &self,
+        task: &TaskDefinition,
+        settings: &Settings,
+    ) -> TaskResult<(Task, Plan)> {
         let plan = self.plan(task)?;
         let clusters = &self.common.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
@@ -333,17 +337,17 @@ impl Runner {
 
     async fn stopped(&self, id: &str, reason: StopReason) {
         self.wait_for_events().await;
-        let deleted = reason == StopReason::Deleted;
-        if deleted {
+        if reason == StopReason::Deleted {
             self.common.functions.forget(id);
         }
-        self.member.tell(Input::TaskStopped { id: id.into(), deleted });
+        // The states of a deleted task stay until its alerts have ended: see `ending.rs`.
+        self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
         let _saving = self.saving.lock().await;
         block_in_place(|| self.snapshots.remove(id));
     }
 
     /// Waits until the member has accepted all events that tasks have raised.
-    async fn wait_for_events(&self) {
+    pub(super) async fn wait_for_events(&self) {
         if timeout(STOP_TIMEOUT, self.member.raised()).await.is_err() {
             tracing::warn!(service = "tasks", "events are still waiting for the disk");
         }

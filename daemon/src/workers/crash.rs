@@ -25,6 +25,7 @@ impl Job {
             Self::Start(running) => Some(running.key),
             Self::Supply { key, .. }
             | Self::Serve { key, .. }
+            | Self::ForgetGroup { key, .. }
             | Self::Stop { key, .. }
             | Self::Abort { key } => Some(*key),
             Self::Answer { request_id, .. } => Some(request_id.key),

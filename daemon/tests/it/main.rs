@@ -4,6 +4,7 @@
 mod auth;
 mod cluster;
 mod daemon;
+mod ending;
 mod forward;
 mod front;
 mod history;

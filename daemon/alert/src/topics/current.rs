@@ -19,6 +19,14 @@ pub struct CurrentAlert {
     pub origin: EventOrigin,
 }
 
+impl CurrentAlert {
+    /// Equal for the states of one alert in all of its topics.
+    pub fn key(&self) -> (&Str, &Str) {
+        let source = &self.origin.source.0;
+        (if source.is_empty() { &self.topic } else { source }, &self.id)
+    }
+}
+
 impl Entry {
     fn current(&self, topic: &Str, id: &Str) -> CurrentAlert {
         let (message, duration, origin) = match self {
@@ -53,9 +61,10 @@ impl Topics {
         })
     }
 
-    /// One alert in an open topic.
+    /// One alert in an open or closed topic.
     pub fn alert(&self, topic: &str, id: &str) -> Option<CurrentAlert> {
-        let (name, topic) = self.open.get_key_value(topic)?;
+        let (name, topic) =
+            self.open.get_key_value(topic).or_else(|| self.closed.get_key_value(topic))?;
         topic.states.get_key_value(id).map(|(id, entry)| entry.current(name, id))
     }
 }

@@ -48,7 +48,8 @@ async fn set_enabled(call: Call, states: &[bool]) -> CommandResult {
             terminal::progress(&step);
             let new =
                 client.set_task_enabled(id, enabled).await.map_err(|e| format!("{step}: {e}"))?;
-            notes.extend(new.iter().filter(|_| enabled).map(|note| format!("{id}: {note}")));
+            let is_last = states.last() == Some(&enabled);
+            notes.extend(new.iter().filter(|_| is_last).map(|note| format!("{id}: {note}")));
         }
     }
     Ok(Output::notes(notes))

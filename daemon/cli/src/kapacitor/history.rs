@@ -134,6 +134,7 @@ mod tests {
         let alert = |id: &str, deliveries| AlertRecord {
             raised: at,
             time: at,
+            ends: None,
             level: Level::Critical,
             id: id.into(),
             task: "t".into(),

@@ -84,6 +84,13 @@ impl RunningNode for StatsNode {
         self.groups.delete(group, out);
     }
 
+    fn forget_group(&mut self, id: &str, out: &mut Out<'_>) {
+        let group = self.groups.iter().map(|(group, _)| group).find(|group| group.id() == id);
+        if let Some(group) = group.cloned() {
+            self.groups.delete(&group, out);
+        }
+    }
+
     fn wakes_at(&self) -> Option<Time> {
         Some(self.next.unwrap_or(Time(0)))
     }

@@ -15,6 +15,7 @@ use model::{Fields, Str};
 use super::Events;
 use super::states::row_key;
 use super::tasks::task_of;
+use crate::input::Ending;
 
 impl Events {
     /// The alerts that are on and match, ordered by topic and id. An imported alert in an anonymous topic belongs to
@@ -32,9 +33,14 @@ impl Events {
         alerts
     }
 
+    pub(crate) fn end(&mut self, Ending { alerts, inline, reason }: &Ending) {
+        let alerts = self.alerts_on(|it| alerts.contains(&(it.topic.clone(), it.id.clone())));
+        self.end_alerts(&alerts, inline, reason);
+    }
+
     /// Raises a recovery for each alert. `inline` has the handlers of their anonymous topics, and `reason` completes
     /// the sentence "ID has ended: …".
-    pub(crate) fn end_alerts(
+    pub(super) fn end_alerts(
         &mut self,
         alerts: &[CurrentAlert],
         inline: &BTreeMap<Str, Vec<HandlerSpec>>,

@@ -67,6 +67,6 @@ impl Events {
 }
 
 fn update(event: &Event, is_raised: bool, deliveries: Vec<DeliveryRecord>) -> Effect {
-    let body = Arc::clone(&event.body);
-    Effect::Output(Output::Record(AlertUpdate { body, is_raised, deliveries }))
+    let (body, is_forced) = (Arc::clone(&event.body), event.forced.is_some());
+    Effect::Output(Output::Record(AlertUpdate { body, is_raised, is_forced, deliveries }))
 }

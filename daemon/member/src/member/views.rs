@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Event, Handler, HandlerName, HandlerSpec, Topics};
+use alert::{CurrentAlert, Event, Handler, HandlerName, HandlerSpec, Topics};
 use dedup::{Cluster as _, PendingEvent};
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str};
@@ -153,6 +153,11 @@ impl Member {
             is_up: self.is_up(*id),
         };
         others.map(callee).collect()
+    }
+
+    /// The alerts that are not OK and match, one for each of their topics, also if their task is stopped.
+    pub fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
+        self.events.alerts_on(matches)
     }
 
     pub fn specs(&self) -> &Specs {

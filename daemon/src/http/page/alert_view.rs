@@ -6,6 +6,9 @@ use alert::{
     AlertRecord, CurrentAlert, DeliveryRecord, DeliveryState, History, HistoryQuery, Level,
     Silence, Topics,
 };
+use axum::Extension;
+use axum::body::Bytes;
+use axum::response::Redirect;
 use engine::JudgedValues;
 use maud::{Markup, html};
 use member::Member;
@@ -19,12 +22,13 @@ use super::strip::{DAY, strip};
 use super::text::{
     LINE, NAME, PARAGRAPH, badge, cut, level_word, literal, moment, pair, period, time_of_day,
 };
-use super::{PageResult, inspect_task};
+use super::{PageResult, form, inspect_task};
 use crate::app::App;
+use crate::auth::access::Caller;
 use crate::clock;
 use crate::http::request::Params;
 use crate::http::response::ApiError;
-use crate::http::{AppState, history};
+use crate::http::{AppState, alerts, history};
 use crate::tasks::inspect::{InspectionRequest, TaskInspection};
 
 /// Changes of level that are read from the history.
@@ -50,7 +54,7 @@ struct AlertFacts {
     next_topics: Vec<String>,
 }
 
-pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
     let (topic, id, now) =
         (params.get("topic").to_owned(), params.get("id").to_owned(), clock::now());
     let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
@@ -64,7 +68,7 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
     };
     let (inspection, history) =
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
-    let history = history?;
+    let (history, token) = (history?, form::token_field(&app, &caller).await?);
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now)))
         div #columns .columns {
@@ -73,10 +77,24 @@ pub(super) async fn show(app: AppState, params: Params) -> PageResult {
                 (card("Values", &values(facts.alert.level, &inspection)))
                 (card("Notifications", &notifications(&facts, &history)))
             }
-            div { (card("About", &about(&facts, history.history.last()))) }
+            div {
+                (card("About", &about(&facts, history.history.last())))
+                @if facts.alert.level > Level::Ok { (card("End", &end_form(&facts.alert, &token))) }
+            }
         }
     };
     layout::page(&app, Tab::Alerts, &headline(&facts.alert), content).await
+}
+
+/// `POST /ui/end-alert`
+pub(super) async fn end(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: Bytes,
+) -> PageResult<Redirect> {
+    let fields = form::read(&app, &caller, &body).await?;
+    alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
+    Ok(Redirect::to("alerts"))
 }
 
 impl AlertFacts {
@@ -85,7 +103,7 @@ impl AlertFacts {
         let silences = member.silences().filter(|silence| silence.is_active(now));
         let targets = member.handlers_of(topic).flat_map(|handler| handler.action().targets());
         Some(Self {
-            details: cut(&member.topics().event(topic, id)?.details, PARAGRAPH),
+            details: cut(&member.topics().stored(topic, id)?.details, PARAGRAPH),
             silences: silences.cloned().collect(),
             next_topics: targets.map(str::to_owned).collect(),
             alert,
@@ -152,12 +170,30 @@ fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time
         @if let Some(Err(error)) = &link {
             p #link-error .notice .warning { "Fix [http] alert-link: " (cut(error, LINE)) }
         }
+        @if alert.level > Level::Ok && app.tasks.is_disabled(&alert.origin.task) {
+            p #disabled .notice .warning { "Its task is disabled, so this alert cannot recover." }
+        }
         @if let Some(silence) = silence {
             p #silenced .notice {
                 a href="silences" { "Silenced" } " until " (moment(silence.end))
                 @if !silence.author.is_empty() { " by " (silence.author) }
                 @if !silence.comment.is_empty() { ": " (silence.comment) }
             }
+        }
+    }
+}
+
+fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
+    html! {
+        form #end method="post" action="end-alert" {
+            p .meta {
+                "Use this if its host is gone for good. Handlers get a recovery. If its condition "
+                "still holds at the next point, the alert fires again."
+            }
+            (token)
+            input type="hidden" name="topic" value=(alert.topic);
+            input type="hidden" name="id" value=(alert.id);
+            p { button .button { "End alert" } }
         }
     }
 }

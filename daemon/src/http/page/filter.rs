@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn all_parts_of_a_filter_must_match() {
         let alert = alert("disk", "host=web1 dc=fra");
-        let listed = ListedAlert { alert: &alert, silenced_until: None };
+        let listed = ListedAlert { alert: &alert, silenced_until: None, is_disabled: false };
         for (query, expect) in [
             ("", true),
             ("q=FULL+critical+dc%3Dfra", true),

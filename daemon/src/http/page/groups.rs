@@ -146,7 +146,11 @@ mod tests {
                 (0..*count).map(move |n| alert(task, &format!("host={n} {tags}")))
             });
             let alerts: Vec<_> = hosts.collect();
-            let listed = alerts.iter().map(|alert| ListedAlert { alert, silenced_until: None });
+            let listed = alerts.iter().map(|alert| ListedAlert {
+                alert,
+                silenced_until: None,
+                is_disabled: false,
+            });
             let listed: Vec<_> = listed.collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));
             let found: Vec<_> = best.apply(&listed).iter().map(|it| it.alerts.len()).collect();

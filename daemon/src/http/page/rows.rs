@@ -19,7 +19,7 @@ const ROW_TAGS: usize = 4;
 
 /// `is_actionable` adds the button that silences it.
 pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert { alert, silenced_until } = *listed;
+    let ListedAlert { alert, silenced_until, is_disabled } = *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
     html! {
         li .row id=(element_id(&own)) {
@@ -31,6 +31,7 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool
                         @if let Some(end) = silenced_until.filter(|_| alert.level > Level::Ok) {
                             span { "silence ends in " (period(end.since(now))) } " "
                         }
+                        @if is_disabled && alert.level > Level::Ok { span { "task is disabled" } " " }
                         @for (name, value) in alert.origin.tags.iter().take(ROW_TAGS) {
                             span .tag { (pair(name, value)) } " "
                         }

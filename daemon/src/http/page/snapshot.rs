@@ -22,6 +22,8 @@ pub(super) struct AlertSnapshot {
     /// One for each topic of an alert, including recovered alerts.
     pub(super) alerts: Vec<CurrentAlert>,
     pub(super) silences: Vec<Silence>,
+    /// The tasks that are disabled on this member.
+    disabled: BTreeSet<Str>,
     /// The topics to which the `aggregate` handlers of each topic publish.
     pub(super) summary_topics: BTreeMap<Str, Vec<String>>,
 }
@@ -31,10 +33,13 @@ pub(super) struct ListedAlert<'a> {
     pub(super) alert: &'a CurrentAlert,
     /// The latest end of the active silences that match it.
     pub(super) silenced_until: Option<Time>,
+    /// True if its task is disabled.
+    pub(super) is_disabled: bool,
 }
 
 impl AlertSnapshot {
     pub(super) async fn take(app: &App) -> PageResult<Self> {
+        let disabled = app.tasks.disabled();
         let look = |member: &Member| {
             let with_targets = |topic: Str| {
                 let actions = member.handlers_of(&topic).map(|handler| handler.action());
@@ -42,9 +47,16 @@ impl AlertSnapshot {
                 let targets = aggregates.flat_map(|it| it.targets()).map(str::to_owned).collect();
                 (topic, targets)
             };
+            // The anonymous topics of a disabled task are closed.
+            let is_closed = |it: &CurrentAlert| {
+                disabled.contains(&it.origin.task) && member.topics().topic(&it.topic).is_none()
+            };
+            let closed = if disabled.is_empty() { Vec::new() } else { member.alerts_on(is_closed) };
+            let alerts = closed.into_iter().chain(member.topics().alerts(Level::Ok));
             Self {
                 now: clock::now(),
-                alerts: member.topics().alerts(Level::Ok).take(MAX_ALERTS).collect(),
+                alerts: alerts.take(MAX_ALERTS).collect(),
+                disabled,
                 silences: member.silences().cloned().collect(),
                 summary_topics: member.aggregated_topics().into_iter().map(with_targets).collect(),
             }
@@ -71,15 +83,20 @@ impl AlertSnapshot {
         let alerts = self.alerts.iter().filter(|alert| !alert.origin.source.is_handler());
         once_each(alerts.map(|alert| {
             let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
-            ListedAlert { alert, silenced_until: ends.max() }
+            self.list(alert, ends.max())
         }))
+    }
+
+    fn list<'a>(&self, alert: &'a CurrentAlert, silenced_until: Option<Time>) -> ListedAlert<'a> {
+        let is_disabled = self.disabled.contains(&alert.origin.task);
+        ListedAlert { alert, silenced_until, is_disabled }
     }
 
     /// The firing alerts that a silence matches, worst and newest first.
     pub(super) fn matching(&self, silence: &Silence) -> Vec<ListedAlert<'_>> {
         let mut matches = silence.matcher();
         let found = self.alerts.iter().filter(|alert| matches(alert));
-        let mut found = once_each(found.map(|alert| ListedAlert { alert, silenced_until: None }));
+        let mut found = once_each(found.map(|alert| self.list(alert, None)));
         found.retain(|it| it.alert.level > Level::Ok);
         found
     }
@@ -97,14 +114,11 @@ impl AlertSnapshot {
 /// It counts as silenced only if it is silenced in all of them.
 fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAlert<'a>> {
     let mut alerts: Vec<_> = alerts.collect();
-    alerts.sort_by_key(|ListedAlert { alert, silenced_until }| {
+    alerts.sort_by_key(|ListedAlert { alert, silenced_until, .. }| {
         (Reverse(alert.time), silenced_until.is_some(), Topics::is_anonymous(&alert.topic))
     });
     let mut seen = BTreeSet::new();
-    alerts.retain(|ListedAlert { alert, .. }| {
-        let source = &alert.origin.source.0;
-        seen.insert((if source.is_empty() { &alert.topic } else { source }, &alert.id))
-    });
+    alerts.retain(|it| seen.insert(it.alert.key()));
     alerts.sort_by_key(|it| (Reverse(it.alert.level), Reverse(it.alert.since), &it.alert.id));
     alerts
 }

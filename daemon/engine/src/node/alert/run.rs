@@ -205,6 +205,10 @@ impl RunningNode for AlertNode {
         }
     }
 
+    fn forget_group(&mut self, id: &str, _: &mut Out<'_>) {
+        self.states.forget(id);
+    }
+
     fn cardinality(&self) -> usize {
         self.states.len()
     }

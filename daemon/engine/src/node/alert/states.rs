@@ -114,6 +114,17 @@ impl States {
         self.groups.remove(group).is_some() || had_ids
     }
 
+    /// Removes the group with this id.
+    pub(super) fn forget(&mut self, id: &str) {
+        let groups = self.groups.iter().map(|(group, _)| group);
+        let mut groups = groups.chain(self.ids.iter().map(|(group, _)| group));
+        let group = groups.find(|group| group.id() == id).cloned();
+        drop(groups);
+        if let Some(group) = group {
+            self.remove(&group);
+        }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.groups.len() + self.ids.iter().map(|(_, ids)| ids.len()).sum::<usize>()
     }

@@ -1,0 +1,25 @@
+//! Makes an alert node forget a group, when its alert is ended by hand.
+
+use model::Time;
+
+use super::{Task, World};
+
+impl Task {
+    /// Drops the state of a group in the `alert` and `stats` nodes up to this one. Its level is then read from the topics
+    /// again, and a `deadman` says nothing about the group until it sends points again.
+    pub fn forget_group(&mut self, now: Time, node: &str, group: &str, world: &dyn World) {
+        let Some(alert) = self.plan.nodes.iter().position(|it| *it.name == *node) else { return };
+        let mut path = vec![alert];
+        // Parents have lower ids than their children.
+        for id in (0..alert).rev() {
+            if self.plan.nodes[id].children.iter().any(|it| path.contains(&it.node)) {
+                path.push(id);
+            }
+        }
+        self.graph.begin_call(now);
+        for id in path.into_iter().rev() {
+            let (node, mut out) = self.graph.node(id, world);
+            node.forget_group(group, &mut out);
+        }
+    }
+}

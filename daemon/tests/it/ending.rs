@@ -1,0 +1,186 @@
+//! Alerts end when their task is deleted, and on request.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+
+use crate::cluster::{all_see, cluster_with, remove};
+use crate::daemon::{Daemon, holds_nothing, same, until};
+use crate::http::request;
+
+const SHARED: (&str, &str, &str) = ("[cluster]", "share-definitions", "true");
+const HIGH: &str = "|alert().crit(lambda: \"v\" > 9)";
+const SILENT: &str = "|deadman(0.0, 300ms)";
+
+/// The task `t` on some members. Its inline handler and the handler of its topic each write a file.
+struct Scene {
+    members: Vec<Daemon>,
+    files: [PathBuf; 2],
+}
+
+impl Scene {
+    async fn new(count: usize, is_shared: bool, alert: &str) -> Self {
+        let members = cluster_with(count, if is_shared { &[SHARED] } else { &[] }).await;
+        let files = ["inline.log", "topic.log"].map(|name| members[0].path(name));
+        members[0].define_log_handler("hosts", "file", &files[1]).await;
+        let script = format!(
+            "stream|from().groupBy('host'){alert}.id('{{{{ index .Tags \"host\" }}}}')\
+             .message('{{{{ .ID }}}} is {{{{ .Level }}}}').stateChangesOnly().topic('hosts').log('{}')",
+            files[0].display()
+        );
+        for member in &members[..if is_shared { 1 } else { count }] {
+            member.define("t", &script).await;
+        }
+        for member in &members {
+            until("the task runs", async || {
+                same(&member.ask("GET", "/tasks/t", "").await.json()["executing"], &json!(true))
+            })
+            .await;
+        }
+        Self { members, files }
+    }
+
+    /// The alert `a` is on.
+    async fn firing(count: usize, is_shared: bool) -> Self {
+        let scene = Self::new(count, is_shared, HIGH).await;
+        scene.write("m,host=a v=10 1").await;
+        scene.has_sent(&["a is CRITICAL"]).await;
+        scene
+    }
+
+    async fn write(&self, lines: &str) {
+        for member in &self.members {
+            member.write(lines).await;
+        }
+    }
+
+    /// Both handlers have got exactly these messages about `a`, and nothing is pending.
+    async fn has_sent(&self, wanted: &[&str]) {
+        let wanted: Vec<String> = wanted.iter().map(|it| (*it).to_owned()).collect();
+        for file in &self.files {
+            until("the alerts are sent", async || same(&messages(file), &wanted)).await;
+        }
+        for member in &self.members {
+            holds_nothing(member).await;
+        }
+        assert_eq!(self.files.each_ref().map(|file| messages(file)), [wanted.clone(), wanted]);
+    }
+
+    async fn page(&self, path: &str) -> String {
+        request(self.members[0].http(), "GET", path, &[], b"").await.text()
+    }
+}
+
+fn messages(file: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let events = text.lines().filter_map(|line| serde_json::from_str::<Json>(line).ok());
+    let events = events.filter(|event| event["id"] == "a");
+    events.filter_map(|event| Some(event["message"].as_str()?.to_owned())).collect()
+}
+
+const DELETED: [&str; 2] = ["a is CRITICAL", "a has ended: the task t was deleted"];
+const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: 127.0.0.1 ended it"];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
+    let (delete, rename) = (("DELETE", json!(null)), ("PATCH", json!({"id": "u"})));
+    let disable = ("PATCH", json!({"status": "disabled"}));
+    for (count, requests) in
+        [(1, vec![&delete]), (1, vec![&rename]), (3, vec![&delete]), (3, vec![&disable, &delete])]
+    {
+        let scene = Scene::firing(count, count > 1).await;
+        for (method, body) in requests {
+            scene.members[0].send(method, "/tasks/t", body).await;
+        }
+        scene.has_sent(&DELETED).await;
+        for member in &scene.members {
+            until("it is OK", async || same(&&*member.events("hosts").await["a"], &"OK")).await;
+        }
+        let history = scene.members[0].get("/history?level=OK").await;
+        let is_end = |record: &&Json| record["level"] == "OK";
+        let records = history["history"].as_array().expect("a list");
+        assert_eq!(records.iter().filter(is_end).count(), 1, "{history}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_member_that_has_a_task_ends_its_alerts() {
+    let scene = Scene::firing(3, false).await;
+    scene.members[2].send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
+    for member in &scene.members {
+        scene.has_sent(&DELETED[..1]).await;
+        member.ask("DELETE", "/tasks/t", "").await;
+    }
+    scene.has_sent(&DELETED).await;
+
+    let scene = Scene::firing(3, false).await;
+    let deletions = scene.members.iter().map(|member| member.ask("DELETE", "/tasks/t", ""));
+    futures::future::join_all(deletions).await;
+    scene.has_sent(&DELETED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_is_removed_ends_nothing() {
+    let scene = Scene::firing(3, true).await;
+    let [first, second, removed] = &scene.members[..] else { unreachable!() };
+    assert_eq!(remove(first, &removed.handle().member().to_string()).await.status, 204);
+    until("it has given up the task", async || same(&removed.tasks().await, &vec![])).await;
+    all_see(&[first, second], 2).await;
+    scene.has_sent(&DELETED[..1]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_that_is_ended_fires_again_if_its_condition_holds() {
+    let scene = Scene::firing(3, true).await;
+    for (path, status) in [
+        ("/alerts/topics/hosts/events/b", 404),
+        ("/alerts/topics/hosts/events/a", 204),
+        ("/alerts/topics/hosts/events/a", 204),
+    ] {
+        assert_eq!(scene.members[1].ask("DELETE", path, "").await.status, status, "{path}");
+    }
+    scene.has_sent(&ENDED).await;
+    scene.write("m,host=a v=10 2").await;
+    scene.has_sent(&[ENDED[0], ENDED[1], ENDED[0]]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
+    let scene = Scene::new(3, true, SILENT).await;
+    scene.write("m,host=a v=1\nm,host=b v=1").await;
+    until("the host is silent", async || {
+        same(&messages(&scene.files[1]).last().map(String::as_str), &Some(ENDED[0]))
+    })
+    .await;
+    for (query, ended) in
+        [("", json!([])), ("alert=a&topic=other", json!([])), ("alert=a*&topic=ho*", json!(["a"]))]
+    {
+        let answer = scene.members[2].ask("DELETE", &format!("/alerts?{query}"), "").await;
+        assert_eq!(answer.json()["ended"], ended, "{query}");
+    }
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    scene.has_sent(&ENDED).await;
+    for member in &scene.members {
+        let events = member.events("hosts").await;
+        assert_eq!((&*events["a"], &*events["b"]), ("OK", "CRITICAL"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_alerts_of_a_disabled_task_are_counted_and_marked_and_the_page_ends_them() {
+    let scene = Scene::firing(1, false).await;
+    let member = &scene.members[0];
+    let answer = member.send("PATCH", "/tasks/t", &json!({"status": "disabled"})).await;
+    assert!(format!("{answer:?}").contains("1 alert stays on"), "{answer:?}");
+    assert!(scene.page("/ui/alerts").await.contains("task is disabled"));
+    let page = scene.page("/ui/alert?topic=main:t:alert2&id=a").await;
+    assert!(page.contains("Its task is disabled"), "{page}");
+    let token = page.split("name=\"token\" value=\"").nth(1).and_then(|it| it.split('"').next());
+    for (token, status) in [("forged", 403), (token.expect("a form"), 303)] {
+        let form = format!("token={token}&topic=main:t:alert2&id=a");
+        let answer = request(member.http(), "POST", "/ui/end-alert", &[], form.as_bytes()).await;
+        assert_eq!(answer.status, status);
+    }
+    scene.has_sent(&ENDED).await;
+}
