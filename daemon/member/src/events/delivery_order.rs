@@ -103,7 +103,8 @@ impl Cluster for DeliveryOrder {
     /// rest. The rest cannot deliver for inline handlers.
     fn order(&self, event: &Event) -> Vec<MemberId> {
         let inline = Topics::is_anonymous(&event.topic);
-        if event.body.source.is_replay() || (inline && !self.deduplicate_inline) {
+        let is_replayed = event.body.source.is_replay() && event.forced.is_none();
+        if is_replayed || (inline && !self.deduplicate_inline) {
             return vec![self.me];
         }
         if event.forced.is_some() {
