@@ -231,6 +231,6 @@ async fn a_deleted_task_takes_its_name_but_not_its_topic_with_it() {
     assert_eq!(daemon.events("cpu").await["a"], "CRITICAL");
     assert_eq!(daemon.ask("DELETE", "/tasks/t", "").await.status, 204);
     assert_eq!(daemon.ask("GET", "/tasks/t", "").await.status, 404);
-    assert_eq!(daemon.events("cpu").await["a"], "CRITICAL", "a named topic stays");
+    assert_eq!(daemon.events("cpu").await["a"], "OK", "the alert ends, and its topic stays");
     daemon.send("POST", "/tasks", &task("t", ALERT)).await;
 }

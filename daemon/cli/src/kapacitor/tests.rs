@@ -46,6 +46,8 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
             r#"{"id":"x"}"#.to_owned()
         }
         "PATCH tasks/saw" => saw,
+        "DELETE alerts?alert=web*&topic=hosts" => r#"{"ended":["web1","web2"]}"#.to_owned(),
+        "DELETE alerts?alert=none&topic=hosts" => r#"{"ended":[]}"#.to_owned(),
         "GET alerts/topics/furnace/handlers/hh" | "PUT alerts/topics/furnace/handlers/hh" => {
             handler.to_owned()
         }
@@ -368,6 +370,7 @@ fn flags_and_files_become_requests() {
         $ disable oven
         GET tasks?pattern=oven&offset=0&limit=100&fields=link
         PATCH tasks/oven {"status":"disabled"}
+        Note: oven: windows are aligned
         $ reload oven
         GET tasks?pattern=oven&offset=0&limit=100&fields=link
         PATCH tasks/oven {"status":"disabled"}
@@ -387,6 +390,12 @@ fn flags_and_files_become_requests() {
         POST loglevel {"level":"debug"}
     "#]],
     );
+}
+
+#[test]
+fn delete_alerts_prints_those_that_have_ended() {
+    let outcome = run_with(&FakeMember::start(member), "delete alerts web* -topic hosts", &[]);
+    assert_eq!((outcome.code, &*outcome.out), (0, "Ended web1\nEnded web2\n"), "{}", outcome.err);
 }
 
 /// Otherwise the task would silently use the defaults of its template.
@@ -449,6 +458,8 @@ fn failures_have_the_originals_texts_and_codes() {
             "define-topic-handler @none.yaml",
             "Error: invalid handler spec: handler ID must contain only",
         ),
+        (3, "delete alerts -topic hosts none", "Error: no alert that is on matches \"none\"\n"),
+        (2, "delete tasks -topic hosts oven", "-topic applies only to alerts\nUsage: kapacitor"),
         (3, "enable oven none", "Error: there is no task none\n"),
         (3, "service-tests mail", "Error: no service matches \"mail\""),
         (2, "enable", "Must pass at least one task ID\nUsage: kapacitor"),
