@@ -5,6 +5,7 @@
 
 pub(crate) mod apply;
 pub(crate) mod definition;
+pub(crate) mod ending;
 pub(crate) mod findings;
 pub(crate) mod inspect;
 pub(crate) mod live;
@@ -527,9 +528,10 @@ impl Tasks {
                     tasks.insert(task.id.clone(), (task, state));
                 }
                 Edit::DeleteTask(id) => {
-                    self.known.lock().tasks.remove(&id);
-                    self.known.lock().replaced.remove(&id);
+                    let current = self.known.lock().tasks.remove(&id).map(|(task, _)| task);
+                    let last_run = self.known.lock().replaced.remove(&id).or(current);
                     self.runner.stop(&id, StopReason::Deleted).await;
+                    self.end_alerts_of_deleted(&id, last_run).await;
                 }
                 Edit::PutTemplate(it) => {
                     self.known.lock().templates.insert(it.id.clone(), it);

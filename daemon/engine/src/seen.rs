@@ -32,8 +32,6 @@ impl SeriesKey {
 /// Part of the state of a task. Its driver keeps it up to date.
 #[derive(Clone, Default)]
 pub struct Seen {
-    /// The task has never had points from before this time.
-    pub since: Time,
     /// Its last points did not come from a subscription, so InfluxDB cannot fill its gaps.
     pub is_fed_directly: bool,
     last: FxHashMap<u64, Time>,
@@ -45,7 +43,7 @@ pub struct Seen {
     read_at: Option<Time>,
 }
 
-codec!(Seen { since, is_fed_directly, last, kept, read, read_at });
+codec!(Seen { is_fed_directly, last, kept, read, read_at });
 
 impl Seen {
     /// The time of the newest point of a series, if that is recent.

@@ -109,7 +109,7 @@ impl CatchUp {
             state.task.skip(missed.origin, missed.clock, earliest);
             (missed.since, missed.clock) = (earliest, missed.clock.max(earliest));
         }
-        let from = missed.since.minus(MAX_LATENESS).max(state.task.seen.since);
+        let from = missed.from.max(earliest.minus(MAX_LATENESS));
         Some(Self::new(Stage::Gap(missed), Read { from, until: now }, missed.clock, spec))
     }
 
@@ -262,9 +262,6 @@ impl CatchUp {
             Stage::History { past, has_points, .. } => {
                 // Without points, InfluxDB may not be the source of the task, and a `deadman` must not count that time.
                 let past = (has_points && failure.is_none()).then_some(*past);
-                if past.is_some() {
-                    state.task.seen.since = state.task.seen.since.min(read.from);
-                }
                 state.task.take_history(past);
                 read.from
             }

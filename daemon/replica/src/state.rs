@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
-use engine::{Plan, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task};
+use engine::{
+    MAX_LATENESS, Plan, Settings, Snapshot, SnapshotError, SnapshotOrigin, SnapshotTimes, Task,
+};
 use model::{MemberId, Time};
 use rpc::{LogPosition, TaskState};
 
@@ -70,6 +72,8 @@ pub struct State {
 pub(crate) struct Missed {
     /// It has all points that were written until then.
     pub(crate) since: Time,
+    /// The time of the oldest point that it may lack.
+    pub(crate) from: Time,
     /// Its timers have run until then.
     pub(crate) clock: Time,
     /// [`SnapshotOrigin::Peer`] if it has been running.
@@ -90,8 +94,7 @@ impl State {
     }
 
     /// The state of a task that has just started.
-    pub(crate) fn empty(mut task: Task, now: Time) -> Self {
-        task.seen.since = now;
+    pub(crate) fn empty(task: Task, now: Time) -> Self {
         Self::new(task, (Time(0), now), now)
     }
 
@@ -115,8 +118,9 @@ impl State {
     pub fn recover(task: Task, spec: &TaskSpec, now: Time) -> Option<Self> {
         let since = Some(spec.enabled).filter(|at| (now.minus(spec.catch_up)..now).contains(at))?;
         let mut state = Self::new(task, (Time(0), now), now);
-        state.task.seen.since = since;
-        state.miss(spec, since, since, SnapshotOrigin::Crash).then_some(state)
+        let origin = SnapshotOrigin::Crash;
+        state.missed = Some(Missed { since, from: since, clock: since, origin, enabled: since });
+        Some(state)
     }
 
     /// Continues a task that has just started from the state of its previous version.
@@ -135,7 +139,8 @@ impl State {
     ) -> bool {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
-            self.missed.get_or_insert(Missed { since, clock, origin, enabled: spec.enabled });
+            let (from, enabled) = (since.minus(MAX_LATENESS), spec.enabled);
+            self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });
         }
         is_stored
     }

@@ -29,7 +29,7 @@ pub(super) struct PausedTask {
 impl Runner {
     /// Stops a task that is disabled.
     pub(super) async fn pause(self: &Arc<Self>, id: &str) {
-        let Some(paused) = self.interrupt(id).await else { return self.stopped(id, false).await };
+        let Some(paused) = self.interrupt(id).await else { return self.stopped(id).await };
         let (runner, id, start) = (Arc::downgrade(self), id.to_owned(), paused.handle.start);
         self.paused.lock().insert(id.clone(), paused);
         tokio::spawn(async move {
@@ -45,7 +45,7 @@ impl Runner {
         let handle = self.take_handle(id)?;
         let state = handle.end_for_restart().await;
         handle.feed.widen();
-        self.stopped(id, false).await;
+        self.stopped(id).await;
         Some(PausedTask { handle, state, since: clock::now() })
     }
 

@@ -412,21 +412,22 @@ impl Runner {
         if let Some(paused) = self.take_paused(id).await {
             self.drop_points(&paused.handle);
         }
-        self.stopped(id, reason == StopReason::Deleted).await;
+        self.stopped(id).await;
+        if reason == StopReason::Deleted {
+            self.common.functions.forget(id);
+        }
         let _saving = self.saving.lock().await;
         block_in_place(|| self.snapshots.remove(id));
     }
 
-    pub(super) async fn stopped(&self, id: &str, deleted: bool) {
+    pub(super) async fn stopped(&self, id: &str) {
         self.wait_for_events().await;
-        if deleted {
-            self.common.functions.forget(id);
-        }
-        self.member.tell(Input::TaskStopped { id: id.into(), deleted });
+        // The states of a deleted task stay until its alerts have ended: see `ending.rs`.
+        self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
     }
 
     /// Waits until the member has accepted all events that tasks have raised.
-    async fn wait_for_events(&self) {
+    pub(super) async fn wait_for_events(&self) {
         if timeout(STOP_TIMEOUT, self.member.raised()).await.is_err() {
             tracing::warn!(service = "tasks", "events are still waiting for the disk");
         }

@@ -90,9 +90,12 @@ impl NodeDefinition for Window {
 
     fn lookback(&self) -> Lookback {
         match self.period_count {
-            // Its last batch was emitted up to `every` ago, and the point that triggers one may come as late again.
+            // Its last batch was emitted up to `every` ago, the point that triggers one may come as late again,
+            // and the newest points may not have reached InfluxDB yet.
             0 => Lookback::Time(Duration(
-                self.period.0.saturating_add(self.every.0.saturating_mul(2)),
+                [self.period, self.every, self.every, Duration::from_secs(60)]
+                    .iter()
+                    .fold(0, |sum, it| it.0.saturating_add(sum)),
             )),
             count => Lookback::Points(count),
         }

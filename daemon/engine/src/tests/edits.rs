@@ -19,13 +19,19 @@ fn levels(bench: &mut Bench, first: usize, values: &str) -> String {
 #[test]
 fn an_edit_changes_a_level_only_on_evidence() {
     let streak = |before: &str, limit: u8| {
-        format!("{before}|stateCount(lambda: \"v\" > 0)|alert().crit(lambda: \"state_count\" >= {limit})")
+        format!(
+            "{before}|stateCount(lambda: \"v\" > 0)|alert().crit(lambda: \"state_count\" >= {limit})"
+        )
     };
     let window = |period: u8| {
-        format!("|window().period({period}s).every(1s)|sum('v')|alert().crit(lambda: \"sum\" >= {period})")
+        format!(
+            "|window().period({period}s).every(1s)|sum('v')|alert().crit(lambda: \"sum\" >= {period})"
+        )
     };
     let sparse = |period: u8| {
-        format!("|window().period({period}s).every(1s).fillPeriod()|count('v')|alert().crit(lambda: \"count\" < 3)")
+        format!(
+            "|window().period({period}s).every(1s).fillPeriod()|count('v')|alert().crit(lambda: \"count\" < 3)"
+        )
     };
     let counted = |limit: u8| format!("|alert().crit(lambda: count() >= {limit})");
     let regrouped = "|groupBy('host')";
@@ -48,7 +54,11 @@ fn an_edit_changes_a_level_only_on_evidence() {
         levels(&mut old_bench, 1, before);
         let mut bench = started(&format!("{new}{sending}"), true);
         bench.task.inherit(&old_bench.task, Time(0));
-        assert_eq!(levels(&mut bench, 1 + before.len(), after), expected, "{old} -> {new}: {after}");
+        assert_eq!(
+            levels(&mut bench, 1 + before.len(), after),
+            expected,
+            "{old} -> {new}: {after}"
+        );
     }
 }
 
@@ -62,7 +72,11 @@ fn alerts_are_continued_by_the_most_similar_node_with_the_same_ids() {
         (cpu.to_owned(), format!("{cpu}.id('new')"), "alert2 ends"),
         (cpu.to_owned(), format!("|groupBy('dc'){cpu}"), "alert2 ends"),
         (cpu.to_owned(), format!(".measurement('other'){cpu}"), "alert2 ends"),
-        (format!("{cpu}.id('x')"), format!(".measurement('other'){cpu}.id('x')"), "alert2 -> alert2"),
+        (
+            format!("{cpu}.id('x')"),
+            format!(".measurement('other'){cpu}.id('x')"),
+            "alert2 -> alert2",
+        ),
         (cpu.to_owned(), both(disk, &cpu.replace('1', "2")), "alert2 -> alert4"),
         (both(cpu, disk), both(disk, cpu), "alert2 -> alert4, alert4 -> alert2"),
         (both(cpu, disk), disk.to_owned(), "alert2 ends, alert4 -> alert2"),
@@ -83,14 +97,20 @@ fn a_task_needs_the_history_of_its_longest_chain() {
     for (nodes, minutes) in [
         ("|alert().crit(lambda: \"v\" > 1)", Some(0)),
         ("|cumulativeSum('v')", Some(0)),
-        ("|window().period(1h).every(1m)|mean('v')", Some(62)),
-        ("|window().period(1h).every(1m)|derivative('v')", Some(62)),
-        ("|window().period(10m).every(5m)|mean('v')|movingAverage('mean', 4)", Some(40)),
+        ("|window().period(1h).every(1m)|mean('v')", Some(63)),
+        ("|window().period(1h).every(1m)|derivative('v')", Some(63)),
+        ("|window().period(10m).every(5m)|mean('v')|movingAverage('mean', 4)", Some(41)),
         ("|deadman(0.0, 10m)", Some(30)),
-        (&format!("{streak}|alert().warn(lambda: \"state_duration\" >= 5).crit(lambda: \"state_duration\" >= 20)"), Some(21)),
+        (
+            &format!(
+                "{streak}|alert().warn(lambda: \"state_duration\" >= 5).crit(lambda: \"state_duration\" >= 20)"
+            ),
+            Some(21),
+        ),
         (&format!("{streak}|httpOut('o')"), None),
     ] {
-        let expected = minutes.map_or(model::Duration(i64::MAX), |it| model::Duration::from_secs(60 * it));
+        let expected =
+            minutes.map_or(model::Duration(i64::MAX), |it| model::Duration::from_secs(60 * it));
         assert_eq!(started(nodes, false).task.lookback(), expected, "{nodes}");
     }
 }

@@ -63,7 +63,8 @@ fn spec(rule: &str, has_run: bool) -> Arc<TaskSpec> {
     let script = format!(
         "stream|from().groupBy('host'){rule}.id('{{{{ .Group }}}}').stateChangesOnly().topic('t')"
     );
-    let (task_type, vars, functions) = (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
+    let (task_type, vars, functions) =
+        (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     let plan = Plan::build(&script, definition).expect("valid");
     let settings = Settings { has_run, ..Settings::new("t".into(), vec![dbrp()]) };
@@ -73,7 +74,8 @@ fn spec(rule: &str, has_run: bool) -> Arc<TaskSpec> {
 
 impl Lab {
     fn new(rule: &str) -> Self {
-        let (second, replica, fault, stored, known, is_reading, topic, sent, gaps) = Default::default();
+        let (second, replica, fault, stored, known, is_reading, topic, sent, gaps) =
+            Default::default();
         let (spec, log) = (spec(rule, false), WriteLog::new(0));
         Self { spec, second, log, replica, fault, stored, known, is_reading, topic, sent, gaps }
     }
@@ -104,7 +106,8 @@ impl Lab {
             self.second += 1;
             let (body, dbrp) = (self.write(), dbrp());
             let interner = &mut Interner::new();
-            let points = line::parse(body.as_bytes(), Time(0), Precision::Nanos, interner, &dbrp.0, &dbrp.1);
+            let points =
+                line::parse(body.as_bytes(), Time(0), Precision::Nanos, interner, &dbrp.0, &dbrp.1);
             let points: Arc<[_]> = points.expect("valid").into();
             self.stored.extend(points.iter().cloned());
             let now = at(self.now().elapsed + Duration::from_millis(100));
@@ -125,7 +128,9 @@ impl Lab {
         for dbrp in self.log.watch(now, &[dbrp()]) {
             let probe = match self.fault {
                 Some(Fault::Cut) => Probe::Unreachable,
-                _ if std::mem::replace(&mut self.known, self.stored.len()) < self.stored.len() => Probe::Gap,
+                _ if std::mem::replace(&mut self.known, self.stored.len()) < self.stored.len() => {
+                    Probe::Gap
+                }
                 _ => Probe::Nothing,
             };
             self.log.handle_probe(now, &dbrp, probe);
