@@ -324,8 +324,8 @@ impl Tasks {
         self.runner.check(&self.build(request, right)?)
     }
 
-    /// Refuses a definition that cannot start. A task that has never been enabled may still lack something in the
-    /// configuration, such as its InfluxDB.
+    /// Refuses a definition that cannot start. A task that is disabled and has never run may still lack something in
+    /// the configuration, such as its InfluxDB.
     fn check_before_storing(&self, task: &TaskDefinition) -> TaskResult {
         self.check_script(task)?.plan.check_nodes().map_err(script::invalid)?;
         if task.last_enabled.is_some() { self.runner.check(task) } else { Ok(()) }

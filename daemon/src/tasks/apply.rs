@@ -161,7 +161,9 @@ impl TaskPlan<'_> {
         if let Some(old) = &old {
             // A task that stays as it is needs no permission.
             let new = self.build_task(request, &self.scope.right.full())?;
-            if runs_alike(old, &new) && (&old.template_id, &old.set) == (&new.template_id, &set) {
+            if has_same_content(old, &new)
+                && (&old.template_id, &old.set) == (&new.template_id, &set)
+            {
                 return Ok(());
             }
             self.scope.check_origin(self.task_origin(old))?;
@@ -207,15 +209,12 @@ impl TaskPlan<'_> {
         report: &mut Report,
     ) -> TaskResult {
         let is_enabled = new.status == TaskStatus::Enabled;
-        if is_enabled {
-            self.tasks.runner.check(&new)?;
-        }
+        self.tasks.check_before_storing(&new)?;
         if let Some(old) = old {
             // A new `last_enabled` restarts the task on all members.
-            let restarts =
-                is_enabled && !(runs_alike(old, &new) && old.privileged == new.privileged);
+            let restarts = is_enabled && !(old.runs_like(&new) && old.status == new.status);
             new.last_enabled = if restarts { Some(new.modified) } else { old.last_enabled };
-            new.created = old.created;
+            new.succeed(old);
         }
         report.change(format!("task {}", new.id), old.map(render::task), Some(render::task(&new)));
         self.push(Edit::PutTask(new))
@@ -241,7 +240,7 @@ impl TaskPlan<'_> {
     }
 }
 
-fn runs_alike(one: &TaskDefinition, other: &TaskDefinition) -> bool {
+fn has_same_content(one: &TaskDefinition, other: &TaskDefinition) -> bool {
     (&one.script, &one.vars, &one.dbrps, one.status)
         == (&other.script, &other.vars, &other.dbrps, other.status)
 }

@@ -128,9 +128,7 @@ impl Tasks {
         let influxdb = influxdb.filter(|_| plan.influxdbs().next().is_some());
         new.managed = Some(Management { revision, prefix, influxdb });
         confine(plan, &new)?;
-        if enabled {
-            self.runner.check(&new)?;
-        }
+        self.check_before_storing(&new)?;
         if let Some((old, _)) = self.task(&new.id) {
             new.succeed(&old);
             let is_same = new.runs_like(&old) && new.status == old.status;

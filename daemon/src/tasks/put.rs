@@ -59,9 +59,7 @@ impl Tasks {
                 new.last_enabled = old.last_enabled;
             }
         }
-        if new.status == TaskStatus::Enabled {
-            self.runner.check(&new)?;
-        }
+        self.check_before_storing(&new)?;
         let id = new.id.clone();
         self.apply(vec![Edit::PutTask(new)]).await?;
         // Treating it as disabled before restarts it if it is running.
