@@ -335,6 +335,8 @@ impl Loop {
                 look(&self.tasks);
             }
             Job::Stop { key, how, done } => {
+                // A task that is disabled may never start again, so it handles the points that it can.
+                while how == Stop::Restart && self.run_slice(key) {}
                 if let Some(running) = self.tasks.get_mut(&key) {
                     running.stopping = Some((how, done));
                     running.replica.stop(how);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use engine::{Answer, MAX_LATENESS, Seen, Sending, SeriesKey, SnapshotOrigin, Task, Token, World};
 use model::{Duration, Point, Time};
-use rustc_hash::FxHashSet;
+use rustc_hash::FxHashMap;
 
 use crate::state::{Missed, State, TaskSpec};
 
@@ -155,11 +155,14 @@ impl CatchUp {
         };
         let first = points.first().map_or(Time(i64::MAX), |point| point.time);
         let queued = queued.filter(|point| point.time >= first);
-        let live: FxHashSet<_> = queued.map(|point| (SeriesKey::of(point), point.time)).collect();
+        let live: FxHashMap<_, _> =
+            queued.map(|point| ((SeriesKey::of(point), point.time), point)).collect();
         let times = self.read.from..=self.read.until;
         for point in points.iter().rev().filter(|point| times.contains(&point.time)) {
             let series = SeriesKey::of(point);
-            let is_live = live.contains(&(series, point.time));
+            // A query may see only some fields of a point that is being written.
+            let live = live.get(&(series, point.time)).copied();
+            let (point, is_live) = (live.unwrap_or(point), live.is_some());
             // The history ends where the nodes with state are, so that all go on from the same point.
             let is_wanted = match &self.stage {
                 Stage::History { had, .. } => {

@@ -9,19 +9,18 @@
 //! ```
 
 mod catching_up;
+mod check;
 mod serve;
+mod step;
 
-use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{
-    Answer, ClockStep, Effect, FromAgent, SeriesKey, Snapshot, SnapshotOrigin, Task, Token, World,
-};
+use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, Token, World};
 use member::{Confirmation, Input, Now};
 use model::{MemberId, Point, Str, Time};
-use rpc::{LogPosition, Standing, StateRequest, TaskProgress, WriteKind};
+use rpc::{LogPosition, TaskProgress};
 
 use self::catching_up::CatchingUp;
 pub use self::serve::StateOffer;
@@ -29,7 +28,7 @@ use crate::catch_up::{CatchUp, Gap, Read};
 use crate::lag::{Cause, Lag};
 use crate::search::{Ask, Response, Search};
 use crate::state::{State, TaskSpec};
-use crate::write_log::{Dbrp, GRACE, Logged, WriteLog};
+use crate::write_log::{GRACE, Logged, WriteLog};
 
 /// After a stall or an absence, the writes that were held up arrive within this time. A copy waits for them.
 const BACKLOG_TIME: Duration = Duration::from_millis(500);
@@ -236,7 +235,7 @@ impl Replica {
             Phase::CatchingUp(phase) => phase.stage.as_ref().is_none_or(CatchUp::is_busy),
             _ => false,
         };
-        is_busy || !self.inbox.is_empty() || !self.answers.is_empty()
+        is_busy || self.rechecks_levels || !self.inbox.is_empty() || !self.answers.is_empty()
     }
 
     /// True if it has stopped, and can be dropped.
@@ -332,15 +331,6 @@ impl Replica {
         }
     }
 
-    fn note_missed(&mut self, now: Now) {
-        let ago = |at: Duration| model::Duration(now.elapsed.saturating_sub(at).as_nanos() as i64);
-        let began = self.gap_began.map_or(self.ran_until, |at| now.wall.minus(ago(at)));
-        if !self.spec.is_batch() {
-            let since = began.min(self.ran_until);
-            self.state.miss(&self.spec, since, self.ran_until, SnapshotOrigin::Peer);
-        }
-    }
-
     /// Writes that were held up arrive in any order.
     fn sort_inbox(&mut self) {
         let untouched = &mut self.inbox.make_contiguous()[usize::from(self.done > 0)..];
@@ -418,226 +408,6 @@ impl Replica {
         ((self.has_state() || self.has_inherited).then_some(self.state), self.inbox)
     }
 
-    /// Decides what the task may do next, by what its member knows about writes.
-    pub fn check(&mut self, now: Duration, log: &WriteLog) {
-        self.cleared_until = Duration::MAX;
-        self.trusted_until =
-            if self.fills_gaps() { log.trusted_until(self.dbrps()) } else { Duration::MAX };
-        if !self.is_quiet() && (self.is_compared(log) || self.has_gap(log)) {
-            match (self.cause(now, log), &self.phase) {
-                (Some(_), Phase::Stopping { how, .. }) => self.give_up(*how),
-                (Some(cause), _) => self.fall_behind(now, cause, log),
-                (None, _) => self.wait_for_comparison(log),
-            }
-        }
-        if self.is_quiet() {
-            self.cleared_until = Duration::ZERO;
-            return self.ask(now, log);
-        }
-        if !log.is_cut_off() {
-            self.confirm(Confirmation::Confirmed);
-        } else if matches!(self.phase, Phase::Running) && !self.is_unconfirmed {
-            self.is_unconfirmed = true;
-            self.tell(|id| Input::TaskConfirmed(id, Confirmation::Pending));
-        }
-        while let Some(next) = self.inbox.front().filter(|_| self.done == 0)
-            && log.is_before(next.write.fingerprint, &self.state.includes)
-        {
-            self.pop_points();
-        }
-    }
-
-    fn dbrps(&self) -> &[Dbrp] {
-        &self.spec.settings.dbrps
-    }
-
-    /// False if no other member is known to have the same input.
-    fn is_compared(&self, log: &WriteLog) -> bool {
-        let is_shared = self.is_fed_locally != Some(true) && log.is_shared(self.dbrps());
-        log.contact.has_peers() && (self.spec.is_batch() || is_shared)
-    }
-
-    /// True if InfluxDB has the points that the task misses while it runs.
-    fn fills_gaps(&self) -> bool {
-        self.spec.catch_up.0 > 0 && !self.spec.is_batch() && !self.state.task.seen.is_fed_directly
-    }
-
-    fn has_gap(&self, log: &WriteLog) -> bool {
-        self.fills_gaps()
-            && self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
-    }
-
-    /// The writes that other members got, and that this task lacks, with the time since when.
-    fn lacking<'a>(
-        &'a self,
-        log: &'a WriteLog,
-    ) -> impl Iterator<Item = (&'a Str, impl Iterator<Item = (Duration, u64)>)> {
-        let lacks =
-            move |(_, write): &(Duration, u64)| !log.is_before(*write, &self.state.includes);
-        // The writes that were still under way when the task settled count: other members will handle them.
-        let overdue = log.overdue(self.dbrps(), self.settled.saturating_sub(GRACE));
-        overdue.map(move |((database, _), writes)| (database, writes.filter(lacks)))
-    }
-
-    fn cause(&self, now: Duration, log: &WriteLog) -> Option<Cause> {
-        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
-        let missed = || {
-            let mut oldest = self.lacking(log).filter_map(|(db, mut all)| Some((db, all.next()?)));
-            let (db, (_, write)) = oldest.find(|(_, (since, _))| *since + GRACE < now)?;
-            Some(if log.is_gap(write) { Cause::Gap } else { Cause::MissedWrite }(db.clone()))
-        };
-        if !log.contact.has_peers() {
-            return missed();
-        }
-        let is_back = |member| log.contact.answering(now).contains(&member);
-        let has_returned =
-            is_recent(log.contact.returned) || self.better_source.is_some_and(is_back);
-        (is_recent(log.contact.stalled).then_some(Cause::Stall))
-            .or_else(|| has_returned.then_some(Cause::CutOff))
-            .or_else(|| is_recent(self.dropped).then_some(Cause::DroppedPoints))
-            .or_else(missed)
-    }
-
-    fn fall_behind(&mut self, now: Duration, cause: Cause, log: &WriteLog) {
-        let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
-        let begin = if has_backlog { now + BACKLOG_TIME } else { now };
-        self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())));
-        self.gap_began = log.gap_began(self.dbrps()).filter(|_| self.has_gap(log));
-        // Members start a task at different moments, so the first one may lack a write that another one has.
-        let is_part_of_start = matches!(cause, Cause::MissedWrite(_))
-            && self.loaded.is_some_and(|at| now <= at + 2 * GRACE);
-        if !is_part_of_start {
-            self.lag.fell_behind(now, cause.clone());
-            self.outputs.push_back(Output::FellBehind(cause));
-        }
-        self.report_progress();
-    }
-
-    /// Holds whatever came after a write that is overdue, or after the last comparison has expired.
-    fn wait_for_comparison(&mut self, log: &WriteLog) {
-        let overdue = self.lacking(log).filter_map(|(_, mut all)| Some(all.next()?.0));
-        self.cleared_until = overdue.fold(log.contact.cleared_until(), Duration::min);
-    }
-
-    fn confirm(&mut self, confirmation: Confirmation) {
-        if std::mem::take(&mut self.is_unconfirmed) {
-            self.tell(|id| Input::TaskConfirmed(id, confirmation));
-        }
-    }
-
-    fn ask(&mut self, now: Duration, log: &WriteLog) {
-        let (Phase::Starting(search) | Phase::Behind(search)) = &mut self.phase else { return };
-        let Some(asked) = search.ask(now) else { return };
-        let needs = (self.lag.copy_after <= now).then_some(search.needs);
-        let own = self.standing(now, log);
-        let is_whole =
-            (self.is_behind() || self.has_inherited) && own.missed == 0 && !own.has_stalled;
-        let request = StateRequest {
-            task: self.spec.settings.task_id.clone(),
-            key: self.spec.key,
-            needs,
-            read: None,
-            since: is_whole.then_some(own.since),
-        };
-        self.outputs.push_back(Output::Ask(Ask { request, asked }));
-    }
-
-    fn standing(&self, now: Duration, log: &WriteLog) -> Standing {
-        let lacking = self.lacking(log).flat_map(|(_, all)| all);
-        let is_recent = |at: Option<Duration>| at.is_some_and(|at| at > self.settled);
-        let is_starting = matches!(self.phase, Phase::Starting(_));
-        let was_cut_off = self.is_behind() && is_recent(log.contact.returned);
-        let missed = lacking.filter(|(since, _)| self.is_behind() && *since + GRACE < now).count();
-        Standing {
-            is_starting,
-            missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
-            has_stalled: self.is_behind() && is_recent(log.contact.stalled),
-            got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
-            since: if self.has_state() || self.has_inherited {
-                self.state.gap.1
-            } else {
-                Time(i64::MAX)
-            },
-            member: self.spec.member,
-        }
-    }
-
-    /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
-    pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
-        if self.is_catching_up() {
-            return self.catch_up(now, limit, world);
-        }
-        if !self.is_held(now.elapsed) {
-            self.ran_until = now.wall;
-        }
-        if std::mem::take(&mut self.rechecks_levels) {
-            self.state.task.recheck_levels();
-        }
-        let has_stepped = self.answer(now, world)
-            || self.time_out(now, world)
-            || (self.state.task.wants_points() && self.take_points(now, limit, world));
-        match self.phase {
-            Phase::Stopping { has_state: false, .. } => {}
-            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.suspend(now.wall, world),
-            _ if !self.inbox.is_empty() => {}
-            Phase::Stopping { how: Stop::Remove, .. } => self.state.task.stop(now.wall, world),
-            Phase::Stopping { how: Stop::Suspend, .. } => self.state.task.suspend(now.wall, world),
-            _ => {}
-        }
-        self.report_warm();
-        has_stepped
-    }
-
-    fn answer(&mut self, now: Now, world: &dyn World) -> bool {
-        let next = self.answers.pop_front_if(|(at, ..)| *at < self.cleared_until);
-        let Some((_, token, answer)) = next else { return false };
-        self.state.task.handle_answer(now.wall, token, answer, world);
-        true
-    }
-
-    /// A timeout waits for the points that arrived before it. Otherwise a `deadman` would not count them.
-    fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
-        let is_due = self.next_timeout(now).is_some_and(|at| at <= now.elapsed);
-        if is_due {
-            self.state.task.handle_timeout(now.wall, world);
-        }
-        is_due
-    }
-
-    fn next_timeout(&self, now: Now) -> Option<Duration> {
-        // A task that is stopping may have dropped its points.
-        let is_running = matches!(self.phase, Phase::Running);
-        let at = now.at(self.state.task.poll_timeout().filter(|_| is_running)?);
-        let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
-        (is_first && at.min(now.elapsed) < self.cleared_until.min(self.trusted_until)).then_some(at)
-    }
-
-    fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
-        let is_restarting = matches!(self.phase, Phase::Stopping { how: Stop::Restart, .. });
-        let is_clear = |next: &&Points| next.write.arrived < self.cleared_until;
-        let Some(next) = self.inbox.front().filter(is_clear) else { return false };
-        if limit == 0 || is_restarting {
-            return false;
-        }
-        let rest = &next.points[self.done..];
-        let (task, points) = (&mut self.state.task, &rest[..rest.len().min(limit)]);
-        task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
-        self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
-            task.handle_points(now.wall, points, world)
-        } else {
-            handle_subscribed(task, now.wall, points, world)
-        };
-        if self.done == next.points.len() {
-            self.pop_points();
-        }
-        true
-    }
-
-    fn pop_points(&mut self) {
-        self.freed += self.inbox.pop_front().map_or(0, |points| points.bytes);
-        self.done = 0;
-    }
-
     /// The size of the points that were handled or dropped since the last call.
     pub fn take_freed(&mut self) -> usize {
         std::mem::take(&mut self.freed)
@@ -681,25 +451,4 @@ impl Replica {
     fn tell(&mut self, input: impl FnOnce(Str) -> Input) {
         self.outputs.push_back(Output::Tell(input(self.spec.settings.task_id.clone())));
     }
-}
-
-/// Handles the first points of a subscription's write, except those that were read from InfluxDB. Returns how many are done.
-fn handle_subscribed(
-    task: &mut Task,
-    now: Time,
-    mut points: &[Arc<Point>],
-    world: &dyn World,
-) -> usize {
-    let mut skipped = 0;
-    if task.seen.expects_copies(now) {
-        let was_read = |point: &&Arc<Point>| task.seen.was_read(SeriesKey::of(point), point.time);
-        skipped = points.iter().take_while(was_read).count();
-        points = &points[skipped..];
-        points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
-    }
-    let done = task.handle_points(now, points, world);
-    for point in &points[..done] {
-        task.seen.add(SeriesKey::of(point), point.time, now);
-    }
-    skipped + done
 }

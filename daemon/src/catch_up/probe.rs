@@ -93,9 +93,11 @@ impl Prober {
         if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
             return Probe::Nothing;
         }
-        let (database, policy) = dbrp;
-        let text = "InfluxDB has points that its subscription did not bring: reading them";
-        tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
+        if !self.ingest.log.read().is_broken(dbrp) {
+            let (database, policy) = dbrp;
+            let text = "InfluxDB has points that its subscription did not bring: reading them until it works again";
+            tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
+        }
         // The next probe looks for points after these.
         let all = Str::default();
         let times = found.iter().map(|(name, time)| (name.as_ref().unwrap_or(&all), *time));

@@ -21,6 +21,9 @@ const MAX_LENGTH: Duration = Duration::from_secs(900);
 const TARGET_POINTS: usize = 50_000;
 /// A slice with more points is read again in a shorter form.
 const MAX_POINTS: usize = 4 * TARGET_POINTS;
+/// The end of a read is one slice of at least this length, unless that has too many points. If late points were
+/// written between two queries, the task would get only the newer ones, and then skip the others.
+const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 
@@ -48,22 +51,26 @@ impl Round {
 
     pub(super) async fn run(mut self) {
         let (mut start, mut length) = (Time(i64::MIN), FIRST_LENGTH);
+        let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
         loop {
             if self.active.is_empty() {
                 let Some((_, next)) = self.later.last() else { return };
                 start = start.max(next.read.from);
             }
-            let times = start..start.plus(length);
+            let last = end.filter(|end| end.minus(LAST_LENGTH) < start.plus(length));
+            let times = start..last.unwrap_or(start.plus(length));
             while let Some((key, request)) = self.later.pop_if(|(_, it)| it.read.from < times.end) {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
-            let limit = if length > MIN_LENGTH { MAX_POINTS } else { usize::MAX };
+            let limit = if times.end.since(start) > MIN_LENGTH { MAX_POINTS } else { usize::MAX };
             let found = self.read(&times, limit).await;
             let count: usize = found.values().flatten().map(Vec::len).sum();
             if count <= limit {
                 self.distribute(found, times.end).await;
                 start = times.end;
+            } else if last.is_some() && length <= LAST_LENGTH {
+                end = None;
             }
             let factor = (TARGET_POINTS as f64 / count as f64).min(8.0);
             length = Duration((length.0 as f64 * factor) as i64).clamp(MIN_LENGTH, MAX_LENGTH);

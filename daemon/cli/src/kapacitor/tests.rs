@@ -34,7 +34,7 @@ fn member(request: &ReceivedRequest) -> (u16, &'static str, String) {
     let (oven, saw) = (task("oven", "enabled"), task("saw", "disabled"));
     let handler = r#"{"id":"hh","kind":"log","match":"","options":{"path":"/x"}}"#;
     let answer = match path.as_str() {
-        "PATCH tasks/oven" => {
+        "PATCH tasks/oven" | "POST tasks/oven/reload" => {
             return (
                 200,
                 "X-Kapacitor-Version: 0\r\nx-kapacitor-note: windows are aligned\r\n",
@@ -328,67 +328,66 @@ fn flags_and_files_become_requests() {
     check(
         &shown.replace("/kapacitor/v1/", ""),
         expect![[r#"
-        $ define new -type stream -tick @a.tick -dbrp plant.raw -dbrp "do.ck"."r.p"
-        GET tasks/new
-        POST tasks {"id":"new","type":"stream","dbrps":[{"db":"plant","rp":"raw"},{"db":"do.ck","rp":"r.p"}],"script":"stream|log()","status":"disabled"}
-        $ define oven -tick @a.tick
-        GET tasks/oven
-        PATCH tasks/oven {"script":"stream|log()"}
-        PATCH tasks/oven {"status":"disabled"}
-        PATCH tasks/oven {"status":"enabled"}
-        Note: windows are aligned
-        $ define oven -tick @a.tick -no-reload
-        GET tasks/oven
-        PATCH tasks/oven {"script":"stream|log()"}
-        Note: windows are aligned
-        $ define saw -tick @a.tick
-        GET tasks/saw
-        POST tasks {"id":"saw","script":"stream|log()","status":"disabled"}
-        $ define new -template tm -vars @v.json -dbrp plant.raw
-        GET tasks/new
-        POST tasks {"id":"new","template-id":"tm","dbrps":[{"db":"plant","rp":"raw"}],"status":"disabled","vars":{"k":{"type":"int","value":4},"m":{"type":"string","value":"kiln"}}}
-        $ define new -file @t.yaml
-        GET tasks/new
-        POST tasks {"id":"new","template-id":"tm","dbrps":[{"db":"a","rp":"b"},{"db":"c","rp":"d"}],"status":"disabled","vars":{"k":{"type":"int","value":5}}}
-        $ define -file @t.json -template tm new -vars @t.yaml
-        GET tasks/new
-        POST tasks {"id":"new","template-id":"tm","status":"disabled","vars":{"k":{"type":"int","value":5}}}
-        $ define-template tm -type stream -tick @a.tick
-        GET templates/tm
-        PATCH templates/tm {"type":"stream","script":"stream|log()"}
-        $ define-template other -tick @a.tick
-        GET templates/other
-        POST templates {"id":"other","script":"stream|log()"}
-        $ define-topic-handler @h.yaml
-        GET alerts/topics/furnace/handlers/hh
-        PUT alerts/topics/furnace/handlers/hh {"id":"hh","topic":"furnace","kind":"log","options":{"path":"/h.log"},"match":"level() == CRITICAL"}
-        $ enable o* oven
-        GET tasks?pattern=o*&offset=0&limit=100&fields=link
-        GET tasks?pattern=oven&offset=0&limit=100&fields=link
-        PATCH tasks/oven {"status":"enabled"}
-        Note: oven: windows are aligned
-        $ disable oven
-        GET tasks?pattern=oven&offset=0&limit=100&fields=link
-        PATCH tasks/oven {"status":"disabled"}
-        Note: oven: windows are aligned
-        $ reload oven
-        GET tasks?pattern=oven&offset=0&limit=100&fields=link
-        PATCH tasks/oven {"status":"disabled"}
-        PATCH tasks/oven {"status":"enabled"}
-        Note: oven: windows are aligned
-        $ delete tasks o* none
-        GET tasks?pattern=o*&offset=0&limit=100&fields=link
-        DELETE tasks/oven
-        GET tasks?pattern=none&offset=0&limit=100&fields=link
-        $ delete topics f*
-        GET alerts/topics?pattern=f*
-        DELETE alerts/topics/furnace
-        $ delete topic-handlers furnace hh
-        GET alerts/topics/furnace/handlers?pattern=hh
-        DELETE alerts/topics/furnace/handlers/hh
-        $ level debug
-        POST loglevel {"level":"debug"}
-    "#]],
+            $ define new -type stream -tick @a.tick -dbrp plant.raw -dbrp "do.ck"."r.p"
+            GET tasks/new
+            POST tasks {"id":"new","type":"stream","dbrps":[{"db":"plant","rp":"raw"},{"db":"do.ck","rp":"r.p"}],"script":"stream|log()","status":"disabled"}
+            $ define oven -tick @a.tick
+            GET tasks/oven
+            PATCH tasks/oven {"script":"stream|log()"}
+            PATCH tasks/oven {"status":"disabled"}
+            PATCH tasks/oven {"status":"enabled"}
+            Note: windows are aligned
+            $ define oven -tick @a.tick -no-reload
+            GET tasks/oven
+            PATCH tasks/oven {"script":"stream|log()"}
+            Note: windows are aligned
+            $ define saw -tick @a.tick
+            GET tasks/saw
+            POST tasks {"id":"saw","script":"stream|log()","status":"disabled"}
+            $ define new -template tm -vars @v.json -dbrp plant.raw
+            GET tasks/new
+            POST tasks {"id":"new","template-id":"tm","dbrps":[{"db":"plant","rp":"raw"}],"status":"disabled","vars":{"k":{"type":"int","value":4},"m":{"type":"string","value":"kiln"}}}
+            $ define new -file @t.yaml
+            GET tasks/new
+            POST tasks {"id":"new","template-id":"tm","dbrps":[{"db":"a","rp":"b"},{"db":"c","rp":"d"}],"status":"disabled","vars":{"k":{"type":"int","value":5}}}
+            $ define -file @t.json -template tm new -vars @t.yaml
+            GET tasks/new
+            POST tasks {"id":"new","template-id":"tm","status":"disabled","vars":{"k":{"type":"int","value":5}}}
+            $ define-template tm -type stream -tick @a.tick
+            GET templates/tm
+            PATCH templates/tm {"type":"stream","script":"stream|log()"}
+            $ define-template other -tick @a.tick
+            GET templates/other
+            POST templates {"id":"other","script":"stream|log()"}
+            $ define-topic-handler @h.yaml
+            GET alerts/topics/furnace/handlers/hh
+            PUT alerts/topics/furnace/handlers/hh {"id":"hh","topic":"furnace","kind":"log","options":{"path":"/h.log"},"match":"level() == CRITICAL"}
+            $ enable o* oven
+            GET tasks?pattern=o*&offset=0&limit=100&fields=link
+            GET tasks?pattern=oven&offset=0&limit=100&fields=link
+            PATCH tasks/oven {"status":"enabled"}
+            Note: oven: windows are aligned
+            $ disable oven
+            GET tasks?pattern=oven&offset=0&limit=100&fields=link
+            PATCH tasks/oven {"status":"disabled"}
+            Note: oven: windows are aligned
+            $ reload oven
+            GET tasks?pattern=oven&offset=0&limit=100&fields=link
+            POST tasks/oven/reload {}
+            Note: oven: windows are aligned
+            $ delete tasks o* none
+            GET tasks?pattern=o*&offset=0&limit=100&fields=link
+            DELETE tasks/oven
+            GET tasks?pattern=none&offset=0&limit=100&fields=link
+            $ delete topics f*
+            GET alerts/topics?pattern=f*
+            DELETE alerts/topics/furnace
+            $ delete topic-handlers furnace hh
+            GET alerts/topics/furnace/handlers?pattern=hh
+            DELETE alerts/topics/furnace/handlers/hh
+            $ level debug
+            POST loglevel {"level":"debug"}
+        "#]],
     );
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::{Task, World};
+use engine::{SnapshotOrigin, Task, World};
 use member::Now;
 
 use super::{Output, Phase, Replica};
@@ -34,6 +34,16 @@ impl Replica {
         } else {
             self.state.task.take_history(None);
             self.run_from(now);
+        }
+    }
+
+    /// Notes that no member has the writes that the task lacks.
+    pub(super) fn note_missed(&mut self, now: Now) {
+        let ago = |at: Duration| model::Duration(now.elapsed.saturating_sub(at).as_nanos() as i64);
+        let began = self.gap_began.map_or(self.ran_until, |at| now.wall.minus(ago(at)));
+        if !self.spec.is_batch() {
+            let since = began.min(self.ran_until);
+            self.state.miss(&self.spec, since, self.ran_until, SnapshotOrigin::Peer);
         }
     }
 

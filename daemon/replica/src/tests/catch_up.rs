@@ -252,7 +252,7 @@ fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
 #[test]
 fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
     for (rule, on) in [
-        (RULES[0], ["host=a 120 CRITICAL"].as_slice()),
+        (RULES[0], ["host=a 130 CRITICAL"].as_slice()),
         (RULES[1], &["host=a 125 CRITICAL"]),
         (RULES[4], &["host=a 120 CRITICAL"]),
     ] {

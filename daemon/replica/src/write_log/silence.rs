@@ -98,6 +98,11 @@ impl WriteLog {
         }
     }
 
+    /// True from the probe that finds a gap, or no InfluxDB, until the next write.
+    pub fn is_broken(&self, dbrp: &Dbrp) -> bool {
+        self.watches(std::slice::from_ref(dbrp)).any(|watch| watch.is_broken)
+    }
+
     /// Notes a write of a subscription here. If it ends a gap, tasks get the points of the gap first.
     pub(super) fn note_heard(&mut self, now: Duration, index: usize) {
         let Some(watch) = self.writes[index].watch else { return };

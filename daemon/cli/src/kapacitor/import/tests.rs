@@ -223,13 +223,14 @@ fn imported_tasks_are_disabled() {
 #[test]
 fn tasks_are_started_here_with_their_states_and_then_stopped_there() {
     let (changes, output) = run(with_secrets, &["-switch-over"]);
-    let moves =
-        changes.lines().filter(|line| line.contains(" PATCH ") || line.contains("/events/"));
+    let is_move =
+        |line: &&str| [" PATCH ", "/reload", "/events/"].iter().any(|it| line.contains(it));
+    let moves = changes.lines().filter(is_move);
     let moves: String = moves.map(|line| format!("{line}\n")).collect();
     expect![[r#"
         here PUT alerts/topics/main:cpu:alert2/events/h1 {"message":"m","details":"d","time":"2024-01-01T00:00:00Z","duration":"5m0s","level":"CRITICAL"}
-        here PATCH tasks/cpu {"status":"enabled"}
-        here PATCH tasks/own {"status":"enabled"}
+        here POST tasks/cpu/reload {}
+        here POST tasks/own/reload {}
         there PATCH tasks/cpu {"status":"disabled"}
         there PATCH tasks/own {"status":"disabled"}
     "#]].assert_eq(&moves);
@@ -262,7 +263,7 @@ fn definitions_that_run_programs_need_allow_exec() {
 #[test]
 fn no_task_moves_while_its_alerts_could_get_lost() {
     let (changes, output) = run(new, &["-switch-over"]);
-    assert!(!changes.contains(" PATCH "), "{changes}");
+    assert!(!changes.contains(" PATCH ") && !changes.contains("/reload"), "{changes}");
     let output: Vec<&str> =
         output.lines().skip_while(|line| !line.starts_with("not moved")).collect();
     expect![[r#"

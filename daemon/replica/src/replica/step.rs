@@ -1,0 +1,110 @@
+//! Gives a task its points, timeouts and responses, as far as they are cleared.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::{SeriesKey, Task, World};
+use member::Now;
+use model::{Point, Time};
+use rpc::WriteKind;
+
+use super::{Phase, Points, Replica, Stop};
+
+impl Replica {
+    /// Handles the oldest response, timeout or points, but at most `limit` points. Returns false if none may be handled.
+    pub fn step(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        if self.is_catching_up() {
+            return self.catch_up(now, limit, world);
+        }
+        if !self.is_held(now.elapsed) {
+            self.ran_until = now.wall;
+        }
+        if std::mem::take(&mut self.rechecks_levels) {
+            self.state.task.recheck_levels();
+        }
+        let has_stepped = self.answer(now, world)
+            || self.time_out(now, world)
+            || (self.state.task.wants_points() && self.take_points(now, limit, world));
+        match self.phase {
+            Phase::Stopping { has_state: false, .. } => {}
+            Phase::Stopping { how: Stop::Restart, .. } => self.state.task.suspend(now.wall, world),
+            _ if !self.inbox.is_empty() => {}
+            Phase::Stopping { how: Stop::Remove, .. } => self.state.task.stop(now.wall, world),
+            Phase::Stopping { how: Stop::Suspend, .. } => self.state.task.suspend(now.wall, world),
+            _ => {}
+        }
+        self.report_warm();
+        has_stepped
+    }
+
+    fn answer(&mut self, now: Now, world: &dyn World) -> bool {
+        let next = self.answers.pop_front_if(|(at, ..)| *at < self.cleared_until);
+        let Some((_, token, answer)) = next else { return false };
+        self.state.task.handle_answer(now.wall, token, answer, world);
+        true
+    }
+
+    /// A timeout waits for the points that arrived before it. Otherwise a `deadman` would not count them.
+    fn time_out(&mut self, now: Now, world: &dyn World) -> bool {
+        let is_due = self.next_timeout(now).is_some_and(|at| at <= now.elapsed);
+        if is_due {
+            self.state.task.handle_timeout(now.wall, world);
+        }
+        is_due
+    }
+
+    pub(super) fn next_timeout(&self, now: Now) -> Option<Duration> {
+        // A task that is stopping may have dropped its points.
+        let is_running = matches!(self.phase, Phase::Running);
+        let at = now.at(self.state.task.poll_timeout().filter(|_| is_running)?);
+        let is_first = self.inbox.front().is_none_or(|points| at <= points.write.arrived);
+        (is_first && at.min(now.elapsed) < self.cleared_until.min(self.trusted_until)).then_some(at)
+    }
+
+    pub(super) fn take_points(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
+        let is_restarting = matches!(self.phase, Phase::Stopping { how: Stop::Restart, .. });
+        let is_clear = |next: &&Points| next.write.arrived < self.cleared_until;
+        let Some(next) = self.inbox.front().filter(is_clear) else { return false };
+        if limit == 0 || is_restarting {
+            return false;
+        }
+        let rest = &next.points[self.done..];
+        let (task, points) = (&mut self.state.task, &rest[..rest.len().min(limit)]);
+        task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
+        self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
+            task.handle_points(now.wall, points, world)
+        } else {
+            handle_subscribed(task, now.wall, points, world)
+        };
+        if self.done == next.points.len() {
+            self.pop_points();
+        }
+        true
+    }
+
+    pub(super) fn pop_points(&mut self) {
+        self.freed += self.inbox.pop_front().map_or(0, |points| points.bytes);
+        self.done = 0;
+    }
+}
+
+/// Handles the first points of a subscription's write, except those that were read from InfluxDB. Returns how many are done.
+fn handle_subscribed(
+    task: &mut Task,
+    now: Time,
+    mut points: &[Arc<Point>],
+    world: &dyn World,
+) -> usize {
+    let mut skipped = 0;
+    if task.seen.expects_copies(now) {
+        let was_read = |point: &&Arc<Point>| task.seen.was_read(SeriesKey::of(point), point.time);
+        skipped = points.iter().take_while(was_read).count();
+        points = &points[skipped..];
+        points = &points[..points.iter().take_while(|point| !was_read(point)).count()];
+    }
+    let done = task.handle_points(now, points, world);
+    for point in &points[..done] {
+        task.seen.add(SeriesKey::of(point), point.time, now);
+    }
+    skipped + done
+}
