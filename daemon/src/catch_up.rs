@@ -13,8 +13,7 @@ use engine::Filter;
 use influx::Client;
 use parking_lot::Mutex;
 use replica::{Dbrp, Read, Slice, TaskSpec};
-use tokio::sync::{Notify, Semaphore, mpsc};
-use tokio::task::JoinSet;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
 use self::round::Round;
@@ -23,13 +22,25 @@ use crate::subscribe::Subscriptions;
 
 /// A round begins when no request has come for the first of these times, or else after the second.
 const GATHERING: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(10));
-/// Each round makes one query at a time.
-const PARALLEL_ROUNDS: usize = 3;
+/// Reads up to this length have rounds of their own, so that a gap does not wait for the history of a new task.
+const SHORT: model::Duration = model::Duration::from_secs(900);
+
+/// One point of a slice for so many bytes of `[task] memory-limit`, within these bounds. A point takes about 600.
+const BYTES_PER_SLICE_POINT: usize = 10_000;
+const SLICE_POINTS: (usize, usize) = (5_000, 150_000);
 
 pub(crate) struct Reader {
     influxdbs: Arc<InfluxDbs>,
     subscriptions: Arc<Subscriptions>,
-    /// At most one for each task.
+    /// Slices grow or shrink to about this many points.
+    slice_points: usize,
+    short: Lane,
+    long: Lane,
+}
+
+/// The requests for the next round, at most one for each task. A lane runs one round, and so one query, at a time.
+#[derive(Default)]
+struct Lane {
     waiting: Mutex<Vec<Request>>,
     requested: Notify,
 }
@@ -48,8 +59,15 @@ pub(crate) struct Reading {
 }
 
 impl Reader {
-    pub(crate) fn new(influxdbs: Arc<InfluxDbs>, subscriptions: Arc<Subscriptions>) -> Self {
-        Self { influxdbs, subscriptions, waiting: Mutex::default(), requested: Notify::new() }
+    pub(crate) fn new(
+        influxdbs: Arc<InfluxDbs>,
+        subscriptions: Arc<Subscriptions>,
+        memory_limit: usize,
+    ) -> Self {
+        let slice_points =
+            (memory_limit / BYTES_PER_SLICE_POINT).clamp(SLICE_POINTS.0, SLICE_POINTS.1);
+        let (short, long) = Default::default();
+        Self { influxdbs, subscriptions, slice_points, short, long }
     }
 
     /// The InfluxDBs whose subscriptions bring the points of this database.
@@ -68,8 +86,9 @@ impl Reader {
         let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
             let (sender, slices) = mpsc::channel(1);
             let (dbrps, wanted) = (spec.settings.dbrps.clone(), spec.plan.wanted());
-            self.waiting.lock().push(Request { read, dbrps, wanted, slices: sender });
-            self.requested.notify_one();
+            let lane = if read.until.since(read.from) <= SHORT { &self.short } else { &self.long };
+            lane.waiting.lock().push(Request { read, dbrps, wanted, slices: sender });
+            lane.requested.notify_one();
             Reading { read, slices }
         });
         let slice = reading.slices.recv().await;
@@ -81,21 +100,19 @@ impl Reader {
 
     /// Serves requests until it is aborted.
     pub(crate) async fn run(self: Arc<Self>) {
-        let (permits, mut rounds) = (Arc::new(Semaphore::new(PARALLEL_ROUNDS)), JoinSet::new());
+        tokio::join!(self.serve(&self.short), self.serve(&self.long));
+    }
+
+    async fn serve(&self, lane: &Lane) {
         loop {
-            self.requested.notified().await;
+            lane.requested.notified().await;
             let (began, mut count) = (Instant::now(), 0);
-            while count < self.waiting.lock().len() && began.elapsed() < GATHERING.1 {
-                count = self.waiting.lock().len();
+            while count < lane.waiting.lock().len() && began.elapsed() < GATHERING.1 {
+                count = lane.waiting.lock().len();
                 sleep(GATHERING.0).await;
             }
-            let permit = permits.clone().acquire_owned().await;
-            let round = Round::new(self.clone(), std::mem::take(&mut *self.waiting.lock()));
-            while rounds.try_join_next().is_some() {}
-            rounds.spawn(async move {
-                round.run().await;
-                drop(permit);
-            });
+            let requests = std::mem::take(&mut *lane.waiting.lock());
+            Round::new(self, requests).run().await;
         }
     }
 }

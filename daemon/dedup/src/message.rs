@@ -32,6 +32,16 @@ pub struct Progress {
 pub struct Offer {
     pub event: Arc<Event>,
     pub handler: Str,
+    /// The member that offers it is sending the events of its queue, so the others wait even if they come first.
+    pub is_sending: bool,
+}
+
+/// Where an offered event comes from.
+#[derive(Clone, Copy, Debug)]
+pub struct Offerer {
+    pub member: MemberId,
+    /// See [`Offer::is_sending`].
+    pub is_sending: bool,
 }
 
 impl Message {

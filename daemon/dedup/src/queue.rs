@@ -160,6 +160,11 @@ impl Queue {
     }
 
     pub(crate) fn offer(&self, waiting: &Waiting) -> Message {
-        Message::Offer(Offer { event: Arc::clone(&waiting.event), handler: self.handler.clone() })
+        let (event, handler) = (Arc::clone(&waiting.event), self.handler.clone());
+        Message::Offer(Offer {
+            event,
+            handler,
+            is_sending: self.sending.is_some_and(|it| !it.is_stopping),
+        })
     }
 }

@@ -158,10 +158,16 @@ impl World {
                 self.members[n].handle_progress(self.now, progress, &self.up);
                 return self.carry_out(n);
             }
-            Happening::Message(n, Message::Offer(Offer { event, handler })) => {
+            Happening::Message(n, Message::Offer(Offer { event, handler, is_sending })) => {
                 // The sender does not matter here, because the response goes to all.
                 let from = self.up.members.iter().find(|from| **from != n).copied().unwrap_or(n);
-                self.members[n].add(self.now, &event, &handler, Some(member(from)), &self.up);
+                self.members[n].add(
+                    self.now,
+                    &event,
+                    &handler,
+                    Some(Offerer { member: member(from), is_sending }),
+                    &self.up,
+                );
                 return self.carry_out(n);
             }
             Happening::Ended(n, queue, event, taken) => (n, queue, event, taken),
@@ -216,6 +222,17 @@ fn the_first_member_is_offered_an_event_that_it_missed_and_sends_it() {
     assert_eq!(world.senders(), [0]);
     world.run(2 * DELAY);
     assert!(world.is_calm() && world.arrived.len() == 1);
+}
+
+#[test]
+fn a_member_that_becomes_the_first_leaves_a_backlog_to_the_one_that_is_sending_it() {
+    let mut world = World::new(3);
+    world.receiver = |_| (Duration::from_millis(200), true);
+    world.kill(0);
+    (1..=5).for_each(|at| world.raise(&[1], "a", at));
+    world.up.members.insert(0);
+    world.run(2 * DELAY);
+    assert_eq!(world.senders(), [1; 5]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use alert::{Event, HandlerName, Position};
 use model::{MemberId, Str};
 
 use crate::done::{MAX_DONE, Positions};
-use crate::message::{Message, Progress};
+use crate::message::{Message, Offerer, Progress};
 use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 
 /// An event is offered to other members after this time, unless one of them is known to be sending it.
@@ -132,16 +132,17 @@ impl Dedup {
         self.done.advance(self.now, queue, position);
     }
 
-    /// Queues an event that was raised here, or offered by `from`. Returns true if it was added.
+    /// Queues an event that was raised here, or offered by another member. Returns true if it was added.
     pub fn add(
         &mut self,
         now: Duration,
         event: &Arc<Event>,
         handler: &Str,
-        from: Option<MemberId>,
+        offerer: Option<Offerer>,
         cluster: &impl Cluster,
     ) -> bool {
         self.now = now;
+        let from = offerer.map(|it| it.member);
         let (id, position) = (QueueId::of(event, handler), event.body.position);
         if position <= self.done.position(id) {
             self.counters.suppressed += u64::from(from.is_none());
@@ -162,6 +163,9 @@ impl Dedup {
             let new = || Queue::new(event.topic.clone(), handler.clone(), now);
             let queue = self.queues.entry(id).or_insert_with(new);
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
+            if offerer.is_some_and(|it| it.is_sending) && queue.sending.is_none() {
+                (queue.worker, queue.last_activity) = (from, now);
+            }
         }
         self.decide(id, cluster);
         is_new

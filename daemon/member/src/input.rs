@@ -64,6 +64,8 @@ pub enum Input {
     Command { ticket: Ticket, command: Command },
     /// A local task raised an event. The member fills in `previous`.
     Raise(alert::Event),
+    /// A local task has copied the state of this member, where these events of it were waiting.
+    Offers(MemberId, Vec<dedup::Offer>),
     /// Sets an event state, so that the topics of an alert node agree with each other.
     RestoreState { topic: Str, id: Str, state: alert::EventState },
     /// A local task started, or its handlers changed.

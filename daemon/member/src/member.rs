@@ -102,6 +102,9 @@ impl Member {
             Input::HungUp { member } => self.direct_probe(member),
             Input::Command { ticket, command } => self.command(ticket, command),
             Input::NextCluster(cluster) => self.membership.next_cluster = Some(cluster),
+            Input::Offers(from, offers) => {
+                offers.into_iter().for_each(|offer| self.events.handle_offer(from, offer));
+            }
             Input::RestoreState { topic, id, state } => {
                 self.events.restore_state(&topic, &id, state);
             }

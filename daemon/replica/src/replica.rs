@@ -248,7 +248,9 @@ impl Replica {
 
     pub fn progress(&self) -> TaskProgress {
         let is_warm = self.has_state() && !self.state.task.is_warming_up();
-        TaskProgress { is_warm, is_taking_over: self.is_quiet(), ..TaskProgress::READY }
+        // A task that catches up raises events that no other member has, so it comes first in their delivery order.
+        let is_taking_over = self.is_quiet() && !self.is_catching_up();
+        TaskProgress { is_warm, is_taking_over, ..TaskProgress::READY }
     }
 
     /// Returns `None` while it has no state, or still lacks its history.

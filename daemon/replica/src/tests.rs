@@ -191,7 +191,7 @@ impl Cluster {
         }
         let (now, Host { replica, log, .. }) = (at(self.now), &mut self.hosts[other]);
         let served = replica.serve(now, (id(n), request), log.last(), log);
-        match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new())) {
+        match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())) {
             StateReply::Absent => Response::Absent(id(other)),
             StateReply::Quiet(standing) => Response::Quiet(standing),
             StateReply::Running => Response::Running,

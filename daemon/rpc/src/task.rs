@@ -100,6 +100,9 @@ pub struct TaskState {
     pub snapshot: Bytes,
     /// The snapshots of its user-defined functions, by node.
     pub agents: Vec<(Str, Bytes)>,
+    /// The events of the task that are still waiting, each an encoded [`dedup::Offer`]. The caller will not raise them,
+    /// and its next events would supersede them.
+    pub offers: Vec<Bytes>,
     /// The snapshot includes the writes up to these positions, so the caller skips them.
     pub includes: Vec<LogPosition>,
     /// The rest of the callee's log.

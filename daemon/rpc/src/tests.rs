@@ -102,7 +102,7 @@ fn event() -> Event {
 /// One message of each kind.
 fn frame() -> Frame {
     let progress = Progress { queue: QueueId(7), position: position(), worker: Some(member(1)) };
-    let offer = Offer { event: event().into(), handler: "h".into() };
+    let offer = Offer { event: event().into(), handler: "h".into(), is_sending: true };
     let messages = vec![Message::Progress(progress), Message::Offer(offer)];
     Frame { messages, is_handover: false }
 }
@@ -186,6 +186,7 @@ fn answers() -> Vec<Answer> {
         Ok(Reply::State(StateReply::State(Box::new(TaskState {
             snapshot: "s".into(),
             agents: vec![("f2".into(), "a".into())],
+            offers: vec!["o".into()],
             includes: vec![PLACE],
             page: LogPage::default(),
         })))),

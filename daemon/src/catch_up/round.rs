@@ -9,26 +9,25 @@ use engine::{Index, TaskKey};
 use futures::future::join_all;
 use model::{Duration, Point, Time};
 use replica::{Dbrp, Slice};
+use tokio::time::Instant;
 
 use super::{Reader, Request};
-use crate::influxdb::points::{IntegerFields, Measurements};
+use crate::influxdb::points::{IntegerFields, Measurements, QUICK_LIMIT};
 
 /// The length of the first slice, and the bounds of the others.
 const FIRST_LENGTH: Duration = Duration::from_secs(60);
 const MIN_LENGTH: Duration = Duration::from_secs(1);
 const MAX_LENGTH: Duration = Duration::from_secs(900);
-/// Slices grow or shrink to about this many points.
-const TARGET_POINTS: usize = 50_000;
-/// A slice with more points is read again in a shorter form.
-const MAX_POINTS: usize = 4 * TARGET_POINTS;
+/// A slice with this many times the points that it should have is read again in a shorter form.
+const MAX_EXCESS: usize = 3;
 /// The end of a read is one slice of at least this length, unless that has too many points. If late points were
 /// written between two queries, the task would get only the newer ones, and then skip the others.
 const LAST_LENGTH: Duration = Duration::from_secs(120);
 /// A task that takes longer over a slice is left behind, because it holds up the others.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 
-pub(super) struct Round {
-    reader: Arc<Reader>,
+pub(super) struct Round<'a> {
+    reader: &'a Reader,
     /// The requests whose time has not come yet, the earliest last.
     later: Vec<(TaskKey, Request)>,
     active: BTreeMap<TaskKey, Request>,
@@ -41,8 +40,8 @@ pub(super) struct Round {
 /// The points of a slice by database, or the reason why they could not be read.
 type Found = BTreeMap<Dbrp, Result<Vec<Arc<Point>>, String>>;
 
-impl Round {
-    pub(super) fn new(reader: Arc<Reader>, requests: Vec<Request>) -> Self {
+impl<'a> Round<'a> {
+    pub(super) fn new(reader: &'a Reader, requests: Vec<Request>) -> Self {
         let mut later: Vec<_> = (0..).map(TaskKey).zip(requests).collect();
         later.sort_by_key(|(_, request)| std::cmp::Reverse(request.read.from));
         let (active, index, integers) = Default::default();
@@ -52,6 +51,7 @@ impl Round {
     pub(super) async fn run(mut self) {
         let (mut start, mut length) = (Time(i64::MIN), FIRST_LENGTH);
         let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
+        let target = self.reader.slice_points;
         loop {
             if self.active.is_empty() {
                 let Some((_, next)) = self.later.last() else { return };
@@ -63,7 +63,8 @@ impl Round {
                 self.index.insert(key, &request.dbrps, &request.wanted);
                 self.active.insert(key, request);
             }
-            let limit = if times.end.since(start) > MIN_LENGTH { MAX_POINTS } else { usize::MAX };
+            let limit =
+                if times.end.since(start) > MIN_LENGTH { MAX_EXCESS * target } else { usize::MAX };
             let found = self.read(&times, limit).await;
             let count: usize = found.values().flatten().map(Vec::len).sum();
             if count <= limit {
@@ -72,15 +73,24 @@ impl Round {
             } else if last.is_some() && length <= LAST_LENGTH {
                 end = None;
             }
-            let factor = (TARGET_POINTS as f64 / count as f64).min(8.0);
+            let factor = (target as f64 / count as f64).min(8.0);
             length = Duration((length.0 as f64 * factor) as i64).clamp(MIN_LENGTH, MAX_LENGTH);
         }
     }
 
     async fn read(&mut self, times: &Range<Time>, limit: usize) -> Found {
         let mut found = Found::new();
+        // An InfluxDB that hangs is waited for once, and not for each of its databases.
+        let mut hanging = BTreeMap::<Vec<String>, String>::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
-            let points = self.read_database(&dbrp, times, limit).await;
+            let (sources, began) = (self.reader.subscriptions.sources(&dbrp), Instant::now());
+            let points = match hanging.get(&sources) {
+                Some(why) => Err(why.clone()),
+                None => self.read_database(&dbrp, times, limit).await,
+            };
+            if let Some(why) = points.as_ref().err().filter(|_| began.elapsed() >= QUICK_LIMIT) {
+                hanging.insert(sources, why.clone());
+            }
             found.insert(dbrp, points);
         }
         found

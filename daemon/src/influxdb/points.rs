@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 use tokio::time::timeout;
 
 /// Time limit for a query that reads next to nothing.
-const QUICK_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const QUICK_LIMIT: Duration = Duration::from_secs(5);
 /// Time limit for each chunk of points.
 const CHUNK_LIMIT: Duration = Duration::from_secs(20);
 

@@ -182,11 +182,16 @@ impl Base {
             ClusterInfo { server, align_windows: names.in_cluster && config.cluster.align_windows };
         let disabled = &config.disabled_handlers;
         let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
+        let memory_limit = config.memory_limit.unwrap_or_else(memory::for_tasks);
         let context = TaskContext {
             services: services.clone(),
             influxdbs: self.influxdbs.clone(),
             cluster_writer: self.task_host.cluster_writer.clone(),
-            reader: Arc::new(Reader::new(self.influxdbs.clone(), subscriptions.clone())),
+            reader: Arc::new(Reader::new(
+                self.influxdbs.clone(),
+                subscriptions.clone(),
+                memory_limit,
+            )),
             catch_up: model::Duration(config.catch_up.as_nanos() as i64),
             subscriptions,
             delay_per_member: config.alert.delay_per_member,
@@ -194,7 +199,7 @@ impl Base {
             zone: clock::zone(),
             functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
             deadman: config.deadman.clone(),
-            memory_limit: config.memory_limit.unwrap_or_else(memory::for_tasks),
+            memory_limit,
             history_influxdb: config.alert.history_influxdb,
             statistics: config.stats.enabled.then(|| {
                 (

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use dedup::{Offer, PendingEvent};
 use engine::SnapshotError;
-use member::{Callee, Member, NextSource};
+use member::{Callee, Input, Member, NextSource};
 use model::{MemberId, Str};
 use replica::{Ask, Dbrp, Response, State, StateOffer, TaskSpec};
 use rpc::{Call, Reply, Request, StateReply, StateRequest, TaskState};
@@ -24,6 +25,9 @@ use crate::workers::{Job, Need, RunningTask, Supply};
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The deadline for a member that is not known to run the task.
 const POSSIBLE_DEADLINE: Duration = Duration::from_secs(1);
+/// Bounds on the waiting events that go with a copy. The rest is offered in the usual way.
+const OFFERS_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_OFFER_BYTES: usize = 16 << 20;
 const PARALLEL_COPIES: usize = 8;
 
 pub(crate) struct Takeovers {
@@ -170,6 +174,8 @@ impl Runner {
         for (node, snapshot) in copy.agents {
             self.common.functions.put_snapshot(id, &node, snapshot.into());
         }
+        let offers = copy.offers.iter().filter_map(|it| rpc::decode(it, alert::MEMORY_FACTOR).ok());
+        self.member.tell(Input::Offers(from, offers.collect()));
         self.takeovers.copies.fetch_add(1, Ordering::Relaxed);
         if !is_starting {
             tracing::info!(service = "tasks", task = %id, member = %from, "copied the state of the task");
@@ -205,8 +211,31 @@ impl Runner {
                 agents.push((node, snapshot.into()));
             }
         }
-        let encoded = tokio::task::spawn_blocking(|| panics::catch(|| offer.encode(agents))).await;
+        let waiting = timeout(OFFERS_TIMEOUT, self.waiting_events(id)).await.unwrap_or_default();
+        let encode =
+            move || offer.encode(agents, waiting.iter().map(|it| rpc::encode(it).into()).collect());
+        let encoded = tokio::task::spawn_blocking(|| panics::catch(encode)).await;
         encoded.ok().and_then(Result::ok).unwrap_or(StateReply::Absent)
+    }
+
+    /// The events of a task that no receiver has accepted yet. Those of each queue are in order.
+    async fn waiting_events(&self, task: Str) -> Vec<Offer> {
+        self.member.raised().await;
+        let look = move |member: &Member| {
+            let mut bytes = 0;
+            let of_task = member.pending().filter(|it| it.event.body.data.task == task);
+            let fitting = of_task.take_while(|it| {
+                bytes += it.event.weight();
+                bytes <= MAX_OFFER_BYTES
+            });
+            let offer = |PendingEvent { event, handler, worker }| Offer {
+                event,
+                handler,
+                is_sending: worker == Some(member.id()),
+            };
+            fitting.map(offer).collect()
+        };
+        self.member.look(look).await.unwrap_or_default()
     }
 }
 

@@ -65,7 +65,8 @@ fn names(count: usize) -> Vec<Str> {
 /// The messages in frames.
 fn messages() -> Vec<Vec<Message>> {
     let progress = |n| Progress { queue: QueueId(hash(n)), position: POSITION, worker: None };
-    let offer = |event: Event| Offer { event: event.into(), handler: "h".into() };
+    let offer =
+        |event: Event| Offer { event: event.into(), handler: "h".into(), is_sending: false };
     vec![
         vec![],
         (0..3000).map(|n| Message::Progress(progress(n))).collect(),

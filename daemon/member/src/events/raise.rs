@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use alert::{DeliveryRecord, DeliveryState, Event, HandlerName, Position};
-use dedup::{Message, Offer, QueueId};
+use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
 
 use super::handlers::{carried_by, name_of};
@@ -51,7 +51,7 @@ impl Events {
         &mut self,
         event: &Arc<Event>,
         mut handlers: Vec<Str>,
-        from: Option<MemberId>,
+        from: Option<Offerer>,
     ) -> usize {
         let now = self.now.elapsed;
         handlers.retain(|handler| self.dedup.add(now, event, handler, from, &self.order));
@@ -103,7 +103,12 @@ impl Events {
         }
     }
 
-    fn handle_offer(&mut self, from: MemberId, Offer { event, handler }: Offer) {
+    pub(crate) fn handle_offer(
+        &mut self,
+        member: MemberId,
+        Offer { event, handler, is_sending }: Offer,
+    ) {
+        let from = Offerer { member, is_sending };
         let name = HandlerName { topic: event.topic.clone(), handler };
         if self.handlers.for_event(&name, &event).is_none() {
             // The handler was deleted, or belongs to a script that does not run here.

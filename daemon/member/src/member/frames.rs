@@ -121,7 +121,7 @@ mod tests {
     fn offer(bytes: usize) -> Message {
         let mut event = event("t", "a", 1);
         Arc::make_mut(&mut event.body).message = "x".repeat(bytes).into();
-        Message::Offer(Offer { event: event.into(), handler: "h".into() })
+        Message::Offer(Offer { event: event.into(), handler: "h".into(), is_sending: false })
     }
 
     /// Sends all messages, and returns the number in each frame.

@@ -21,11 +21,11 @@ pub struct StateOffer {
 }
 
 impl StateOffer {
-    /// `agents` are the snapshots of the task's user-defined functions.
-    pub fn encode(self, agents: Vec<(Str, bytes::Bytes)>) -> StateReply {
+    /// `agents` are the snapshots of the task's user-defined functions. See also [`TaskState::offers`].
+    pub fn encode(self, agents: Vec<(Str, bytes::Bytes)>, offers: Vec<bytes::Bytes>) -> StateReply {
         let Self { snapshot, includes, page } = self;
         let snapshot = snapshot.encode().into();
-        StateReply::State(Box::new(TaskState { snapshot, agents, includes, page }))
+        StateReply::State(Box::new(TaskState { snapshot, agents, offers, includes, page }))
     }
 }
 

@@ -87,7 +87,10 @@ impl World {
         let log = &node.runner.log;
         task.replica.finish_write(now, &Topics(member));
         let offer = task.replica.serve(now, (from, request), log.last(), log);
-        (offer.map_or_else(|reply| reply, |offer| offer.encode(Vec::new())), task.provenance)
+        (
+            offer.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())),
+            task.provenance,
+        )
     }
 
     pub(super) fn ask(&mut self, n: usize, start: u64, Ask { mut request, asked }: Ask) {
