@@ -132,8 +132,7 @@ impl Ingest {
         drop(body);
         self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
         if kind == WriteKind::Subscription {
-            let times = measurements.iter().map(|it| (&it.name, it.newest));
-            self.newest.note(&dbrp, times, clock::elapsed());
+            self.newest.note(&dbrp, &measurements);
         }
         if retention_policy.is_empty()
             && let Some(warning) = self.missed(database, policy)

@@ -162,6 +162,10 @@ impl Tasks {
         let _changing = self.changing.lock().await;
         let first_start = Arc::new(());
         *self.first_start.lock() = Arc::downgrade(&first_start);
+        for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
+            let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
+            self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
+        }
         for task in self.enabled() {
             log_failure(
                 &task.id,

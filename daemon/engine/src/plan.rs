@@ -273,6 +273,23 @@ impl Plan {
         self.all::<InfluxDbOut>().any(|node| *node.database == *database)
     }
 
+    /// Where its `influxDBOut` nodes write to. An empty name depends on the data, or is the default.
+    pub fn outputs(&self) -> Vec<Filter> {
+        self.all::<InfluxDbOut>().map(InfluxDbOut::output).collect()
+    }
+
+    /// True if the task, with these databases, may read points that are written to `output`.
+    pub fn may_read(&self, dbrps: &[(Str, Str)], output: &Filter) -> bool {
+        let name = &*output.measurement;
+        let is_selected = |it: &Filter| it.measurement.is_empty() || *it.measurement == *name;
+        let is_queried =
+            |it: &QueryDefinition| it.measurements().is_none_or(|it| it.contains(name));
+        dbrps.iter().any(|(database, policy)| output.matches_pair(database, policy))
+            && (name.is_empty()
+                || self.measurements().iter().any(is_selected)
+                || self.all::<QueryDefinition>().any(is_queried))
+    }
+
     pub fn has_sideload(&self) -> bool {
         self.all::<SideloadDefinition>().next().is_some()
     }

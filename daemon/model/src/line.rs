@@ -109,6 +109,8 @@ impl std::error::Error for LineErrors {}
 /// The inputs for parsing that do not come from the body.
 struct Context<'a> {
     default_time: Time,
+    /// Later times are in the future.
+    present: Time,
     uses_default_time: Cell<bool>,
     precision: Precision,
     database: &'a Str,
@@ -172,11 +174,13 @@ pub fn select(
     retention_policy: &Str,
     wanted: &dyn Wanted,
 ) -> Result<Selection, LineErrors> {
+    let present = default_time.plus(Duration::from_secs(2));
     let default_time = default_time.truncate(Duration(precision.nanos()));
     let version = wanted.version();
     let uses_default_time = Cell::new(false);
     let context = Context {
         default_time,
+        present,
         uses_default_time,
         precision,
         database,
@@ -203,7 +207,7 @@ pub fn select(
             continue;
         }
         match strict::read(line, &context, interner) {
-            Ok(point) => selection.add(point, wanted),
+            Ok(point) => selection.add(point, &context),
             Err(_) if error_bytes > MAX_ERROR_BYTES => errors.more += 1,
             Err(reason) => {
                 error_bytes += line.len() + reason.len();

@@ -419,7 +419,7 @@ impl Replica {
     pub fn poll_timeout(&self, now: Now) -> Option<Duration> {
         match &self.phase {
             Phase::Starting(search) | Phase::Behind(search) => search.next,
-            Phase::CatchingUp(phase) => Some(phase.deadline),
+            Phase::CatchingUp(phase) => phase.begins.or(Some(phase.deadline)),
             _ => self.next_timeout(now),
         }
     }

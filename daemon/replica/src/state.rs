@@ -26,6 +26,8 @@ pub struct TaskSpec {
     pub patience: Duration,
     /// `[task] catch-up`, or zero if InfluxDB does not have the input of the task.
     pub catch_up: model::Duration,
+    /// It reads what another task writes to InfluxDB, so that one has to catch up first.
+    pub reads_results: bool,
     /// When it was last enabled. It sends nothing about earlier times.
     pub enabled: Time,
 }
@@ -33,8 +35,8 @@ pub struct TaskSpec {
 impl TaskSpec {
     /// A task that waits for no other member, and reads nothing from InfluxDB.
     pub fn new(plan: Plan, settings: Settings, member: MemberId) -> Self {
-        let (key, patience, catch_up, enabled) = Default::default();
-        Self { plan, settings, key, member, patience, catch_up, enabled }
+        let (key, patience, catch_up, reads_results, enabled) = Default::default();
+        Self { plan, settings, key, member, patience, catch_up, reads_results, enabled }
     }
 
     /// Starts the task without state.

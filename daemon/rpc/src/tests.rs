@@ -292,7 +292,7 @@ fn the_bytes_of_this_version_do_not_change() {
             62   34db31c1a2660c82
             123  1fee7ea3bd9d4278
             55   603d9645c5da481a
-            158  b53934132308c902
+            159  af416347d933eb89
             62   289b98a2a0e536f8
             60   8cc8dd57d89a7797
             206  fad410cff3405de0
@@ -310,7 +310,7 @@ fn the_bytes_of_this_version_do_not_change() {
             9    6ae1955bebe84c4c
             156  7d4984cbf93818a2
             6    857dae8c70573206
-            21   87491e5fc0a4fd7c
+            24   92c5d9f9eae54924
             26   0eaf8e202f0f8763
             39   b06d634ba4e2a1cb
             4    4ee6b1804449074e

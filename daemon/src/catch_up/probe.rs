@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use influx::Client;
 use model::{Str, Time};
 use replica::{COMPARE_INTERVAL, Dbrp, Probe};
 use tokio::task::JoinSet;
@@ -20,8 +21,8 @@ const IN_TRANSIT: Duration = Duration::from_millis(300);
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The pause after a probe is this many times as long as its queries took, which spares a large InfluxDB.
 const PAUSE_FACTOR: u32 = 10;
-/// Points that are further ahead than this are not looked for.
-const MAX_AHEAD: model::Duration = model::Duration::from_secs(600);
+/// Maximum number of points that came early that a probe looks past.
+const MAX_EARLY: usize = 16;
 
 #[derive(Clone)]
 pub(crate) struct Prober {
@@ -74,16 +75,34 @@ impl Prober {
     async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
         let mut found = Vec::new();
         for name in self.ingest.wanted_measurements(dbrp) {
-            let known =
-                self.ingest.newest.get(dbrp, name.as_ref()).map_or(since, |it| it.max(since));
-            let times = known.plus(model::Duration(1))..known.max(clock::now()).plus(MAX_AHEAD);
             let measurements = Measurements { dbrp: dbrp.clone(), name };
             for client in self.reader.sources(dbrp) {
-                let newest = measurements.newest(&client, &times).await.ok()?;
+                let newest = self.newest_unknown(&measurements, &client, since).await.ok()?;
                 found.extend(newest.map(|time| (measurements.name.clone(), time)));
             }
         }
         Some(found)
+    }
+
+    async fn newest_unknown(
+        &self,
+        measurements: &Measurements,
+        client: &Client,
+        since: Time,
+    ) -> Result<Option<Time>, String> {
+        let (known, dbrp, name) =
+            (&self.ingest.newest, &measurements.dbrp, measurements.name.as_ref());
+        let after = known.get(dbrp, name).map_or(since, |time| time.max(since));
+        let (mut times, mut early) = (after.plus(model::Duration(1))..clock::now(), None);
+        for _ in 0..MAX_EARLY {
+            let Some(time) = measurements.newest(client, &times).await? else { break };
+            if !known.came_early(dbrp, name, time) {
+                return Ok(Some(time));
+            }
+            (times.end, early) = (time, early.or(Some(time)));
+        }
+        early.inspect(|time| known.advance(dbrp, name, *time));
+        Ok(None)
     }
 
     /// It is a gap unless the points were only on their way.
@@ -99,9 +118,7 @@ impl Prober {
             tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
         }
         // The next probe looks for points after these.
-        let all = Str::default();
-        let times = found.iter().map(|(name, time)| (name.as_ref().unwrap_or(&all), *time));
-        newest.note(dbrp, times, clock::elapsed());
+        found.iter().for_each(|(name, time)| newest.advance(dbrp, name.as_ref(), *time));
         Probe::Gap
     }
 }

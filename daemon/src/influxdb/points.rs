@@ -9,10 +9,15 @@ use influx::{Client, Error, Series, ident};
 use model::{Fields, Point, Str, Tags, Time, Value};
 use replica::Dbrp;
 use serde_json::Value as Json;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
+
+use crate::clock;
 
 /// Time limit for a query that reads next to nothing.
 pub(crate) const QUICK_LIMIT: Duration = Duration::from_secs(5);
+/// After a reboot, InfluxDB may start later than this member. So the first query is retried for this long.
+const BOOT_TIME: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Time limit for each chunk of points.
 const CHUNK_LIMIT: Duration = Duration::from_secs(20);
 
@@ -59,7 +64,13 @@ impl Measurements {
             // A field that has changed its type is listed twice, and is read as a float.
             (series.name.clone(), &named(true) - &named(false))
         };
-        let found = within(QUICK_LIMIT, client.query(&self.dbrp.0, &statement)).await?;
+        let query = async || within(QUICK_LIMIT, client.query(&self.dbrp.0, &statement)).await;
+        let mut found = query().await;
+        while found.is_err() && clock::elapsed() < BOOT_TIME {
+            sleep(RETRY_PAUSE).await;
+            found = query().await;
+        }
+        let found = found?;
         Ok(IntegerFields(found.into_iter().flatten().map(of_series).collect()))
     }
 

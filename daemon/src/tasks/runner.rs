@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use alert::{HandlerSpec, Inhibitors, ServerInfo};
-use engine::{DeadmanTexts, Plan, Settings, Task, TaskKey};
+use engine::{DeadmanTexts, Filter, Plan, Settings, Task, TaskKey};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::tz::TimeZone;
@@ -131,6 +131,8 @@ pub(crate) struct Runner {
     /// The running tasks, each with the supplier of its state, which ends when it is dropped.
     handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
     pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
+    /// Where the tasks that started with this member write their points, by task id.
+    pub(super) outputs: Mutex<Vec<(String, Filter)>>,
     /// Keys are consecutive, which spreads the tasks evenly over the workers.
     next_key: AtomicU64,
     next_start: AtomicU64,
@@ -159,6 +161,7 @@ impl Runner {
             inhibitors: Inhibitors::default(),
             handles: Mutex::default(),
             paused: Mutex::default(),
+            outputs: Mutex::default(),
             next_key: AtomicU64::new(1),
             next_start: AtomicU64::new(1),
             snapshots,
@@ -282,9 +285,15 @@ impl Runner {
     }
 
     pub(super) fn spec(&self, task: &TaskDefinition, member: MemberId) -> TaskResult<TaskSpec> {
+        let (plan, settings) = (self.build(task)?.1, self.settings(task));
+        let is_read = |(id, output): &(String, Filter)| {
+            *id != task.id && plan.may_read(&settings.dbrps, output)
+        };
+        let reads_results = self.outputs.lock().iter().any(is_read);
         Ok(TaskSpec {
-            plan: self.build(task)?.1,
-            settings: self.settings(task),
+            plan,
+            settings,
+            reads_results,
             key: self.state_key(task),
             member,
             patience: self.common.delay_per_member,

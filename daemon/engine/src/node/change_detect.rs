@@ -7,6 +7,7 @@ use tick::{ArgType, Signature};
 use super::{NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform};
 use crate::graph::Out;
 use crate::message::PointView;
+use crate::plan::Lookback;
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |args| Ok(Box::new(ChangeDetect { fields: args.strs(0) })),
@@ -19,6 +20,10 @@ struct ChangeDetect {
 }
 
 impl NodeDefinition for ChangeDetect {
+    fn lookback(&self) -> Lookback {
+        Lookback::Points(1)
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(self.clone().into_node())
     }

@@ -91,6 +91,11 @@ impl NodeDefinition for InfluxDbOut {
 }
 
 impl InfluxDbOut {
+    pub(crate) fn output(&self) -> crate::Filter {
+        let Self { database, retention_policy, measurement, .. } = self.clone();
+        crate::Filter { database, retention_policy, measurement, ..<_>::default() }
+    }
+
     fn destination(&self, database: &Str, retention_policy: &Str) -> Arc<Destination> {
         Arc::new(Destination {
             influxdb: self.cluster.clone(),

@@ -8,7 +8,7 @@ use model::{Batch, Duration, Str, Time, Value};
 use tick::{ArgType, Lambda, Signature};
 
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step, Transform};
-use crate::graph::Out;
+use crate::graph::{Out, Sending};
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
 use crate::plan::Lookback;
@@ -73,7 +73,7 @@ struct GroupState {
     functions: FunctionState,
     /// While the condition is true: since when, and for how many points.
     streak: Option<(Time, i64)>,
-    /// True if the streak may have begun before the task lost its history; `None` before the first point.
+    /// True if the streak may have begun before the first point that the node has seen; `None` before the first point.
     is_cut_short: Option<bool>,
     is_batch: bool,
 }
@@ -98,7 +98,8 @@ impl Transform for StateNode {
             Some(_) => Value::Float(-1.0),
             None => Value::Int(if holds { count + 1 } else { -1 }),
         };
-        let is_cut_short = holds && state.is_cut_short.unwrap_or(self.has_run);
+        let is_cut_short = holds
+            && state.is_cut_short.unwrap_or(self.has_run || out.sending() == Sending::Nothing);
         state.is_cut_short = Some(is_cut_short);
         let point = point.with_fields(point.fields.with(self.name.clone(), value));
         if is_cut_short { Step::AtLeast(point) } else { Step::Replace(point) }

@@ -51,7 +51,7 @@ impl NodeDefinition for Stats {
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         ensure(self.interval.0 > 0, "stats node must have positive interval")?;
         let definition = Self { align: self.align || start.settings.align_windows, ..*self };
-        Ok(Box::new(StatsNode { definition, ..StatsNode::default() }))
+        Ok(Box::new(StatsNode { definition, interval: self.interval, ..StatsNode::default() }))
     }
 }
 
@@ -62,6 +62,8 @@ struct StatsNode {
     groups: Groups<i64>,
     /// Time of the next report; `None` until the node has seen the clock.
     next: Option<Time>,
+    /// The interval that `next` was set with.
+    interval: Duration,
     /// The last report was the single count of zero.
     reported_nothing: bool,
 }
@@ -73,14 +75,23 @@ fn report(group: &Group, emitted: i64, time: Time, out: &mut Out<'_>) {
 }
 
 impl RunningNode for StatsNode {
-    saves!(groups, next, reported_nothing);
+    saves!(groups, next, interval, reported_nothing);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
-        let interval = self.definition.interval;
-        // An edit may have shortened the interval.
-        self.next.take_if(|next| {
-            resumption.distorts(interval) || *next > resumption.taken.plus(interval).plus(interval)
-        });
+        let Stats { interval, align } = self.definition;
+        self.next.take_if(|_| resumption.distorts(interval));
+        if let Some(next) = &mut self.next
+            && self.interval != interval
+        {
+            // After an edit, the next count covers at least one new interval.
+            let earliest = next.minus(self.interval).plus(interval);
+            *next = if align {
+                earliest.minus(Duration(1)).truncate(interval).plus(interval)
+            } else {
+                earliest
+            };
+        }
+        self.interval = interval;
     }
 
     fn point(&mut self, point: &GroupedPoint, _: &mut Out<'_>) {

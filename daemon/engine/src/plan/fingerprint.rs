@@ -2,6 +2,7 @@
 //!
 //! Comments, layout, the order of properties and the names of vars make no difference.
 
+use std::cmp::Reverse;
 use std::hash::{Hash, Hasher as _};
 
 use model::Str;
@@ -17,6 +18,8 @@ use crate::node::query::QueryDefinition;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Calls {
     all: u64,
+    /// Those of an alert's levels.
+    conditions: u64,
     /// The tags of its `groupBy`, if it has one.
     grouping: Option<u64>,
     /// The measurement that it selects or sets, if any.
@@ -37,6 +40,7 @@ impl Calls {
                 group_by(tags.map(of_value).fold(0, u64::wrapping_add));
             }
             "groupByMeasurement" | "byMeasurement" => group_by(1),
+            "info" | "warn" | "crit" => self.conditions = self.conditions.wrapping_add(call),
             "exclude" => group_by(call),
             "measurement" | "streamName" | "rename" => self.measurement = Some(call),
             _ => {}
@@ -100,41 +104,38 @@ impl Plan {
     /// which requires that both plans read the same databases.
     pub(crate) fn predecessors(&self, old: &Self, is_same_input: bool) -> Vec<Option<usize>> {
         let (new_keys, old_keys) = (self.keys(is_same_input), old.keys(is_same_input));
-        let mut found = vec![None; new_keys.len()];
-        let mut is_taken = vec![false; old_keys.len()];
-        for round in 0..ROUNDS {
-            for (id, keys) in new_keys.iter().enumerate() {
-                let Some(keys) = keys.filter(|_| found[id].is_none()) else { continue };
-                let fits = |old: &usize| {
-                    !is_taken[*old] && old_keys[*old].is_some_and(|it| it[round] == keys[round])
-                };
-                if let Some(old) = (0..old_keys.len()).find(fits) {
-                    (found[id], is_taken[old]) = (Some(old), true);
-                }
+        let mut pairs = Vec::new();
+        for (id, new) in new_keys.iter().enumerate() {
+            let fitting = old_keys.iter().enumerate().filter_map(|(old_id, old)| {
+                Some((Reverse(new.as_ref()?.likeness(old.as_ref()?)?), id, old_id))
+            });
+            pairs.extend(fitting);
+        }
+        pairs.sort_unstable();
+        let (mut found, mut is_taken) = (vec![None; new_keys.len()], vec![false; old_keys.len()]);
+        for (_, id, old_id) in pairs {
+            if found[id].is_none() && !is_taken[old_id] {
+                (found[id], is_taken[old_id]) = (Some(old_id), true);
             }
         }
         found
     }
 
-    /// The keys by which each node is matched, the most exact one first.
-    fn keys(&self, is_same_input: bool) -> Vec<Option<[u64; ROUNDS]>> {
-        let keys = |(node, it): (&PlannedNode, Fingerprints)| {
+    fn keys(&self, is_same_input: bool) -> Vec<Option<Key>> {
+        let key = |(node, it): (&PlannedNode, Fingerprints)| {
             let Some(alert) = node.get::<Alert>() else {
-                return is_same_input.then_some([it.state; ROUNDS]);
+                return is_same_input.then_some(Key { identity: it.state, traits: [0; 5] });
             };
             let measurement = alert.id_has_measurement().then_some(it.measurement);
-            let ids = hash((alert.id_template(), it.grouping, measurement));
-            let (all, judged) = (node.calls.all, alert.judged_fields());
-            Some([
-                hash((ids, it.state, all)),
-                hash((ids, all)),
-                hash((ids, it.state, &judged)),
-                hash((ids, &judged)),
-                hash((ids, it.state)),
-                ids,
-            ])
+            let handlers = alert.handlers.iter().map(|it| (it.kind.name, &it.options));
+            let receivers = hash((&alert.topic, handlers.collect::<Vec<_>>()));
+            let Calls { conditions, all, .. } = node.calls;
+            Some(Key {
+                identity: hash((alert.id_template(), it.grouping, measurement)),
+                traits: [conditions, receivers, hash(alert.judged_fields()), it.state, all],
+            })
         };
-        self.nodes.iter().zip(self.fingerprints()).map(keys).collect()
+        self.nodes.iter().zip(self.fingerprints()).map(key).collect()
     }
 
     /// Each alert node of the `old` plan, with the node that raises its alerts from now on.
@@ -150,8 +151,22 @@ impl Plan {
     }
 }
 
-/// Several alerts of a script may have the same ids, so they are paired in rounds of decreasing likeness.
-const ROUNDS: usize = 6;
+/// What a node is matched by.
+struct Key {
+    /// It continues only a node with the same.
+    identity: u64,
+    /// Several alerts of a script may have the same ids. These decide between them, the most telling one first.
+    traits: [u64; 5],
+}
+
+impl Key {
+    /// Higher for more similar nodes; `None` if one cannot continue the other.
+    fn likeness(&self, other: &Self) -> Option<usize> {
+        let weighted = self.traits.iter().zip(other.traits).zip([5, 4, 3, 2, 1]);
+        let equal = weighted.filter(|((one, other), _)| *one == other);
+        (self.identity == other.identity).then(|| equal.map(|(_, weight)| weight).sum())
+    }
+}
 
 fn hash(value: impl Hash) -> u64 {
     let mut hasher = FxHasher::default();

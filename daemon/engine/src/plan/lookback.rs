@@ -23,23 +23,21 @@ pub(crate) enum Lookback {
 }
 
 impl Plan {
-    /// The history that these nodes need. It is huge if the script does not tell.
-    pub(crate) fn lookback(&self, is_wanted: impl Fn(usize) -> bool) -> Duration {
+    /// The history that each node needs to build its own state. It is huge if the script does not tell.
+    pub(crate) fn lookbacks(&self) -> Vec<Duration> {
         // For each node: the history that it needs, and the time between two of its results.
         let mut all: Vec<(i64, Duration)> = Vec::with_capacity(self.nodes.len());
-        let mut longest = 0;
+        let mut lookbacks = Vec::with_capacity(self.nodes.len());
         for node in &*self.nodes {
             let before = node.inputs().map(|id| all[id].0).max().unwrap_or(0);
             let interval = node.inputs().map(|id| all[id].1).max().unwrap_or(ASSUMED_INTERVAL);
             let own = self.own_lookback(node, interval);
             let total = before.saturating_add(own);
-            if own > 0 && is_wanted(node.id) {
-                longest = longest.max(total);
-            }
+            lookbacks.push(Duration(if own > 0 { total } else { 0 }));
             let every = node.definition.interval().filter(|every| every.0 > 0);
             all.push((total, every.unwrap_or(interval)));
         }
-        Duration(longest)
+        lookbacks
     }
 
     /// In nanoseconds.

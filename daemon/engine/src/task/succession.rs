@@ -5,6 +5,7 @@ use model::{Duration, Time};
 use super::Task;
 use crate::graph::Sending;
 use crate::node::alert::Alert;
+use crate::plan::Lookback;
 use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
 use crate::{World, snapshot};
 
@@ -21,6 +22,7 @@ impl Task {
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].node.save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
         let bytes = Snapshot { times, seen: old.seen.clone(), nodes }.encode();
+        let (needs, needed) = (self.plan.lookbacks(), old.plan.lookbacks());
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;
@@ -29,7 +31,11 @@ impl Task {
                 from.read::<model::Str>()?;
                 let slot = &mut self.graph.slots[id];
                 slot.node.restore(&mut from)?;
-                slot.is_empty = old.graph.slots[old_id].is_empty;
+                // A streak was only followed back as far as the old thresholds needed.
+                let is_streak =
+                    matches!(self.plan.nodes[id].definition.lookback(), Lookback::Streak { .. });
+                slot.is_empty =
+                    old.graph.slots[old_id].is_empty || (is_streak && needs[id] > needed[old_id]);
                 if let Some(alert) = old.plan.nodes[old_id].get::<Alert>() {
                     slot.node.succeed(alert);
                 }
@@ -48,7 +54,8 @@ impl Task {
         if !self.plan.agents().is_empty() {
             return Duration(0);
         }
-        self.plan.lookback(|id| self.graph.slots[id].is_empty)
+        let nodes = self.plan.lookbacks().into_iter().zip(&self.graph.slots);
+        nodes.filter(|(_, slot)| slot.is_empty).map(|(time, _)| time).max().unwrap_or_default()
     }
 
     /// Takes the nodes that have no state from `past`: a task of the same plan that has had the history.

@@ -78,6 +78,11 @@ fn alerts_are_continued_by_the_most_similar_node_with_the_same_ids() {
             "alert2 -> alert2",
         ),
         (cpu.to_owned(), both(disk, &cpu.replace('1', "2")), "alert2 -> alert4"),
+        (
+            cpu.to_owned(),
+            both(&cpu.replace('1', "2"), &format!("{cpu}.message('new')")),
+            "alert2 -> alert4",
+        ),
         (both(cpu, disk), both(disk, cpu), "alert2 -> alert4, alert4 -> alert2"),
         (both(cpu, disk), disk.to_owned(), "alert2 ends, alert4 -> alert2"),
     ] {
@@ -112,5 +117,40 @@ fn a_task_needs_the_history_of_its_longest_chain() {
         let expected =
             minutes.map_or(model::Duration(i64::MAX), |it| model::Duration::from_secs(60 * it));
         assert_eq!(started(nodes, false).task.lookback(), expected, "{nodes}");
+    }
+}
+
+#[test]
+fn a_streak_needs_history_again_if_a_threshold_rises() {
+    let rule = |limit: u8| {
+        format!(
+            "|stateDuration(lambda: TRUE).unit(1m)|alert().crit(lambda: \"state_duration\" >= {limit})"
+        )
+    };
+    for (limit, minutes) in [(5, 0), (10, 0), (20, 21)] {
+        let (mut old, mut new) = (started(&rule(10), false), started(&rule(limit), true));
+        old.task.take_history(None);
+        new.task.inherit(&old.task, Time(0));
+        assert_eq!(new.task.lookback(), model::Duration::from_secs(60 * minutes), "{limit}");
+    }
+}
+
+#[test]
+fn a_deadman_counts_a_whole_interval_after_that_has_changed() {
+    let rule = |seconds: i64| format!("|deadman({}.0, {seconds}s).id('x').topic('t')", seconds - 1);
+    for (old, new, edited) in
+        [(4, 10), (10, 4)].into_iter().flat_map(|(a, b)| (20..40).map(move |at| (a, b, at)))
+    {
+        let mut bench = started(&rule(old), false);
+        for second in 0..70 {
+            bench.clock = Time(second * 1_000_000_000);
+            if second == edited {
+                let mut task = started(&rule(new), true).task;
+                task.inherit(&bench.task, bench.clock);
+                bench.task = task;
+            }
+            bench.task.handle_timeout(bench.clock, &Nowhere);
+            assert_eq!(levels(&mut bench, second as usize, "1"), "", "{old} -> {new} at {edited}");
+        }
     }
 }

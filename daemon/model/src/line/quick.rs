@@ -35,7 +35,7 @@ pub(super) fn read<'a>(
     let end = fields(&text[space..], layout, names, kept)
         .and_then(|rest| end_of_line(rest, context, recent));
     if let Some((time, _)) = end {
-        measurement.count(time);
+        measurement.count(time, context);
         if is_wanted {
             if !layout.is_sorted(values.len()) {
                 Arc::make_mut(layout).sort(values.len());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
 
+use super::Context;
 use crate::{Point, Str, Tags, Time};
 
 /// Selects the lines that become points. Also implemented for predicates on the measurement.
@@ -56,15 +57,21 @@ pub struct Measurement {
     pub name: Str,
     /// The number of lines, wanted or not.
     pub lines: usize,
-    /// The newest time of these lines.
-    pub newest: Time,
+    /// The newest time of these lines, except for those in `ahead`.
+    pub newest: Option<Time>,
+    /// The times that are over two seconds after the default time.
+    pub ahead: Vec<Time>,
     is_wanted: Option<bool>,
 }
 
 impl Measurement {
-    pub(super) fn count(&mut self, time: Time) {
+    pub(super) fn count(&mut self, time: Time, context: &Context<'_>) {
         self.lines += 1;
-        self.newest = self.newest.max(time);
+        if time <= context.present {
+            self.newest = self.newest.max(Some(time));
+        } else if self.ahead.last() != Some(&time) {
+            self.ahead.push(time);
+        }
     }
 
     /// True if a line with these tags becomes a point.
@@ -95,7 +102,8 @@ impl Selection {
                 measurements.push(Measurement {
                     name,
                     lines: 0,
-                    newest: Time(i64::MIN),
+                    newest: None,
+                    ahead: Vec::new(),
                     is_wanted,
                 });
                 measurements.len() - 1
@@ -104,10 +112,11 @@ impl Selection {
         self.last
     }
 
-    pub(super) fn add(&mut self, point: Point, wanted: &dyn Wanted) {
+    pub(super) fn add(&mut self, point: Point, context: &Context<'_>) {
+        let wanted = context.wanted;
         let index = self.index_of(&point.name, wanted);
         let measurement = &mut self.measurements[index];
-        measurement.count(point.time);
+        measurement.count(point.time, context);
         if measurement.wants(&point.tags, &mut Decision::default(), (wanted, wanted.version())) {
             self.points.push(Arc::new(point));
         }

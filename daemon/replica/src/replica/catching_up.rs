@@ -12,7 +12,12 @@ use crate::write_log::GRACE;
 /// Live points wait no longer than this.
 const MAX_TIME: Duration = Duration::from_mins(2);
 
+/// After a restart, a task that reads the results of another one lets that catch up for this long.
+const HEAD_START: Duration = Duration::from_secs(10);
+
 pub(super) struct CatchingUp {
+    /// `None` once it has begun.
+    pub(super) begins: Option<Duration>,
     pub(super) deadline: Duration,
     /// `None` before the first step, and between two stages.
     pub(super) stage: Option<CatchUp>,
@@ -25,7 +30,10 @@ impl Replica {
     pub(super) fn go_on(&mut self, now: Duration) {
         let lacks_past = self.state.missed.is_some() || self.state.task.lookback().0 > 0;
         if self.spec.catch_up.0 > 0 && lacks_past {
+            let was_down = self.state.missed.is_some_and(|it| it.origin != SnapshotOrigin::Peer);
+            let begins = (was_down && self.spec.reads_results).then_some(now + HEAD_START);
             self.phase = Phase::CatchingUp(Box::new(CatchingUp {
+                begins,
                 deadline: now + MAX_TIME,
                 stage: None,
                 settled: now,
@@ -70,6 +78,10 @@ impl Replica {
     /// Returns false if it has to wait.
     pub(super) fn catch_up(&mut self, now: Now, limit: usize, world: &dyn World) -> bool {
         let Phase::CatchingUp(phase) = &mut self.phase else { return false };
+        phase.begins.take_if(|at| *at <= now.elapsed);
+        if phase.begins.is_some() {
+            return false;
+        }
         let mut gaps = Vec::new();
         if phase.stage.is_none() {
             phase.stage = CatchUp::begin(&mut self.state, &self.spec, now.wall, &mut gaps);

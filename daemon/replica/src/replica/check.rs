@@ -58,8 +58,7 @@ impl Replica {
     }
 
     fn has_gap(&self, log: &WriteLog) -> bool {
-        self.fills_gaps()
-            && self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
+        self.lacking(log).flat_map(|(_, all)| all).any(|(_, it)| log.is_gap(it))
     }
 
     /// The writes that other members got, and that this task lacks, with the time since when.
@@ -67,8 +66,10 @@ impl Replica {
         &'a self,
         log: &'a WriteLog,
     ) -> impl Iterator<Item = (&'a Str, impl Iterator<Item = (Duration, u64)>)> {
-        let lacks =
-            move |(_, write): &(Duration, u64)| !log.is_before(*write, &self.state.includes);
+        let fills_gaps = self.fills_gaps();
+        let lacks = move |(_, write): &(Duration, u64)| {
+            !log.is_before(*write, &self.state.includes) && (fills_gaps || !log.is_gap(*write))
+        };
         // The writes that were still under way when the task settled count: other members will handle them.
         let overdue = log.overdue(self.dbrps(), self.settled.saturating_sub(GRACE));
         overdue.map(move |((database, _), writes)| (database, writes.filter(lacks)))

@@ -251,13 +251,13 @@ fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
 
 #[test]
 fn a_new_task_sends_the_alerts_that_are_on_and_then_goes_on_like_an_old_one() {
-    for (rule, on) in [
-        (RULES[0], ["host=a 130 CRITICAL"].as_slice()),
-        (RULES[1], &["host=a 125 CRITICAL"]),
-        (RULES[4], &["host=a 120 CRITICAL"]),
+    for (rule, start, on) in [
+        (RULES[0], 132, ["host=a 130 CRITICAL"].as_slice()),
+        (RULES[1], 132, &["host=a 125 CRITICAL"]),
+        (RULES[4], 123, &["host=a 120 CRITICAL"]),
     ] {
         let mut lab = Lab::new(rule);
-        lab.run_until(132);
+        lab.run_until(start);
         lab.start(None);
         let is_of_a = |event: &String| event.starts_with("host=a");
         assert_eq!(lab.sent.drain(..).filter(is_of_a).collect::<Vec<_>>(), on, "{rule}");
