@@ -18,6 +18,7 @@ mod put;
 mod ready;
 pub(crate) mod restart;
 mod runner;
+mod save;
 pub(crate) mod script;
 pub(crate) mod shared;
 pub(crate) mod snapshots;
@@ -393,7 +394,9 @@ impl Tasks {
             if state.executing || !state.error.is_empty() {
                 self.runner.stop(id, StopReason::Moved).await;
             }
-            replaced.iter().for_each(|old| self.runner.carry_alerts_over(old, &task));
+            if let Some(old) = &replaced {
+                self.runner.carry_alerts_over(old, &task);
+            }
             self.runner.check(&task)
         };
         if started.is_ok() && replaced.is_some() {

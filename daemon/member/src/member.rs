@@ -103,7 +103,9 @@ impl Member {
             Input::Command { ticket, command } => self.command(ticket, command),
             Input::NextCluster(cluster) => self.membership.next_cluster = Some(cluster),
             Input::Offers(from, offers) => {
-                offers.into_iter().for_each(|offer| self.events.handle_offer(from, offer));
+                for offer in offers {
+                    self.events.handle_offer(from, offer);
+                }
             }
             Input::RestoreState { topic, id, state } => {
                 self.events.restore_state(&topic, &id, state);

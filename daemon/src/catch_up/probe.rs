@@ -118,7 +118,9 @@ impl Prober {
             tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
         }
         // The next probe looks for points after these.
-        found.iter().for_each(|(name, time)| newest.advance(dbrp, name.as_ref(), *time));
+        for (name, time) in found {
+            newest.advance(dbrp, name.as_ref(), *time);
+        }
         Probe::Gap
     }
 }

@@ -48,7 +48,7 @@ impl NewestPoints {
     /// Notes that the points up to this time are accounted for.
     pub(crate) fn advance(&self, dbrp: &Dbrp, measurement: Option<&Str>, time: Time) {
         self.update(dbrp, measurement.unwrap_or(&Str::default()), |known| {
-            known.advance(Some(time))
+            known.advance(Some(time));
         });
     }
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 use replica::State;
 use tokio::time::sleep;
 
-use super::runner::{Runner, TaskHandle, warn_if_unsaved};
+use super::runner::{Runner, TaskHandle};
+use super::save::warn_if_unsaved;
 use crate::clock;
 use crate::workers::Job;
 

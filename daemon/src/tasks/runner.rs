@@ -1,22 +1,19 @@
 //! Turns definitions into running tasks on the workers, and stops them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use alert::{HandlerSpec, Inhibitors, ServerInfo};
 use engine::{DeadmanTexts, Filter, Plan, Settings, Task, TaskKey};
-use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
 use jiff::tz::TimeZone;
 use member::{Input, Member, NextSource, TaskStarted};
 use model::{MemberId, Str};
 use parking_lot::Mutex;
 use replica::{Replica, State, Stop, TaskSpec};
 use tokio::sync::oneshot;
-use tokio::task::{JoinSet, block_in_place, spawn_blocking};
+use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, timeout, timeout_at};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -129,7 +126,7 @@ pub(crate) struct Runner {
     pub(crate) common: TaskContext,
     inhibitors: Inhibitors,
     /// The running tasks, each with the supplier of its state, which ends when it is dropped.
-    handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
+    pub(super) handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
     pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
     /// Where the tasks that started with this member write their points, by task id.
     pub(super) outputs: Mutex<Vec<(String, Filter)>>,
@@ -442,74 +439,6 @@ impl Runner {
         }
     }
 
-    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
-    pub(super) async fn suspend_all(&self, deadline: Instant) {
-        self.save_paused(|_, _| true).await;
-        let handles = std::mem::take(&mut *self.handles.lock());
-        let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
-            self.ingest.disconnect(handle.key);
-            let remains = handle.end(Stop::Suspend, deadline).await;
-            (id, handle.spec.key, remains)
-        };
-        let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
-        let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
-        let mut result = Ok(());
-        while let Some((id, key, remains)) = suspended.next().await {
-            if let Remains::Snapshot(snapshot) = remains {
-                let id = id.clone();
-                result =
-                    result.and(self.on_disk(move |files| files.write(&id, key, *snapshot)).await);
-            }
-            ids.push(id);
-        }
-        if result.is_ok() {
-            result = self.on_disk(SnapshotFiles::mark_stopped).await;
-        }
-        warn_if_unsaved(result);
-        self.wait_for_events().await;
-        for id in ids {
-            self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
-        }
-    }
-
-    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in `kept`.
-    /// With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows when their gap began.
-    pub(super) async fn save_all(&self, kept: Vec<String>, is_refresh: bool) {
-        let mut result = {
-            let _saving = self.saving.lock().await;
-            self.on_disk(move |files| {
-                files.retain(&kept);
-                Ok(())
-            })
-            .await
-        };
-        for id in self.running() {
-            let _saving = self.saving.lock().await;
-            let Some(TaskHandle { key, start, worker, spec, .. }) = self.handle(&id) else {
-                continue;
-            };
-            let is_forced = is_refresh && spec.catch_up.0 > 0;
-            let changed = move |running: &RunningTask| {
-                let is_due =
-                    running.start == start && (!running.is_saved.replace(true) || is_forced);
-                is_due.then(|| running.replica.snapshot(clock::now())).flatten()
-            };
-            if let Some(snapshot) = worker.look(key, changed).await.flatten() {
-                result = result
-                    .and(self.on_disk(move |files| files.write(&id, spec.key, snapshot)).await);
-            }
-        }
-        warn_if_unsaved(result);
-    }
-
-    pub(super) async fn on_disk(
-        &self,
-        work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
-    ) -> io::Result<()> {
-        let files = self.snapshots.clone();
-        spawn_blocking(move || panics::catch(|| work(&files))).await?.map_err(io::Error::other)?
-    }
-
     /// Returns the error of a failing user-defined function, which stalls its task.
     pub(super) fn trouble(&self, id: &str) -> Option<String> {
         self.handle(id)?.agents.lock().iter().find_map(|agent| agent.trouble())
@@ -568,7 +497,7 @@ impl Runner {
 
 impl TaskHandle {
     /// Waits until the task has ended, and aborts it at the deadline.
-    async fn end(&self, how: Stop, deadline: Instant) -> Remains {
+    pub(super) async fn end(&self, how: Stop, deadline: Instant) -> Remains {
         let (done, mut ended) = oneshot::channel();
         self.worker.give(Job::Stop { key: self.key, how, done });
         if let Ok(remains) = timeout_at(deadline, &mut ended).await {
@@ -599,10 +528,4 @@ pub(super) fn inline_handlers(
         handler.privileged = definition.privileged;
     }
     inline
-}
-
-pub(super) fn warn_if_unsaved(result: io::Result<()>) {
-    if let Err(error) = result {
-        tracing::warn!(service = "tasks", %error, "failed to save the state of tasks");
-    }
 }

@@ -84,7 +84,7 @@ impl RunningNode for StatsNode {
             && self.interval != interval
         {
             // After an edit, the next count covers at least one new interval.
-            let earliest = next.minus(self.interval).plus(interval);
+            let earliest = next.minus(self.interval).plus(interval).max(resumption.now);
             *next = if align {
                 earliest.minus(Duration(1)).truncate(interval).plus(interval)
             } else {

@@ -78,7 +78,7 @@ impl<T: Transform> RunningNode for TransformNode<T> {
             Step::Keep => out.point(point),
             Step::Replace(new) => out.point(&point.with(new)),
             Step::AtLeast(new) => {
-                out.with_doubt(Doubt::LowerBound, |out| out.point(&point.with(new)))
+                out.with_doubt(Doubt::LowerBound, |out| out.point(&point.with(new)));
             }
         }
     }

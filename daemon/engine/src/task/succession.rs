@@ -3,7 +3,7 @@
 use model::{Duration, Time};
 
 use super::Task;
-use crate::graph::Sending;
+use crate::graph::{Sending, Slot};
 use crate::node::alert::Alert;
 use crate::plan::Lookback;
 use crate::snapshot::{Resumption, Snapshot, SnapshotOrigin, SnapshotTimes};
@@ -84,6 +84,6 @@ impl Task {
 
     /// True while a node waits for a response.
     pub fn is_waiting(&self) -> bool {
-        self.graph.slots.iter().any(|slot| slot.is_busy())
+        self.graph.slots.iter().any(Slot::is_busy)
     }
 }

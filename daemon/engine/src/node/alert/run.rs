@@ -165,7 +165,9 @@ impl RunningNode for AlertNode {
         if out.sending() == Sending::Nothing {
             self.evaluator.withheld.get_or_insert_default();
         } else if let Some(withheld) = self.evaluator.withheld.take() {
-            withheld.values().for_each(|body| self.evaluator.send_if_change(body, out));
+            for body in withheld.values() {
+                self.evaluator.send_if_change(body, out);
+            }
             self.register_inhibitions();
         }
     }
