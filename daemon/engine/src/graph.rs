@@ -268,6 +268,14 @@ impl Out<'_> {
         });
     }
 
+    /// True if nothing depends on the batches of a window that is filling. They would be most of the work of a history.
+    pub(crate) fn skips_partial_windows(&self) -> bool {
+        let is_watched = |info: &NodeInfo| !info.watchers.is_empty();
+        self.sending() == Sending::Nothing
+            && !is_watched(self.info)
+            && !self.tail.iter().any(|slot| is_watched(&slot.info))
+    }
+
     /// Adds a doubt to whatever `emit` emits.
     pub(crate) fn with_doubt(&mut self, doubt: Doubt, emit: impl FnOnce(&mut Self)) {
         let before = self.context.doubt;

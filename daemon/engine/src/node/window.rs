@@ -221,6 +221,11 @@ impl TimeWindow {
         }
         let tmax = if window.every.0 > 0 { buffer.next } else { time };
         let start = tmax.minus(window.period);
+        let is_full = self.is_full || self.origin.is_some_and(|origin| origin <= start);
+        if !is_full && window.every.0 > 0 && out.skips_partial_windows() {
+            buffer.next = window.next_emission(time);
+            return buffer.push(point);
+        }
         let batch = if window.every.0 > 0 {
             buffer.points.drain(..buffer.count_old(|time| time < start));
             buffer.next = window.next_emission(time);
@@ -236,7 +241,7 @@ impl TimeWindow {
         if window.every.0 > 0 && self.lost.contains(&tmax) {
             return;
         }
-        self.is_full |= self.origin.is_some_and(|origin| origin <= start);
+        self.is_full = is_full;
         out.window(&batch, !self.is_full, self.has_run);
     }
 }
