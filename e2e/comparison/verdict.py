@@ -9,10 +9,8 @@ out of order   it arrived after a newer one with the same id
 other text     it has another computed value in its message
 points missing, points wrong      the same for the points of influxDBOut
 
-Two kinds of differences are by design. They have their own columns, and fail no check:
+One kind of difference is by design. It has its own column, and fails no check:
 repeats        an alert from the time of a gap was not sent, and has the same level as the one before it
-no state       a false alert, or a wrong level or point, from the time of a partition, of a task that never forgets a point;
-               only with --task-members, where a member that is cut off starts the tasks of the others
 """
 import collections
 
@@ -27,11 +25,10 @@ DEADMAN_INTERVAL = 5                        # seconds
 MAX_SILENCE = 2 * DELAY                     # seconds
 UNDER_WAY = 2                               # seconds before a fault whose points may not have been handled yet
 CATCHING_UP = 5                             # seconds after a gap whose points may still be read from InfluxDB
-REUNION = 12                                # seconds after a partition until the sides have met and given the tasks back
 NEVER_FALSE = {*GAPS, 'edit'}               # phases in which a single false alert is too many
 BEFORE_ANY_POINT = 'deadman/nil'            # raised if an interval ends between the task's definition and the first write
 COLUMNS = ['alerts', 'lost', 'false', 'duplicates', 'stuck', 'late', 'out of order', 'other text',
-           'points', 'points missing', 'points wrong', 'repeats', 'no state']
+           'points', 'points missing', 'points wrong', 'repeats']
 
 # A fault, which ends at `recovered`, and the rest after it. Alerts and points belong to a phase by their own time, not by their arrival.
 Phase = collections.namedtuple('Phase', 'name first recovered last')
@@ -141,16 +138,12 @@ def repeats_in(alerts):
         levels[alert.id] = alert.level
 
 
-def excuse(finding, phases, repeats, spread):
+def excuse(finding, phases, repeats):
     """Moves a difference that is by design to its own column."""
-    def during(names, after):
-        return any(is_between(finding, phase.first, phase.recovered + after) for phase in phases if phase.name in names)
-
     column, id, time, detail = finding
-    if column == 'lost' and (id, time, detail) in repeats and during(GAPS, CATCHING_UP):
+    is_in_gap = any(is_between(finding, phase.first, phase.recovered + CATCHING_UP) for phase in phases if phase.name in GAPS)
+    if column == 'lost' and (id, time, detail) in repeats and is_in_gap:
         return finding._replace(column='repeats')
-    if spread and column in ('false', 'stuck', 'points wrong') and task_of(id) in tasks.NEVER_FORGET and during(['partition'], REUNION):
-        return Finding('no state', id, time, '%s: %s' % (column, detail))
     return finding
 
 
@@ -186,14 +179,14 @@ class Comparison:
         self.phases, self.complete = phases, complete
         first, last = phases[0].first, phases[-1].last
         right, sent = (lab.receivers[side].alerts() for side in SIDES)
-        repeats, spread = set(repeats_in(right)), lab.task_members > 0
+        repeats = set(repeats_in(right))
         right, sent = ([a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
                        for alerts in (right, align_deadman(sent, right)))
         findings = [*compare_alerts(sent, right), *compare_points(lab)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
             findings += [f for f in stuck if complete or task_of(f.id) not in tasks.NEVER_FORGET]
-        self.findings = [excuse(f, phases, repeats, spread) for f in findings if first <= f.time <= last]
+        self.findings = [excuse(f, phases, repeats) for f in findings if first <= f.time <= last]
         self.total = collections.Counter(f.column for f in self.findings)
         self.states = list(compare_states(lab, names, complete))
         self.silence = longest_silence(sent, first, last) if tasks.PULSES.keys() <= set(names) else None

@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, Task, Token, World};
+use engine::{Answer, ClockStep, Effect, FromAgent, Snapshot, SnapshotOrigin, Task, Token, World};
 use member::{Confirmation, Input, Now};
 use model::{MemberId, Point, Str, Time};
 use rpc::{LogPosition, TaskProgress};
@@ -157,7 +157,9 @@ impl Replica {
     /// Like [`Replica::starting`], for a task that has the state of its previous version. All members go on from
     /// the state of one, because they have changed versions between different points.
     pub fn succeeding(spec: Arc<TaskSpec>, state: State, now: Now, log: &WriteLog) -> Self {
-        let search = Search::new(now.elapsed, log.last_shared(&spec.settings.dbrps));
+        // One that was behind lets the others start first.
+        let begin = if state.was_behind { now.elapsed + BACKLOG_TIME } else { now.elapsed };
+        let search = Search::new(begin, log.last_shared(&spec.settings.dbrps));
         Self { has_inherited: true, ..Self::new(spec, state, Phase::Starting(search), now) }
     }
 
@@ -376,7 +378,7 @@ impl Replica {
 
     fn run_from(&mut self, settled: Duration) {
         (self.phase, self.settled) = (Phase::Running, settled);
-        self.rechecks_levels = true;
+        (self.state.was_behind, self.rechecks_levels) = (false, true);
         self.report_progress();
     }
 
@@ -393,8 +395,10 @@ impl Replica {
     fn give_up(&mut self, how: Stop) {
         self.confirm(Confirmation::Replaced);
         if self.is_behind() {
-            // The next version prefers the state of another member then.
-            self.state.gap.1 = self.ran_until;
+            self.state.was_behind = true;
+            if !self.spec.is_batch() {
+                self.state.miss(&self.spec, self.ran_until, self.ran_until, SnapshotOrigin::Peer);
+            }
         }
         if how != Stop::Restart {
             self.done = 0;

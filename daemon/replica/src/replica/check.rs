@@ -146,7 +146,8 @@ impl Replica {
         let missed = lacking.filter(|(since, _)| self.is_behind() && *since + GRACE < now).count();
         Standing {
             is_starting,
-            missed: missed as u64 + u64::from(self.is_behind() && is_recent(self.dropped)),
+            missed: missed as u64
+                + u64::from(self.state.was_behind || self.is_behind() && is_recent(self.dropped)),
             has_stalled: self.is_behind() && is_recent(log.contact.stalled),
             got_apart: Reverse(if was_cut_off { log.got_while_cut_off(self.dbrps()) } else { 0 }),
             since: if self.has_state() || self.has_inherited {
