@@ -122,6 +122,30 @@ fn an_incident_is_sent_late(end: fn(&mut Member)) {
 }
 
 #[test]
+fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
+    let Some(site) = Site::start(&[]) else { return };
+    site.define("levels", LEVELS);
+    site.influxd.write("telegraf", &format!("cpu,host=ahead v=1,n=1i {}000000000", now() + 120));
+    site.sends(&[("levels ahead", "INFO")]);
+    let shown = site.influxd.query("SHOW SUBSCRIPTIONS");
+    let name = &shown["results"][0]["series"][0]["values"][0][1];
+    let dropped = site.influxd.query(&format!("DROP SUBSCRIPTION {name} ON telegraf.autogen"));
+    assert_eq!(dropped["results"][0].get("error"), None);
+    // InfluxDB stops sending a moment after it has responded.
+    let received = || {
+        site.member
+            .metric("kapacitor_points_received_total{database=\"telegraf\",measurement=\"probe\"")
+    };
+    until(SOON, "the subscription delivers no points", || {
+        let before = received();
+        site.influxd.write("telegraf", "probe v=1");
+        if received() == before { Ok(()) } else { Err("one more") }
+    });
+    site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
+    site.sends(&[("levels ahead", "INFO"), ("levels missed", "CRITICAL")]);
+}
+
+#[test]
 fn an_influxdb_that_hangs_delays_no_task_for_long() {
     the_gap_is_a_problem(Influxd::hang);
 }

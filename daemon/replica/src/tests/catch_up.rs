@@ -290,3 +290,39 @@ fn an_edit_keeps_the_old_nodes_and_gives_the_new_ones_their_history() {
     assert!(expected.len() > 4);
     assert_eq!(later(lab.finish()), expected);
 }
+
+#[test]
+fn a_task_that_reads_the_results_of_another_one_catches_up_after_it() {
+    let mut lab = Lab::new(RULES[1]);
+    let spec = Arc::into_inner(spec(RULES[1], false)).expect("not shared");
+    lab.spec = Arc::new(TaskSpec { reads_results: true, ..spec });
+    lab.start(None);
+    lab.suffer(Fault::Stop);
+    let is_waiting = |lab: &Lab| lab.replica.as_ref().is_some_and(Replica::is_catching_up);
+    lab.run_until(199);
+    assert!(is_waiting(&lab));
+    lab.run_until(201);
+    assert!(!is_waiting(&lab));
+    assert_eq!(lab.finish(), undisturbed(RULES[1]));
+}
+
+#[test]
+fn a_task_that_is_restarted_while_it_is_behind_reads_what_it_lacks() {
+    let mut lab = Lab::new(RULES[2]);
+    lab.start(None);
+    lab.run_until(60);
+    lab.fault = Some(Fault::Cut);
+    lab.run_until(70);
+    lab.fault = None;
+    // This write ends the gap, so the task falls behind a second later.
+    lab.run_until(71);
+    let mut old = lab.replica.take().expect("it runs");
+    old.check(lab.now().elapsed + Duration::from_millis(1900), &lab.log);
+    assert!(old.is_behind());
+    old.stop(Stop::Restart);
+    let (state, _) = old.into_parts();
+    let task = lab.spec.start().expect("valid");
+    lab.log = WriteLog::new(1);
+    lab.start(Some(State::inherit(task, &state.expect("it has one"), lab.now().wall)));
+    assert_eq!(lab.finish(), undisturbed(RULES[2]));
+}
