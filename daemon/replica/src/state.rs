@@ -15,6 +15,9 @@ const TOGETHER: model::Duration = model::Duration::from_secs(300);
 /// Members that stop within this time of each other have about the same state.
 const ABOUT_EQUAL: model::Duration = model::Duration::from_secs(60);
 
+/// Points from longer before a task was enabled are not read, because it must not report what was over by then.
+const USUAL_LATENESS: model::Duration = model::Duration::from_secs(60);
+
 /// A task as it is to run on this member.
 pub struct TaskSpec {
     pub plan: Plan,
@@ -143,7 +146,8 @@ impl State {
     ) -> bool {
         let is_stored = spec.catch_up.0 > 0 && !self.task.seen.is_fed_directly;
         if is_stored {
-            let (from, enabled) = (since.minus(MAX_LATENESS), spec.enabled);
+            let enabled = spec.enabled;
+            let from = since.minus(MAX_LATENESS).max(since.min(enabled).minus(USUAL_LATENESS));
             self.missed.get_or_insert(Missed { since, from, clock, origin, enabled });
         }
         is_stored

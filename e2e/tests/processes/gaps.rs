@@ -142,7 +142,9 @@ fn a_point_from_the_future_does_not_hide_a_dropped_subscription() {
         if received() == before { Ok(()) } else { Err("one more") }
     });
     site.influxd.write("telegraf", "cpu,host=missed v=3,n=1i");
-    site.sends(&[("levels ahead", "INFO"), ("levels missed", "CRITICAL")]);
+    // Hosts that were busy in the minute before the task are found, too. The incident of `brief` was over by then.
+    let found = ["levels missed", "levels on", "levels due"].map(|id| (id, "CRITICAL"));
+    site.sends(&[&found[..], &[("levels ahead", "INFO")]].concat());
 }
 
 #[test]
