@@ -57,6 +57,10 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
     assert!(page.contains("2 firing alerts") && page.contains("new disks"), "{page}");
     // The receiver never got the original alert.
     write(&members, "m,host=a2 v=1 2").await;
+    for member in &members {
+        until("a2 has recovered", async || same(&member.events("hosts").await["a2"], &"OK".into()))
+            .await;
+    }
     let id = made["id"].as_str().expect("an id");
     assert_eq!(members[1].ask("DELETE", &format!("/silences/{id}"), "").await.status, 204);
     sent(&file, &[("a1", "CRITICAL"), ("b", "CRITICAL")]).await;
