@@ -3,7 +3,7 @@
 //! Each member numbers its writes, and reads the logs of the others four times a second. A write that another member
 //! got first is *overdue* until it arrives here. If that takes longer than [`GRACE`], it is *missed*.
 
-mod silence;
+mod gaps;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -14,8 +14,8 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-pub use self::silence::Probe;
-use self::silence::Watch;
+pub use self::gaps::Probe;
+use self::gaps::Watch;
 use crate::contact::{Clearance, Contact, Peer};
 
 /// A write reaches all healthy members within this time.
