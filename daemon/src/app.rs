@@ -2,33 +2,33 @@
 
 use std::sync::Arc;
 
-use crate::auth::Auth;
-use crate::auth::admin::AdminAccess;
-use crate::auth::host::HostRight;
-use crate::auth::origin::Origins;
+use crate::access::auth::Auth;
+use crate::access::auth::admin::AdminAccess;
+use crate::access::auth::host::HostRight;
+use crate::access::auth::origin::Origins;
+use crate::access::listener::ClosedConnections;
+use crate::access::listener::bodies::Bodies;
+use crate::access::listener::rejections::{Rejections, Tally};
+use crate::cluster::credentials::Credentials;
+use crate::cluster::forward::Forwarder;
+use crate::cluster::keys::Keys;
+use crate::cluster::member_handle::MemberHandle;
+use crate::cluster::overrides::Overrides;
+use crate::cluster::probe::Dialer;
 use crate::config::Config;
-use crate::crashes::CrashFile;
-use crate::deliver::services::Services;
-use crate::health::DiskHealth;
 use crate::influxdb::cluster_writer::ClusterWriter;
 use crate::influxdb::write::Writer;
-use crate::ingest::Ingest;
-use crate::keys::Keys;
-use crate::listener::ClosedConnections;
-use crate::listener::bodies::Bodies;
-use crate::listener::rejections::{Rejections, Tally};
-use crate::load::Loader;
-use crate::logging::Log;
-use crate::member_handle::MemberHandle;
-use crate::net::credentials::Credentials;
-use crate::net::forward::Forwarder;
-use crate::net::probe::Dialer;
-use crate::overrides::Overrides;
-use crate::recordings::Recordings;
-use crate::replays::Replays;
-use crate::subscribe::{SubscriptionSyncs, Subscriptions};
+use crate::input::ingest::Ingest;
+use crate::input::subscriptions::{SubscriptionSyncs, Subscriptions};
+use crate::input::udp::UdpInputs;
+use crate::output::deliver::services::Services;
+use crate::store::crashes::CrashFile;
+use crate::store::health::DiskHealth;
+use crate::system::logging::Log;
 use crate::tasks::Tasks;
-use crate::udp::UdpInputs;
+use crate::tasks::load::Loader;
+use crate::tasks::recordings::Recordings;
+use crate::tasks::replays::Replays;
 
 pub(crate) struct App {
     pub(crate) config: Arc<Config>,

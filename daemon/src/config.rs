@@ -152,7 +152,7 @@ fn find(flags: &Flags, environment: &Environment) -> Option<PathBuf> {
 }
 
 fn read_text(path: &Path) -> Result<String, ConfigError> {
-    crate::text_file::read_text_within(path, FILE_LIMIT).map_err(|error| {
+    crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|error| {
         let Some(utf8) = error.get_ref().and_then(|e| e.downcast_ref::<FromUtf8Error>()) else {
             return ConfigError::new(
                 Origin::File(path.into()),

@@ -5,7 +5,6 @@
 pub(crate) mod cluster_writer;
 pub(crate) mod inventory;
 pub(crate) mod outage;
-pub(crate) mod points;
 pub(crate) mod query;
 pub(crate) mod write;
 
@@ -19,8 +18,8 @@ use model::Str;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
+use crate::access::tls::read_pem;
 use crate::config::InfluxDb;
-use crate::tls::read_pem;
 
 /// Clients of all enabled `[[influxdb]]`.
 #[derive(Clone, Debug, Default)]

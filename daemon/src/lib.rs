@@ -1,60 +1,41 @@
 //! kapacitord as a library: the daemon of one member. It owns everything that the core must not know about:
 //! the command line, configuration, disk, logging, sockets and clocks.
 //!
-//! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by tests). The
-//! configuration is parsed once into [`config::Config`], the disk is behind [`store::Store`], and
-//! `member_handle` drives the state machine that makes all cluster decisions.
+//! Start reading at [`command::run`] (the process) or [`start::start`] (a member, also used by tests). A module
+//! imports only those above it in this list.
 
-mod app;
-mod apply;
-mod auth;
-mod catch_up;
-mod certificate;
-mod clock;
-pub mod command;
+// What everything else stands on.
+mod system;
+
+// What a member is given, and what it keeps.
 pub mod config;
-mod crashes;
-mod deliver;
-mod fault;
-mod health;
-mod history;
-mod http;
-mod influxdb;
-mod ingest;
-mod keys;
-mod kubernetes;
-mod link;
-mod listener;
-mod load;
-pub mod logging;
-mod member_handle;
-mod member_notices;
-mod memory;
-mod net;
-mod outputs;
-mod overrides;
-mod panics;
-mod problems;
-mod recordings;
-mod replays;
-mod rpc_port;
-mod serve;
-mod sideload;
-pub mod start;
-mod statistics;
 pub mod store;
-mod subscribe;
-mod task_host;
-mod tasks;
-mod text_file;
-mod tls;
-mod udf;
-mod udp;
-mod watched;
-mod workers;
-mod write_log;
 
-pub use serve::serve;
+// Whom it talks to.
+mod access;
+mod cluster;
+mod influxdb;
+
+// Points come in, alerts go out, and tasks connect the two.
+mod input;
+mod output;
+mod tasks;
+
+// The running member, and what it knows about itself.
+mod app;
+mod status;
+
+// How people, programs and other members reach it.
+mod api;
+mod rpc_port;
+mod ui;
+
+// Starts all of the above.
+mod process;
+
+pub use process::serve::serve;
+pub use process::{command, start};
+pub use system::logging;
 
 /// The release, as reported to clients and peers.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

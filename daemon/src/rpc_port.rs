@@ -17,17 +17,17 @@ use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
+use crate::access::listener::ConnectionInfo;
+use crate::access::listener::bodies;
+use crate::access::listener::rejections::Rejections;
+use crate::api::write::take;
 use crate::app::App;
-use crate::clock;
-use crate::http::write::take;
-use crate::listener::ConnectionInfo;
-use crate::listener::bodies;
-use crate::listener::rejections::Rejections;
-use crate::member_handle::MemberHandle;
-use crate::net::ask::HISTORY;
-use crate::net::call::{CONTENT_TYPE, RETRY_AFTER_MS};
-use crate::net::remote_log::{LOG, RemoteFollowers};
-use crate::problems::{PROBLEMS, Problems};
+use crate::cluster::ask::HISTORY;
+use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
+use crate::cluster::member_handle::MemberHandle;
+use crate::cluster::remote_log::{LOG, RemoteFollowers};
+use crate::status::problems::{PROBLEMS, Problems};
+use crate::system::clock;
 use crate::tasks::ending::{END_ALERTS, HAS_TASK};
 use crate::tasks::live::LIVE;
 

@@ -8,8 +8,10 @@
 //! then calls `store.put(TASKS, id, &task)` or `store.list(TASKS)`. Rows that a state machine encodes itself
 //! go through [`Change`] and [`Store::rows`] as bytes.
 
+pub(crate) mod crashes;
 mod database;
 pub(crate) mod files;
+pub(crate) mod health;
 mod identity;
 pub mod journal;
 mod lock;

@@ -8,26 +8,29 @@ mod define;
 pub(crate) mod definition;
 pub(crate) mod ending;
 pub(crate) mod findings;
+pub(crate) mod host;
 pub(crate) mod inspect;
+pub(crate) mod link;
 pub(crate) mod live;
+pub(crate) mod load;
 pub(crate) mod loaded;
 pub(crate) mod managed;
 mod memory_limit;
-mod pause;
 mod put;
 mod ready;
+pub(crate) mod recordings;
+pub(crate) mod replays;
 pub(crate) mod restart;
-mod runner;
-mod save;
+pub(crate) mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
-pub(crate) mod snapshots;
+pub(crate) mod sideload;
 mod spread;
-mod succession;
-mod takeover;
 mod templates;
+pub(crate) mod udf;
 mod vars;
 pub(crate) mod view;
+pub(crate) mod workers;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -44,8 +47,8 @@ use self::runner::{Occasion, StopReason};
 use self::script::CheckedScript;
 use self::shared::SharedChanges;
 use self::spread::LocalTies;
-use crate::clock;
 use crate::store::{Change, Store, StoreError, Table};
+use crate::system::clock;
 
 const TASKS: Table<TaskDefinition> = Table::new("tasks");
 /// The definitions that tasks last ran with, for those that were changed and have not started since.
@@ -205,7 +208,7 @@ impl Tasks {
             }
             let is_kept = |(task, state): &&(TaskDefinition, RunState)| match task.status {
                 TaskStatus::Enabled => !state.is_elsewhere,
-                TaskStatus::Disabled => clock::now() < task.modified.plus(pause::KEPT_FOR),
+                TaskStatus::Disabled => clock::now() < task.modified.plus(runner::pause::KEPT_FOR),
             };
             let kept = self
                 .known

@@ -123,7 +123,7 @@ impl Member {
         self
     }
 
-    /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/fault.rs`).
+    /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/system/fault.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
         let (file, new) = (self.fault_file(), self.directory.path().join("fault.new"));

@@ -22,8 +22,8 @@ use super::typed::{Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http,
 use super::typed::{Replay, Rpc, Stats, Storage, Tls, TlsVersion, Udp};
 use super::user::Permission;
 use super::users_file::read_users;
-use crate::logging::{Format, Level, Logging, Target};
-use crate::text_file;
+use crate::system::logging::{Format, Level, Logging, Target};
+use crate::system::text_file;
 
 /// The result is only meaningful if `draft` has no errors afterwards.
 pub(super) fn build(draft: &Draft, flags: &Flags) -> Config {

@@ -11,7 +11,7 @@ use serde_json::{Map, Value as Json};
 use super::error::{ConfigError, Origin};
 use super::schema::section;
 use super::settings::Settings;
-use crate::logging::Secret;
+use crate::system::logging::Secret;
 
 #[derive(Default)]
 pub(super) struct Draft {

@@ -6,7 +6,7 @@ use connect::Guard;
 
 use super::address::parse_http_url;
 use super::draft::{Draft, Element};
-use crate::logging::Secret;
+use crate::system::logging::Secret;
 
 /// An enabled `[[kubernetes]]`: a cluster in which `k8sAutoscale` nodes scale workloads.
 #[derive(Clone, Debug)]

@@ -463,7 +463,7 @@ fn flags_win_over_everything() {
     let environment = Environment { vars, home: Some("/h".into()), places: Vec::new() };
     let config = load(&flags, &environment).expect("valid");
     assert_eq!(config.hostname, "flagged");
-    assert_eq!(config.logging.level, crate::logging::Level::Error);
+    assert_eq!(config.logging.level, crate::system::logging::Level::Error);
     assert!(config.disabled_handlers.contains("exec") && !config.guard.is_open());
     let bad = Flags { blacklist_cidrs: Some("10/8".to_owned()), ..flags };
     assert!(load(&bad, &environment).is_err());

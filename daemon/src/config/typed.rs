@@ -15,7 +15,7 @@ use super::keys::{AdminKey, ClusterKey};
 use super::kubernetes::Kubernetes;
 use super::settings::Settings;
 use crate::config::user::User;
-use crate::logging::{Logging, Secret};
+use crate::system::logging::{Logging, Secret};
 
 /// The combination of flags, environment and file.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use std::str::FromStr as _;
 
 use serde::{Deserialize, Serialize};
 
-use crate::logging::Secret;
+use crate::system::logging::Secret;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {

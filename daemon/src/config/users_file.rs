@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_yaml::{Mapping, Value};
 
 use super::user::{Password, User, check_name};
-use crate::logging::Secret;
+use crate::system::logging::Secret;
 
 /// Maximum size of the file, in bytes.
 const FILE_LIMIT: u64 = 4 << 20;
@@ -25,7 +25,8 @@ const KEYS: [&str; 5] = ["name", "password", "password-hash", "type", "permissio
 /// Errors name the invalid user, and never contain a password.
 pub(crate) fn read_users(path: &Path) -> Result<Vec<User>, String> {
     let about = |e: &dyn std::fmt::Display| format!("failed to read {}: {e}", path.display());
-    let text = crate::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
+    let text =
+        crate::system::text_file::read_text_within(path, FILE_LIMIT).map_err(|e| about(&e))?;
     parse(&text).map_err(|e| about(&e))
 }
 

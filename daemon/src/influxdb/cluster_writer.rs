@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, interval};
 
 use super::write::Writer;
-use crate::member_handle::MemberHandle;
+use crate::cluster::member_handle::MemberHandle;
 
 /// How long a standby member buffers points. To avoid loss, it must cover the time to detect a failed member
 /// plus the node's `flushInterval`.

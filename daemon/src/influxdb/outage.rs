@@ -11,7 +11,7 @@ use parking_lot::MutexGuard;
 use tokio::task::JoinSet;
 
 use super::InfluxDbs;
-use crate::clock;
+use crate::system::clock;
 
 /// Interval between pings.
 const PAUSE: Duration = Duration::from_secs(2);

@@ -14,8 +14,8 @@ use redb::{
 use super::journal::Record;
 use super::private;
 use super::table::{Change, Row, StoreError};
-use crate::logging::QUIET_THREAD;
-use crate::panics;
+use crate::system::logging::QUIET_THREAD;
+use crate::system::panics;
 
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;

@@ -13,7 +13,7 @@ use model::{ClusterId, MemberId};
 
 use super::files::{read_if_there, write_whole};
 use crate::config::keys::read_cluster_keys;
-use crate::logging::Secret;
+use crate::system::logging::Secret;
 
 const SERVER_ID: &str = "server.id";
 const CLUSTER_ID: &str = "cluster.id";

@@ -1,246 +1,98 @@
-//! Plans and makes the changes of templates and tasks for a folder (`kapacitor apply`).
-//!
-//! Tasks are checked against the templates as they will be, so both can change together. No other change happens on
-//! this member between the plan and its commit.
+//! Applies a folder of definitions (`kapacitor apply`): parses the files, plans all changes, and makes them only if
+//! no file has an error. Definitions that are unchanged are not written.
 
+mod handlers;
 mod render;
-pub(crate) mod report;
-pub(crate) mod scope;
+mod report;
+mod scope;
+mod tasks;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::path::Path;
 
-use rpc::SpecKey;
+use client::apply::{Applied, ApplyRequest};
+use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
+use tokio::task::block_in_place;
 
-use self::report::{Files, Report};
-use self::scope::{Origin, Scope, check_size};
-use super::definition::{TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id};
-use super::{Edit, TaskError, TaskResult, Tasks, loaded};
-use crate::auth::host::HostRight;
+use self::handlers::HandlerPlan;
+use super::load::files::{self, Parse};
+use crate::access::auth::host::HostRight;
+use crate::app::App;
+use crate::tasks::apply::report::{Files, Report};
+use crate::tasks::apply::scope::Scope;
+use crate::tasks::{TaskError, TaskResult};
 
-/// The longest time that a request waits for all its tasks to be ready for points.
-const MAX_WAIT: Duration = Duration::from_secs(10);
-
-pub(crate) struct TaskPlan<'a> {
-    tasks: &'a Tasks,
-    scope: Scope<'a>,
-    loaded: BTreeSet<SpecKey>,
-    /// All templates as they will be.
-    templates: BTreeMap<String, TaskTemplate>,
-    /// The templates that get a new script, with their files.
-    rewritten: BTreeMap<String, String>,
-    /// The templates whose files have errors. Their tasks would only repeat those.
-    invalid: BTreeSet<String>,
-    edits: Vec<Edit>,
-    _changing: tokio::sync::MutexGuard<'a, ()>,
+pub(crate) async fn apply(
+    app: &App,
+    request: &ApplyRequest,
+    right: &HostRight,
+    dry_run: bool,
+) -> TaskResult<Applied> {
+    let (scope, mut report) = (Scope::of(request, right)?, Report::default());
+    let (template_files, task_files, handler_files) = block_in_place(|| {
+        check_paths(request, &mut report);
+        (
+            parse(request, TEMPLATES, files::template, &mut report),
+            parse(request, TASKS, files::task, &mut report),
+            parse(request, HANDLERS, files::handler, &mut report),
+        )
+    });
+    let mut task_plan = app.tasks.begin_apply(scope).await?;
+    block_in_place(|| task_plan.plan(&template_files, &task_files, &mut report));
+    let handler_plan = HandlerPlan::new(app, &handler_files, scope, &mut report).await?;
+    let mut applied = report.finish()?;
+    let changed = task_plan.changed_tasks();
+    if dry_run {
+        drop(task_plan);
+    } else {
+        // Every task finds its handlers: they come before it, and go after it.
+        handler_plan.put(app).await.map_err(interrupted)?;
+        task_plan.commit().await.map_err(interrupted)?;
+        handler_plan.delete(app).await.map_err(interrupted)?;
+        app.tasks.wait_until_all_ready(&changed).await;
+    }
+    applied.notes.extend(app.tasks.notes_about(&changed).await);
+    Ok(applied)
 }
 
-impl Tasks {
-    /// Returns an empty plan, which holds up other changes until it is committed or dropped.
-    pub(crate) async fn begin_apply<'a>(&'a self, scope: Scope<'a>) -> TaskResult<TaskPlan<'a>> {
-        let changing = self.begin_change().await;
-        Ok(TaskPlan {
-            tasks: self,
-            scope,
-            loaded: loaded::keys(&self.store)?,
-            templates: self.templates().into_iter().map(|it| (it.id.clone(), it)).collect(),
-            rewritten: BTreeMap::new(),
-            invalid: BTreeSet::new(),
-            edits: Vec::new(),
-            _changing: changing,
-        })
-    }
+fn interrupted(error: TaskError) -> TaskError {
+    TaskError::Failed(format!(
+        "{error}; some changes may have been made, so apply the folder again"
+    ))
+}
 
-    pub(crate) async fn wait_until_all_ready(&self, tasks: &[TaskDefinition]) {
-        let wait = async {
-            for task in tasks {
-                self.wait_until_ready(&task.id).await;
-            }
+fn subfolder_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(subfolder, _)| subfolder)
+}
+
+/// Rejects files that would be ignored.
+fn check_paths(request: &ApplyRequest, report: &mut Report) {
+    for path in request.files.keys() {
+        if !folder::takes(subfolder_of(path), Path::new(path)) {
+            let known = SUBFOLDERS.map(|(name, kinds)| format!("{name}/*.{}", kinds.join("|")));
+            report.fail(path, format!("unexpected file: expected {}", known.join(", ")));
+        }
+    }
+}
+
+/// Parses the files of a subfolder.
+fn parse<K: Ord, V>(
+    request: &ApplyRequest,
+    subfolder: &str,
+    parse: Parse<K, V>,
+    report: &mut Report,
+) -> Files<K, V> {
+    let mut parsed: Files<K, V> = BTreeMap::new();
+    for (path, text) in request.files.iter().filter(|(path, _)| subfolder_of(path) == subfolder) {
+        let Some((id, definition)) = report.check(path, parse(Path::new(path), text)) else {
+            continue;
         };
-        let _ = tokio::time::timeout(MAX_WAIT, wait).await;
-    }
-
-    /// Returns hints about tasks, which need not be stored yet.
-    pub(crate) async fn notes_about(&self, tasks: &[TaskDefinition]) -> Vec<String> {
-        if tasks.is_empty() {
-            return Vec::new();
-        }
-        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
-        let inventory = self.runner.common.influxdbs.inventory(&databases).await;
-        let notes = tasks.iter().flat_map(|task| {
-            let findings = self.findings(task, inventory.as_ref()).into_iter();
-            findings.map(|finding| format!("task {}: {finding}", task.id))
-        });
-        tokio::task::block_in_place(|| notes.collect())
-    }
-}
-
-impl TaskPlan<'_> {
-    pub(crate) fn plan(
-        &mut self,
-        templates: &Files<String, String>,
-        tasks: &Files<String, TaskRequest>,
-        report: &mut Report,
-    ) {
-        for (id, (file, script)) in templates {
-            if let Err(error) = self.plan_template(id, file, script, report) {
-                report.fail(file, error);
-                self.invalid.insert(id.clone());
+        match parsed.get(&id) {
+            Some((first, _)) => {
+                report.fail(path, format!("{first} defines the same ID: remove one of them"));
             }
-        }
-        for old in self.tasks.templates().iter().filter(|it| !templates.contains_key(&it.id)) {
-            self.plan_template_without_file(old, report);
-        }
-        for (file, request) in tasks.values() {
-            if !self.invalid.contains(&request.template_id)
-                && let Err(error) = self.plan_task(request, report)
-            {
-                report.fail(file, error);
-            }
-        }
-        for (old, _) in self.tasks.tasks().iter().filter(|(it, _)| !tasks.contains_key(&it.id)) {
-            self.plan_task_without_file(old, report);
+            None => drop(parsed.insert(id, (path.clone(), definition))),
         }
     }
-
-    pub(crate) fn changed_tasks(&self) -> Vec<TaskDefinition> {
-        let task = |edit: &Edit| if let Edit::PutTask(it) = edit { Some(it.clone()) } else { None };
-        self.edits.iter().filter_map(task).collect()
-    }
-
-    /// Stores all changes in one transaction, and restarts the tasks that have changed.
-    pub(crate) async fn commit(self) -> TaskResult {
-        if self.edits.is_empty() {
-            return Ok(());
-        }
-        self.tasks.share(self.edits.iter().map(Edit::encode).collect()).await?;
-        self.tasks.apply_and_start(self.edits).await
-    }
-
-    fn plan_template(
-        &mut self,
-        id: &str,
-        file: &str,
-        script: &str,
-        report: &mut Report,
-    ) -> TaskResult {
-        let old = self.tasks.template(id);
-        let set = self.scope.set_for(old.as_ref().map(|old| &*old.set));
-        if let Some(old) = &old {
-            if old.script == script && old.set == set {
-                return Ok(());
-            }
-            self.scope.check_origin(self.template_origin(old))?;
-        }
-        let built = self.tasks.build_template(id, script, self.scope.right)?;
-        let created = old.as_ref().map_or(built.created, |old| old.created);
-        let new = TaskTemplate { created, set, ..built };
-        self.push(Edit::PutTemplate(new.clone()))?;
-        let before = old.as_ref().map(render::template);
-        report.change(format!("template {id}"), before, Some(render::template(&new)));
-        if old.is_none_or(|old| old.script != script) {
-            self.rewritten.insert(id.to_owned(), file.to_owned());
-        }
-        self.templates.insert(id.to_owned(), new);
-        Ok(())
-    }
-
-    fn plan_template_without_file(&mut self, old: &TaskTemplate, report: &mut Report) {
-        let name = format!("template {}", old.id);
-        if self.scope.prunes(&name, self.template_origin(old), report) {
-            report.change(name, Some(render::template(old)), None);
-            self.templates.remove(&old.id);
-            self.edits.push(Edit::DeleteTemplate(old.id.clone()));
-        }
-    }
-
-    fn plan_task(&mut self, request: &TaskRequest, report: &mut Report) -> TaskResult {
-        check_id("task", &request.id)?;
-        let old = self.tasks.task(&request.id).map(|(old, _)| old);
-        let set = self.scope.set_for(old.as_ref().map(|old| &*old.set));
-        if let Some(old) = &old {
-            // A task that stays as it is needs no permission.
-            let new = self.build_task(request, &self.scope.right.full())?;
-            if has_same_content(old, &new)
-                && (&old.template_id, &old.set) == (&new.template_id, &set)
-            {
-                return Ok(());
-            }
-            self.scope.check_origin(self.task_origin(old))?;
-        }
-        let is_privileged = self.templates.get(&request.template_id).is_none_or(|it| it.privileged);
-        let new = self.build_task(request, &self.scope.right.and(is_privileged))?;
-        self.put_task(old.as_ref(), TaskDefinition { set, ..new }, report)
-    }
-
-    /// Deletes a task of the set. Any other task follows its template.
-    fn plan_task_without_file(&mut self, old: &TaskDefinition, report: &mut Report) {
-        let name = format!("task {}", old.id);
-        if self.scope.prunes(&name, self.task_origin(old), report) {
-            report.change(name, Some(render::task(old)), None);
-            self.edits.push(Edit::DeleteTask(old.id.clone()));
-        } else if let Some(file) = self.rewritten.get(&old.template_id).cloned() {
-            let template = &self.templates[&old.template_id];
-            let new = self.tasks.with_template(old, template, self.scope.right);
-            if let Err(error) = new.and_then(|new| self.put_task(Some(old), new, report)) {
-                report.fail(&file, format!("{name} uses this template, and would fail: {error}"));
-            }
-        }
-    }
-
-    /// Builds the task of a file. It is enabled by default.
-    fn build_task(&self, request: &TaskRequest, right: &HostRight) -> TaskResult<TaskDefinition> {
-        let mut request = request.clone();
-        request.status.get_or_insert(TaskStatus::Enabled);
-        let template_id = std::mem::take(&mut request.template_id);
-        if !template_id.is_empty() {
-            let unknown =
-                || format!("unknown template {template_id}: add templates/{template_id}.tick");
-            let template = self.templates.get(&template_id).ok_or_else(unknown);
-            request.script.clone_from(&template.map_err(TaskError::Invalid)?.script);
-        }
-        Ok(TaskDefinition { template_id, ..self.tasks.build(request, right)? })
-    }
-
-    fn put_task(
-        &mut self,
-        old: Option<&TaskDefinition>,
-        mut new: TaskDefinition,
-        report: &mut Report,
-    ) -> TaskResult {
-        let is_enabled = new.status == TaskStatus::Enabled;
-        self.tasks.check_before_storing(&new)?;
-        if let Some(old) = old {
-            // A new `last_enabled` restarts the task on all members.
-            let restarts = is_enabled && !(old.runs_like(&new) && old.status == new.status);
-            new.last_enabled = if restarts { Some(new.modified) } else { old.last_enabled };
-            new.succeed(old);
-        }
-        report.change(format!("task {}", new.id), old.map(render::task), Some(render::task(&new)));
-        self.push(Edit::PutTask(new))
-    }
-
-    fn push(&mut self, edit: Edit) -> TaskResult {
-        let (key, value) = edit.encode();
-        if self.tasks.shared.is_some() {
-            check_size(&key, value.as_deref().unwrap_or_default())?;
-        }
-        self.edits.push(edit);
-        Ok(())
-    }
-
-    fn template_origin<'t>(&self, template: &'t TaskTemplate) -> Origin<'t> {
-        let is_loaded = self.loaded.contains(&SpecKey::template(&template.id));
-        Origin::of(is_loaded, template.managed.is_some(), &template.set)
-    }
-
-    fn task_origin<'t>(&self, task: &'t TaskDefinition) -> Origin<'t> {
-        let is_loaded = self.loaded.contains(&SpecKey::task(&task.id));
-        Origin::of(is_loaded, task.managed.is_some(), &task.set)
-    }
-}
-
-fn has_same_content(one: &TaskDefinition, other: &TaskDefinition) -> bool {
-    (&one.script, &one.vars, &one.dbrps, one.status)
-        == (&other.script, &other.vars, &other.dbrps, other.status)
+    parsed
 }

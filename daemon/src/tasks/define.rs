@@ -2,8 +2,8 @@
 
 use super::definition::{Management, TaskDefinition, TaskRequest, TaskStatus, check_id, id_or_new};
 use super::{Edit, TaskError, TaskResult, Tasks, script, vars};
-use crate::auth::host::HostRight;
-use crate::clock;
+use crate::access::auth::host::HostRight;
+use crate::system::clock;
 
 impl Tasks {
     /// Defines a task, and starts it if it is enabled. Returns its id.

@@ -15,9 +15,9 @@ use serde_json::json;
 
 use super::definition::{TaskDefinition, TaskStatus};
 use super::runner::inline_handlers;
+use super::workers::Job;
 use super::{TaskError, TaskResult, Tasks, loaded};
-use crate::net::ask::{ask, ask_others};
-use crate::workers::Job;
+use crate::cluster::ask::{ask, ask_others};
 
 /// Asks if a member has a task: the request is its id, the response a boolean.
 pub(crate) const HAS_TASK: &str = "has-task";

@@ -7,8 +7,8 @@ use serde_json::{Map, Value as Json};
 
 use super::definition::TaskDefinition;
 use super::live::LiveQuestion;
+use super::workers::RunningTask;
 use super::{TaskError, TaskResult, Tasks, vars};
-use crate::workers::RunningTask;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct InspectionRequest {

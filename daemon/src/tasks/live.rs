@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use super::inspect::InspectionRequest;
+use super::workers::RunningTask;
 use super::{TaskError, TaskResult, Tasks, view};
-use crate::clock;
-use crate::net::ask::ask;
-use crate::workers::RunningTask;
+use crate::cluster::ask::ask;
+use crate::system::clock;
 
 /// The value of [`Question::about`] for a [`LiveQuestion`].
 pub(crate) const LIVE: &str = "task";

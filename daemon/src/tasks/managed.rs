@@ -12,7 +12,7 @@ use super::definition::{
     Dbrp, Management, TaskDefinition, TaskKind, TaskRequest, TaskStatus, check_id,
 };
 use super::{Edit, TaskError, TaskResult, Tasks, script};
-use crate::auth::host::HostRight;
+use crate::access::auth::host::HostRight;
 
 impl Tasks {
     /// Returns the managed tasks and templates, without their alerts and problems.

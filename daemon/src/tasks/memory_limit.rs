@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use super::Tasks;
 use super::runner::StopReason;
-use crate::memory;
-use crate::workers::RunningTask;
+use super::workers::RunningTask;
+use crate::system::memory;
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 

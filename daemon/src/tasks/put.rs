@@ -5,7 +5,7 @@
 
 use super::definition::{TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id};
 use super::{Edit, TaskResult, Tasks};
-use crate::auth::host::HostRight;
+use crate::access::auth::host::HostRight;
 
 impl Tasks {
     /// Defines a template without changing its tasks.

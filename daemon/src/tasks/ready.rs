@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Tasks;
 use super::definition::{TaskDefinition, TaskStatus};
-use crate::workers::RunningTask;
+use super::workers::RunningTask;
 
 /// A member that hangs, or on which the task cannot start, is not waited for any longer.
 const MAX_WAIT: Duration = Duration::from_secs(3);

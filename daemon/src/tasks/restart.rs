@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep_until};
 
 use super::definition::TaskStatus;
 use super::runner::{Occasion, StopReason};
+use super::workers::{CrashedTask, Job};
 use super::{Tasks, log_failure};
-use crate::clock;
-use crate::crashes::Crashes;
-use crate::panics::Panic;
-use crate::workers::{CrashedTask, Job};
+use crate::store::crashes::Crashes;
+use crate::system::clock;
+use crate::system::panics::Panic;
 
 /// The pause after the first crash. It doubles with each further one.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);

@@ -1,5 +1,11 @@
 //! Turns definitions into running tasks on the workers, and stops them.
 
+pub(crate) mod pause;
+mod save;
+pub(crate) mod snapshots;
+mod succession;
+mod takeover;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,28 +23,28 @@ use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, timeout, timeout_at};
 use xxhash_rust::xxh3::xxh3_64;
 
+use self::pause::PausedTask;
+use self::snapshots::SnapshotFiles;
+use self::takeover::Takeovers;
 use super::definition::{TaskDefinition, TaskKind};
-use super::pause::PausedTask;
-use super::snapshots::SnapshotFiles;
-use super::takeover::Takeovers;
+use super::sideload::Sideloads;
+use super::udf;
+use super::workers::{Job, Remains, RunningTask, Worker};
 use super::{TaskError, TaskResult, managed, script};
-use crate::catch_up::Reader;
-use crate::clock;
+use crate::cluster::call::Caller;
+use crate::cluster::member_handle::MemberHandle;
 use crate::config::Deadman;
-use crate::deliver::services::Services;
-use crate::history::chronograf;
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::ClusterWriter;
-use crate::ingest::{Ingest, Target};
-use crate::kubernetes;
-use crate::member_handle::MemberHandle;
-use crate::net::call::Caller;
-use crate::panics;
-use crate::sideload::Sideloads;
-use crate::subscribe::Subscriptions;
-use crate::udf;
-use crate::workers::feed::Feed;
-use crate::workers::{Job, Remains, RunningTask, Worker};
+use crate::input::catch_up::Reader;
+use crate::input::feed::Feed;
+use crate::input::ingest::{Ingest, Target};
+use crate::input::subscriptions::Subscriptions;
+use crate::output::deliver::services::Services;
+use crate::output::history_recorder::chronograf;
+use crate::output::kubernetes;
+use crate::system::clock;
+use crate::system::panics;
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

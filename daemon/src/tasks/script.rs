@@ -11,7 +11,7 @@ use tick::ast::Program;
 
 use super::definition::{Dbrp, TaskKind};
 use super::{TaskError, TaskResult, vars};
-use crate::auth::host::HostRight;
+use crate::access::auth::host::HostRight;
 
 pub(crate) struct CheckedScript {
     pub(crate) plan: Plan,

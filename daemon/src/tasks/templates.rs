@@ -4,8 +4,8 @@ use super::definition::{
     Management, TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id, id_or_new,
 };
 use super::{Edit, TaskError, TaskResult, Tasks, script, vars};
-use crate::auth::host::HostRight;
-use crate::clock;
+use crate::access::auth::host::HostRight;
+use crate::system::clock;
 
 impl Tasks {
     pub(crate) fn template(&self, id: &str) -> Option<TaskTemplate> {

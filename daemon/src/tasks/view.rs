@@ -9,9 +9,9 @@ use rpc::ClusterState;
 use serde_json::{Map, Value as Json, json};
 
 use super::definition::{TaskStatus, TaskTemplate};
+use super::link::Link;
 use super::live::{LiveFields, WantedFields};
 use super::{RunState, Tasks, script};
-use crate::link::Link;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ViewOptions {

@@ -12,7 +12,7 @@ use super::tool::{output, root};
 
 /// Charts with alerts, and the source of the metrics that they are about.
 const SOURCES: [(&str, &str); 2] = [
-    ("kapacitor", "daemon/src/http/metrics.rs"),
+    ("kapacitor", "daemon/src/api/metrics.rs"),
     ("kapacitor-operator", "operator/src/metrics.rs"),
 ];
 /// Prefix that the operator's source omits.

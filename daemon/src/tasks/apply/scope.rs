@@ -7,7 +7,7 @@ use member::specs::{MAX_NAME_BYTES, MAX_VALUE_BYTES, SpecError};
 use rpc::SpecKey;
 
 use super::report::Report;
-use crate::auth::host::HostRight;
+use crate::access::auth::host::HostRight;
 use crate::tasks::{TaskError, TaskResult};
 
 /// Maximum length of the name of a set, in bytes.

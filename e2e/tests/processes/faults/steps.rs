@@ -1,6 +1,6 @@
 //! kill -9 of a member at each step of an alert, a sync, a join and a removal. Nothing may be lost, and only alerts that the
 //! killed member may have sent can arrive twice. The programs under test are built with debug assertions, which enable fault
-//! points (`daemon/src/fault.rs`).
+//! points (`daemon/src/system/fault.rs`).
 
 use std::time::{Duration, Instant};
 

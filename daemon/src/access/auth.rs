@@ -1,0 +1,134 @@
+//! Authentication and permissions for the HTTP API: users with passwords, and the tokens of InfluxDB
+//! subscriptions.
+//!
+//! All of it is local to the member. Headers and status codes belong to `http/login.rs`.
+
+pub(crate) mod admin;
+pub(crate) mod host;
+pub(crate) mod jwt;
+pub(crate) mod origin;
+pub(crate) mod passwords;
+pub(crate) mod permissions;
+pub(crate) mod proxies;
+pub(crate) mod subscribers;
+pub(crate) mod users;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use self::passwords::{Busy, Passwords};
+use self::permissions::Needs;
+use self::proxies::Proxies;
+use self::subscribers::Subscribers;
+use self::users::Users;
+use super::listener::rejections::Tally;
+use crate::config::Config;
+use crate::config::user::{Kind, Password, Permissions, User};
+use crate::store::{Store, StoreError};
+use crate::system::logging::Secret;
+use crate::system::watched::{POLL_INTERVAL, Watched};
+
+pub(crate) struct Auth {
+    /// `[http] auth-enabled`. Without it, a login that is not valid counts as none: clients of InfluxDB send theirs.
+    pub(crate) required: bool,
+    /// `[auth] anonymous`.
+    pub(crate) anonymous: Arc<Permissions>,
+    pub(crate) proxies: Proxies,
+    /// `None` without `[auth] enabled`.
+    pub(crate) users: Option<Users>,
+    pub(crate) subscribers: Arc<Subscribers>,
+    /// `[http] shared-secret`, which signs the bearer tokens of users.
+    pub(crate) shared_secret: Secret,
+    pub(crate) passwords: Passwords,
+    /// Refused logins by reason.
+    pub(crate) refusals: Tally<&'static str>,
+    file: Mutex<Watched>,
+    file_error: Mutex<Option<String>>,
+}
+
+impl Auth {
+    pub(crate) fn open(config: &Config, store: &Arc<Store>) -> Result<Self, StoreError> {
+        let auth = &config.auth;
+        if [Needs::Api, Needs::ConfigApi].iter().any(|needs| needs.is_met_by(&auth.anonymous)) {
+            tracing::warn!(
+                service = "auth",
+                "anyone who can reach the HTTP API can read the keys of receivers and make changes without a login: see [auth] anonymous"
+            );
+        }
+        Ok(Self {
+            required: config.http.auth_enabled,
+            anonymous: Arc::new(auth.anonymous.clone()),
+            proxies: Proxies::new(auth),
+            users: auth.enabled.then(|| Users::open(store.clone(), &auth.users)).transpose()?,
+            subscribers: Arc::new(Subscribers::open(store.clone())?),
+            shared_secret: config.http.shared_secret.clone(),
+            passwords: Passwords::new(auth.bcrypt_cost, auth.cache_expiration),
+            refusals: Tally::default(),
+            file: Mutex::new(Watched::new(auth.users_file.as_ref())),
+            file_error: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn user(&self, name: &str) -> Option<Arc<User>> {
+        self.users.as_ref()?.find(name)
+    }
+
+    /// The user that a trusted proxy has logged in. One that is not known here gets no further permissions.
+    pub(crate) fn signed_on(&self, name: &str) -> Arc<User> {
+        self.user(name).unwrap_or_else(|| {
+            let (name, permissions) = (name.to_owned(), Permissions::default());
+            Arc::new(User { name, kind: Kind::Normal, permissions, password: Password::None })
+        })
+    }
+
+    /// Returns the user if the password is correct. An unknown name takes as long as a wrong password.
+    pub(crate) async fn log_in(
+        &self,
+        name: &str,
+        password: Secret,
+        from: IpAddr,
+    ) -> Result<Option<Arc<User>>, Busy> {
+        let Some(users) = &self.users else { return Ok(None) };
+        let user = users.find(name);
+        let is_correct = self.passwords.check(user.as_deref(), password, from).await?;
+        Ok(user.filter(|_| is_correct))
+    }
+
+    /// Applies the users of a reloaded configuration.
+    pub(crate) fn set(&self, config: &Config) {
+        if let Some(users) = self.users.as_ref().filter(|_| config.auth.enabled) {
+            users.set_file(&config.auth.users);
+            *self.file.lock() = Watched::new(config.auth.users_file.as_ref());
+            *self.file_error.lock() = None;
+        }
+    }
+
+    /// Reloads the users file whenever it changes.
+    pub(crate) async fn watch(self: Arc<Self>) {
+        let Some(users) = &self.users else { return };
+        loop {
+            tokio::task::block_in_place(|| self.reload_if_changed(users));
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn reload_if_changed(&self, users: &Users) {
+        let Some(path) = self.file.lock().changed() else { return };
+        let read = crate::config::users_file::read_users(&path);
+        match &read {
+            Ok(read) if users.set_file(read) => {
+                tracing::info!(service = "auth", users = read.len(), "the users-file has changed");
+            }
+            Ok(_) => {}
+            Err(error) => tracing::error!(service = "auth", %error, "keeping the previous users"),
+        }
+        *self.file_error.lock() = read.err();
+    }
+
+    /// Returns the error in the users file, if any. The last valid users remain in use.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        self.file_error.lock().clone()
+    }
+}

@@ -1,0 +1,251 @@
+//! Accepts connections within limits, and passes their requests to a router.
+//!
+//! It serves both the HTTP API and the RPC port. A slow client, or one with too many connections,
+//! does not affect the others.
+
+pub(crate) mod bodies;
+mod limiter;
+pub(crate) mod rejections;
+mod timeouts;
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::ConnectInfo;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use futures::FutureExt as _;
+use hyper::body::Incoming;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use rustls_pki_types::CertificateDer;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tower::ServiceExt as _;
+
+use self::limiter::Permit;
+pub(crate) use self::limiter::{ConnectionLimiter, network};
+use self::rejections::Rejections;
+use self::timeouts::TimedStream;
+use super::tls::{Acceptor, is_about_certificates};
+use crate::system::panics::{self, Panic};
+
+/// Maximum size of a request body, also after decompression. InfluxDB sends at most 25 MB at once.
+pub(crate) const BODY_LIMIT: usize = 32 << 20;
+
+/// Counts the connections that were closed because of a limit.
+#[derive(Debug, Default)]
+pub(crate) struct ClosedConnections {
+    /// The headers were too long or too slow.
+    pub(crate) headers: AtomicU64,
+    /// The client sent nothing, or read nothing, for too long.
+    pub(crate) timed_out: AtomicU64,
+    /// The connection had to make room for another one, or found no room itself.
+    pub(crate) evicted: AtomicU64,
+}
+
+impl ClosedConnections {
+    /// Counts the error that ended a connection, if a limit caused it.
+    fn count(&self, error: &(dyn std::error::Error + 'static)) {
+        let causes = || std::iter::successors(Some(error), |error| error.source());
+        let in_headers = |e: &hyper::Error| e.is_timeout() || e.is_parse_too_large();
+        // Only the kernel's timeouts: `TimedStream` counts the idle timeouts itself.
+        let in_write =
+            |e: &io::Error| e.kind() == ErrorKind::TimedOut && e.raw_os_error().is_some();
+        if causes().any(|cause| cause.downcast_ref().is_some_and(in_headers)) {
+            self.headers.fetch_add(1, Ordering::Relaxed);
+        } else if causes().any(|cause| cause.downcast_ref().is_some_and(in_write)) {
+            self.timed_out.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct ListenerLimits {
+    /// Concurrent connections; see [`ConnectionLimiter`].
+    pub(crate) connections: usize,
+    /// Time from the first byte of a request to the end of its headers. A new connection must also
+    /// send its first byte within this time.
+    pub(crate) header_time: Duration,
+    /// Time that a connection may be idle after its first request.
+    pub(crate) idle_time: Duration,
+    pub(crate) header_bytes: usize,
+    /// Time that a client may leave a response unread.
+    pub(crate) write_time: Duration,
+    pub(crate) ended: Arc<ClosedConnections>,
+}
+
+impl Default for ListenerLimits {
+    fn default() -> Self {
+        Self {
+            connections: 4096,
+            header_time: Duration::from_secs(10),
+            idle_time: Duration::from_hours(1),
+            header_bytes: 64 << 10,
+            write_time: Duration::from_mins(1),
+            ended: Arc::default(),
+        }
+    }
+}
+
+/// Describes a connection to the handlers of its requests.
+#[derive(Default)]
+pub(crate) struct ConnectionInfo {
+    on_close: OnceLock<Box<dyn FnOnce() + Send + Sync>>,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
+impl ConnectionInfo {
+    /// Registers a callback for the end of the connection. Only the first call has an effect.
+    pub(crate) fn at_end<F: FnOnce() + Send + Sync + 'static>(&self, make: impl FnOnce() -> F) {
+        self.on_close.get_or_init(|| Box::new(make()));
+    }
+
+    /// Returns the certificates that the client presented.
+    pub(crate) fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.certificates
+    }
+}
+
+impl Drop for ConnectionInfo {
+    fn drop(&mut self) {
+        if let Some(callback) = self.on_close.take() {
+            callback();
+        }
+    }
+}
+
+/// Serves until `stop` becomes true, then waits up to `grace` for requests in flight. Failed TLS
+/// handshakes are counted in `rejections`.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    router: Router,
+    limits: ListenerLimits,
+    tls: Option<watch::Receiver<Acceptor>>,
+    rejections: Arc<Rejections>,
+    mut stop: watch::Receiver<bool>,
+    grace: Duration,
+) {
+    let limiter = ConnectionLimiter::new(limits.connections, limits.ended.clone());
+    let server = Arc::new(Server { router, limits, tls, rejections, stop: stop.clone() });
+    tokio::select! {
+        () = server.accept(listener, &limiter) => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+    let _ = timeout(grace, limiter.until_empty()).await;
+}
+
+/// The response to a request that has panicked, in the shape of the API's errors.
+fn failure(panic: &Panic) -> Response {
+    let text = format!("{panic}; report it as a bug, with the log");
+    let body = axum::Json(serde_json::json!({"error": text, "message": text}));
+    (StatusCode::INTERNAL_SERVER_ERROR, body).into_response()
+}
+
+struct Server {
+    router: Router,
+    limits: ListenerLimits,
+    tls: Option<watch::Receiver<Acceptor>>,
+    rejections: Arc<Rejections>,
+    stop: watch::Receiver<bool>,
+}
+
+impl Server {
+    async fn accept(self: Arc<Self>, listener: TcpListener, limiter: &Arc<ConnectionLimiter>) {
+        loop {
+            let (stream, peer) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::warn!(service = "http", %error, "failed to accept a connection");
+                    // Without free file descriptors, `accept` fails at once: avoid a busy loop.
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                    continue;
+                }
+            };
+            let Some(permit) = limiter.take(peer.ip()).await else { continue };
+            let server = self.clone();
+            tokio::spawn(async move {
+                tokio::select! {
+                    _ = panics::catch_async(server.connection(stream, peer, &permit)) => {}
+                    () = permit.lost() => {}
+                }
+            });
+        }
+    }
+
+    async fn connection(&self, stream: TcpStream, peer: SocketAddr, permit: &Permit) {
+        let _ = stream.set_nodelay(true);
+        // Makes the kernel close the connection if the peer is gone or has stopped reading.
+        let write_time = self.limits.write_time.as_millis() as u32;
+        let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, write_time);
+        let Some(acceptor) = self.tls.as_ref().map(|tls| tls.borrow().clone()) else {
+            return self.requests(stream, peer, permit, Vec::new()).await;
+        };
+        let handshake = timeout(self.limits.header_time, acceptor.accept(stream)).await;
+        let error = match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok((stream, chain)) => return self.requests(stream, peer, permit, chain).await,
+            Err(error) => error,
+        };
+        tracing::debug!(service = "http", %peer, %error, "TLS handshake failed");
+        // Other errors come from clients that only check whether the port is open.
+        if is_about_certificates(&error) {
+            self.rejections.note("certificate", &peer, &error.to_string());
+        } else if error.kind() == ErrorKind::InvalidData {
+            self.rejections.note(
+                "no-tls",
+                &peer,
+                "it uses plain HTTP: give it an https:// address",
+            );
+        }
+    }
+
+    async fn requests(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        peer: SocketAddr,
+        permit: &Permit,
+        certificates: Vec<CertificateDer<'static>>,
+    ) {
+        let info = Arc::new(ConnectionInfo { on_close: OnceLock::new(), certificates });
+        let service = hyper::service::service_fn(|mut request: hyper::Request<Incoming>| {
+            request.extensions_mut().insert(ConnectInfo(peer));
+            request.extensions_mut().insert(info.clone());
+            let in_flight = permit.begin_request();
+            let response = panics::catch_async(self.router.clone().oneshot(request));
+            response
+                .map(|caught| caught.unwrap_or_else(|panic| Ok(failure(&panic))))
+                .inspect(|_| drop(in_flight))
+        });
+        let stream = TimedStream::new(stream, &self.limits);
+        let mut builder = auto::Builder::new(TokioExecutor::new());
+        builder
+            .http1()
+            .timer(stream.header_timer())
+            .header_read_timeout(self.limits.header_time)
+            .max_buf_size(self.limits.header_bytes)
+            .half_close(true);
+        builder
+            .http2()
+            .timer(TokioTimer::new())
+            .max_header_list_size(self.limits.header_bytes as u32)
+            .keep_alive_interval(Duration::from_secs(20))
+            .keep_alive_timeout(Duration::from_secs(20));
+        let mut connection =
+            std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
+        let mut stop = self.stop.clone();
+        tokio::select! {
+            ended = connection.as_mut() => return ended.unwrap_or_else(|e| self.limits.ended.count(&*e)),
+            _ = stop.wait_for(|stop| *stop) => connection.as_mut().graceful_shutdown(),
+        }
+        let _ = connection.await;
+    }
+}
+
+#[cfg(test)]
+mod tests;

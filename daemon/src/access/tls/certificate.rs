@@ -1,0 +1,150 @@
+//! A certificate and its key, reloaded when their files change, so that a renewal needs no restart.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use anyhow::Context as _;
+use parking_lot::Mutex;
+use rustls::crypto::ring;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+
+use crate::system::text_file;
+
+/// Checks the files for changes on every handshake, which is cheap by comparison. If the new files are
+/// invalid (for example, only one has been replaced so far), the previous certificate stays in use.
+#[derive(Debug)]
+pub(crate) struct Certificate {
+    chain: PathBuf,
+    key: PathBuf,
+    taken: Mutex<Taken>,
+}
+
+#[derive(Debug)]
+struct Taken {
+    stamps: [Option<Stamp>; 2],
+    pair: Arc<CertifiedKey>,
+}
+
+/// Modification time and size, to detect changes.
+type Stamp = (SystemTime, u64);
+
+impl Certificate {
+    /// Reads both files. The key must match the certificate.
+    pub(crate) fn read(certificate: &Path, key: &Path) -> anyhow::Result<Arc<Self>> {
+        let stamps = [stamp(certificate), stamp(key)];
+        let taken = Mutex::new(Taken { stamps, pair: pair(certificate, key)? });
+        let (chain, key) = (certificate.to_owned(), key.to_owned());
+        Ok(Arc::new(Self { chain, key, taken }))
+    }
+
+    fn current(&self) -> Arc<CertifiedKey> {
+        let mut taken = self.taken.lock();
+        let stamps = [stamp(&self.chain), stamp(&self.key)];
+        if stamps != taken.stamps {
+            taken.stamps = stamps;
+            match pair(&self.chain, &self.key) {
+                Ok(pair) => {
+                    taken.pair = pair;
+                    let file = self.chain.display();
+                    tracing::info!(service = "http", "reloaded the certificate from {file}");
+                }
+                Err(why) => {
+                    tracing::error!(service = "http", "keeping the previous certificate: {why:#}");
+                }
+            }
+        }
+        taken.pair.clone()
+    }
+}
+
+impl ResolvesServerCert for Certificate {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.current())
+    }
+}
+
+fn stamp(path: &Path) -> Option<Stamp> {
+    let file = std::fs::metadata(path).ok()?;
+    Some((file.modified().ok()?, file.len()))
+}
+
+fn pair(certificate: &Path, key: &Path) -> anyhow::Result<Arc<CertifiedKey>> {
+    let chain = chain(certificate)?;
+    let about =
+        |e: &dyn Display| anyhow::anyhow!("failed to read the key in {}: {e}", key.display());
+    let private = text_file::read(key).map_err(|e| about(&e))?;
+    let private = PrivateKeyDer::from_pem_slice(&private).map_err(|e| about(&e))?;
+    let pair = CertifiedKey::from_der(chain, private, &ring::default_provider());
+    let pair = pair.with_context(|| format!("{} and {}", certificate.display(), key.display()))?;
+    Ok(Arc::new(pair))
+}
+
+/// Reads all certificates in a file. Fails if there are none.
+fn chain(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    let about = |e: &dyn Display| anyhow::anyhow!("failed to read {}: {e}", path.display());
+    let file = text_file::read(path).map_err(|e| about(&e))?;
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file).collect();
+    let all = all.map_err(|e| about(&e))?;
+    anyhow::ensure!(!all.is_empty(), "{} contains no certificate", path.display());
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A certificate and its key, in PEM format.
+    fn made() -> (String, String) {
+        let made = rcgen::generate_simple_self_signed(["a".to_owned()]).expect("a certificate");
+        (made.cert.pem(), made.signing_key.serialize_pem())
+    }
+
+    #[test]
+    fn a_new_certificate_is_used_once_its_key_matches() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
+        let put = |path: &Path, text: &str| std::fs::write(path, text).expect("written");
+        let (old, new) = (made(), made());
+        put(&certificate, &old.0);
+        put(&key, &old.1);
+        let followed = Certificate::read(&certificate, &key).expect("a pair");
+        let shown = |pem: &str| {
+            let expect = CertificateDer::from_pem_slice(pem.as_bytes()).expect("PEM");
+            assert_eq!(followed.current().cert, [expect]);
+        };
+        shown(&old.0);
+        put(&certificate, &new.0[..100]);
+        shown(&old.0);
+        put(&certificate, &new.0);
+        shown(&old.0);
+        // Change the size too: the modification time may be the same.
+        put(&key, &format!("{}\n", new.1));
+        shown(&new.0);
+        std::fs::remove_file(&key).expect("removed");
+        shown(&new.0);
+    }
+
+    #[test]
+    fn errors_name_the_invalid_file() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
+        let (one, other) = (made(), made());
+        for (first, second, expect) in [
+            ("", one.1.as_str(), "tls.crt contains no certificate"),
+            (&one.0, "", "failed to read the key in"),
+            (&one.0, &other.1, "tls.key"),
+        ] {
+            std::fs::write(&certificate, first).expect("written");
+            std::fs::write(&key, second).expect("written");
+            let error = Certificate::read(&certificate, &key).expect_err("no pair");
+            assert!(format!("{error:#}").contains(expect), "{error:#}");
+        }
+        let error = Certificate::read(&dir.path().join("none"), &key).expect_err("no file");
+        assert!(format!("{error:#}").contains("none"), "{error:#}");
+    }
+}

@@ -1,0 +1,23 @@
+//! `POST /apply`: applies a folder of definitions. [`client::apply`] describes the request.
+
+use axum::Extension;
+use axum::body::Bytes;
+use client::apply::ApplyRequest;
+
+use super::AppState;
+use super::request::{Params, read};
+use super::response::{ApiError, ApiResult, ok};
+use crate::access::auth::host::HostRight;
+use crate::tasks::apply::apply;
+
+pub(super) async fn post(
+    app: AppState,
+    right: Extension<HostRight>,
+    params: Params,
+    body: Bytes,
+) -> ApiResult {
+    let (request, dry_run): (ApplyRequest, _) = (read(&body)?, params.is_dry_run());
+    // Spawned, so that a client that hangs up does not leave the folder half applied.
+    let applied = tokio::spawn(async move { apply(&app, &request, &right, dry_run).await });
+    Ok(ok(&applied.await.map_err(ApiError::failed)??))
+}

@@ -1,0 +1,146 @@
+//! The parts that all responses share: headers, CORS, the shape of errors, and the access log.
+
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::http::uri::Authority;
+use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+
+use super::AppState;
+use super::response::{ApiError, ApiResult, raw};
+use crate::access::listener::BODY_LIMIT;
+use crate::system::{clock, fault};
+use crate::ui;
+
+const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
+/// The content type of axum's rejections.
+const PLAIN: &str = "text/plain; charset=utf-8";
+/// Paths that monitoring requests every few seconds.
+const PROBED: [&str; 4] =
+    ["/kapacitor/v1/live", "/kapacitor/v1/ping", "/kapacitor/v1/ready", "/metrics"];
+/// Maximum length of a rejection that is passed on to the client.
+const REJECTION_BYTES: usize = 64 << 10;
+const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, OPTIONS, POST, PATCH");
+const HEADERS: HeaderValue = HeaderValue::from_static(
+    "Accept, Accept-Encoding, Authorization, Content-Length, Content-Type, X-CSRF-Token, \
+     X-HTTP-Method-Override",
+);
+
+/// Checks the origin and the announced size of a request, then completes, counts and logs the
+/// response.
+pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Response {
+    fault::point("request");
+    let started = clock::elapsed();
+    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let origin = request.headers().get(header::ORIGIN).cloned();
+    let headers = request.headers();
+    let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let host = text_of(header::HOST).or(uri.authority().map(Authority::as_str)).unwrap_or("");
+    let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
+    let mut response = if method == Method::OPTIONS && origin.is_some() {
+        StatusCode::OK.into_response()
+    } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host, headers))
+    {
+        let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
+                    allowed-origins in [http] of this member's configuration";
+        error_for(&uri, ApiError::new(StatusCode::FORBIDDEN, text))
+    } else if length > Some(BODY_LIMIT as u64) {
+        let text = format!("the body is larger than {BODY_LIMIT} bytes; send less at once");
+        error_for(&uri, ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
+    } else {
+        reshape_rejection(&uri, next.run(request).await).await
+    };
+    let headers = response.headers_mut();
+    headers.entry(header::CONTENT_TYPE).or_insert(JSON);
+    headers.insert("x-kapacitor-version", HeaderValue::from_static(crate::API_VERSION));
+    let id = uuid::Uuid::new_v4().to_string();
+    headers.insert("request-id", id.try_into().expect("a UUID is ASCII"));
+    if let Some(origin) = origin.filter(|origin| app.origins.allows(origin)) {
+        headers.append(header::VARY, HeaderValue::from_static("origin"));
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+        headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
+        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
+    }
+    app.responses.add(response.status().as_u16());
+    if app.config.http.log_enabled {
+        log(&method, &uri, response.status().as_u16(), clock::elapsed().saturating_sub(started));
+    }
+    response
+}
+
+/// Writes a line of the access log. Probes and views of the status page are logged at debug level.
+fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
+    let is_periodic =
+        PROBED.contains(&uri.path()) || (method == Method::GET && ui::is_at(uri.path()));
+    let uri = without_password(uri);
+    if is_periodic {
+        tracing::debug!(service = "http", %method, uri, status, ?duration, "http request");
+    } else {
+        tracing::info!(service = "http", %method, uri, status, ?duration, "http request");
+    }
+}
+
+/// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
+async fn reshape_rejection(uri: &Uri, response: Response) -> Response {
+    let (status, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
+    if status < StatusCode::BAD_REQUEST || content_type.is_none_or(|value| value != PLAIN) {
+        return response;
+    }
+    let text = axum::body::to_bytes(response.into_body(), REJECTION_BYTES).await;
+    let text = text.unwrap_or_default();
+    error_for(uri, ApiError::new(status, String::from_utf8_lossy(&text).trim_end()))
+}
+
+/// Renders an error in the format of the route. Telegraf retries a write forever unless the error
+/// is JSON, but the original's `/write` returns text.
+pub(super) fn error_for(uri: &Uri, error: ApiError) -> Response {
+    if matches!(uri.path(), "/write" | "/kapacitor/v1/write") {
+        return raw(error.status, error.text + "\n");
+    }
+    if ui::is_at(uri.path()) {
+        return ui::PageError(error).into_response();
+    }
+    error.into_response()
+}
+
+/// Returns the URI with the value of `p` redacted.
+fn without_password(uri: &Uri) -> String {
+    let Some(query) = uri.query() else { return uri.path().to_owned() };
+    let parts = query.split('&').map(|part| match part.split_once('=') {
+        // An escaped name may be `p`, too.
+        Some((name, _)) if name == "p" || name.contains('%') => "p=[REDACTED]",
+        _ => part,
+    });
+    format!("{}?{}", uri.path(), parts.collect::<Vec<_>>().join("&"))
+}
+
+/// Serves `/kapacitor/v1preview/X` as `/kapacitor/v1/X`.
+pub(super) fn without_preview<B>(mut request: axum::http::Request<B>) -> axum::http::Request<B> {
+    let path_and_query = request.uri().path_and_query().map_or("", |p| p.as_str());
+    if let Some(rest) = path_and_query.strip_prefix("/kapacitor/v1preview/")
+        && let Ok(uri) = format!("/kapacitor/v1/{rest}").parse()
+    {
+        *request.uri_mut() = uri;
+    }
+    request
+}
+
+/// A known path with an unsupported method gets 404, as in the original.
+pub(super) async fn other_method(method: Method) -> ApiResult<StatusCode> {
+    if method == Method::OPTIONS { Ok(StatusCode::OK) } else { Err(ApiError::no_route()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passwords_do_not_reach_the_log() {
+        let uri = "/write?db=d&u=me&p=secret&rp=r".parse().unwrap();
+        assert_eq!(without_password(&uri), "/write?db=d&u=me&p=[REDACTED]&rp=r");
+        let uri = "/write?%70=secret&db=p%20q".parse().unwrap();
+        assert_eq!(without_password(&uri), "/write?p=[REDACTED]&db=p%20q");
+    }
+}

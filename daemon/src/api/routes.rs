@@ -1,0 +1,148 @@
+//! All routes of the HTTP API, each with the permission that it needs. There is no default.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::handler::Handler;
+use axum::http::Method;
+use axum::routing::{MethodFilter, MethodRouter, on};
+
+use super::response::ApiError;
+use super::{alerts, apply, check, cluster, config, history, logs, managed, metrics};
+use super::{problems, recordings, server, service_tests, silences, storage, tasks, topics};
+use super::{users, vars, write};
+use crate::access::auth::permissions::Needs::{
+    self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
+};
+use crate::app::App;
+use crate::ui;
+
+pub(crate) struct Route {
+    method: Method,
+    pub(super) path: String,
+    needs: Needs,
+    pub(crate) handler: MethodRouter<Arc<App>>,
+}
+
+/// `line` is a method and a path, such as `GET /tasks`.
+pub(crate) fn route<T: 'static>(
+    line: &str,
+    needs: Needs,
+    handler: impl Handler<T, Arc<App>>,
+) -> Route {
+    let (method, path) = line.split_once(' ').expect("a method and a path");
+    let method: Method = method.parse().expect("a method");
+    let handler = on(MethodFilter::try_from(method.clone()).expect("a standard method"), handler);
+    Route { method, path: path.to_owned(), needs, handler }
+}
+
+pub(super) fn all() -> Vec<Route> {
+    let mut all = vec![
+        route("POST /write", WritePoints, write::write),
+        route("POST /api/v2/write", WritePoints, write::write),
+        route("POST /subscription/write", WritePoints, write::write),
+        route("POST /cluster/write", WritePoints, write::write),
+        route("POST /cluster/api/v2/write", WritePoints, write::write),
+        route("POST /cluster/query", WritePoints, write::query),
+        route("GET /metrics", Read, metrics::metrics),
+    ];
+    all.extend(ui::routes());
+    all.extend(v1().map(|route| Route { path: format!("/kapacitor/v1{}", route.path), ..route }));
+    all
+}
+
+/// The routes below `/kapacitor/v1`.
+fn v1() -> impl Iterator<Item = Route> {
+    let check = check::get.layer(Extension(check::LastCheck::default()));
+    let own = [
+        route("GET /ping", Any, server::ping),
+        route("GET /live", Nothing, server::ping),
+        route("GET /ready", Nothing, server::ready),
+        route("POST /write", WritePoints, write::write),
+        route("POST /loglevel", Api, server::loglevel),
+        route("GET /problems", Read, problems::list),
+        route("POST /subscriptions", Api, server::subscriptions),
+        route("GET /debug/vars", Read, vars::vars),
+        route("POST /apply", Api, apply::post),
+        route("GET /managed", Api, managed::list),
+        route("POST /managed", Admin, managed::change),
+        route("GET /silences", Read, silences::list),
+        route("POST /silences", Silence, silences::create),
+        route("DELETE /silences/{id}", Silence, silences::end),
+        route("GET /history", Read, history::get),
+        route("GET /cluster", Read, cluster::get),
+        route("GET /cluster/check", Read, check),
+        route("POST /cluster/invitation", Admin, cluster::invite),
+        route("POST /cluster/members", Admin, cluster::add),
+        route("DELETE /cluster/members/{id}", Admin, cluster::remove),
+        route("GET /config", ConfigApi, config::sections),
+        route("GET /config/", ConfigApi, config::without_section),
+        route("POST /config/", ConfigApi, config::without_section),
+        route("GET /config/{*path}", ConfigApi, config::section),
+        route("POST /config/{*path}", ConfigApi, config::update),
+        route("GET /service-tests", Api, service_tests::list),
+        route("GET /service-tests/{name}", Api, service_tests::get),
+        route("POST /service-tests/{name}", Api, service_tests::run),
+        route("GET /storage/backup", Admin, storage::backup),
+        route("GET /storage/stores", Api, storage::stores),
+        route("POST /storage/stores/{name}", Api, storage::change),
+        route("GET /users", Api, users::list),
+        route("POST /users", Admin, users::create),
+        route("GET /users/{name}", Api, users::get),
+        route("PATCH /users/{name}", Admin, users::patch),
+        route("DELETE /users/{name}", Admin, users::delete),
+        route("GET /logs", Api, logs::follow),
+        route("POST /sideload/reload", Api, server::sideload),
+    ];
+    let parts = [
+        missing_id("/users/", "username"),
+        tasks::routes(),
+        topics::routes(),
+        alerts::routes(),
+        recordings::routes(),
+    ];
+    own.into_iter().chain(parts.into_iter().flatten())
+}
+
+/// Rejects a path that ends where an id is expected.
+pub(super) fn missing_id(path: &str, name: &'static str) -> Vec<Route> {
+    let reject = move || async move { ApiError::bad(format!("must specify {name} on path")) };
+    ["GET", "PATCH", "DELETE"].map(|method| route(&format!("{method} {path}"), Api, reject)).into()
+}
+
+/// What each route needs, by its path as the router has it.
+pub(super) struct RouteNeeds(BTreeMap<String, Vec<(Method, Needs)>>);
+
+impl RouteNeeds {
+    pub(super) fn of(routes: &[Route]) -> Self {
+        let mut by_path: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for Route { method, path, needs, .. } in routes {
+            by_path.entry(path.clone()).or_default().push((method.clone(), *needs));
+        }
+        Self(by_path)
+    }
+
+    /// Returns `None` if there is no such route.
+    pub(super) fn find(&self, method: &Method, path: &str) -> Option<Needs> {
+        let method = if method == Method::HEAD { &Method::GET } else { method };
+        self.0.get(path)?.iter().find(|(of, _)| of == method).map(|(_, needs)| *needs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A change of this file is a change of who may do what. `UPDATE_EXPECT=1` rewrites it.
+    #[test]
+    fn each_route_has_its_permission() {
+        let mut all = all();
+        all.sort_by_key(|route| (route.needs as u8, route.path.clone()));
+        let line = |it: &Route| {
+            format!("{:<12}{:<7}{}\n", format!("{:?}", it.needs), it.method.as_str(), it.path)
+        };
+        expect_test::expect_file!["routes.txt"]
+            .assert_eq(&all.iter().map(line).collect::<String>());
+    }
+}

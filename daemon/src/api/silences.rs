@@ -1,0 +1,91 @@
+//! `/silences`: a silence keeps matching alerts from all handlers for a time. All members share them.
+
+use alert::Silence;
+use axum::body::Bytes;
+use axum::extract::{Extension, Path};
+use member::{Command, Member};
+use model::Time;
+use rpc::SpecKey;
+use serde_json::json;
+
+use super::AppState;
+use super::login::about;
+use super::request::read;
+use super::response::{ApiError, ApiResult, no_content, ok};
+use crate::access::auth::permissions::{Caller, Needs};
+use crate::app::App;
+use crate::system::clock;
+
+/// Silences share their room with tasks and handlers, and by default anyone may create them.
+const MAX_SILENCE_BYTES: usize = 8 << 10;
+/// For callers without the permission `api`: the size of all silences, with those that have ended in the last day.
+const MAX_TOTAL_BYTES: usize = 2 << 20;
+
+/// `GET /silences`
+pub(super) async fn list(app: AppState) -> ApiResult {
+    let silences: Vec<_> = app.member.look_durable(|m| m.silences().cloned().collect()).await?;
+    Ok(ok(&json!({"silences": silences})))
+}
+
+/// `POST /silences`: begins now by default. `alerts` in the response counts the matching alerts.
+pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
+    let silence = add(&app, &caller, read(&body)?).await?;
+    let (mut response, id) = (json!(silence), silence.id.clone());
+    response["alerts"] = app.member.look(move |m| silence.count(m.topics())).await?.into();
+    Ok(about(&id, ok(&response)))
+}
+
+/// `DELETE /silences/ID`: ends the silence now. It stays in the list for one more day.
+pub(super) async fn end(app: AppState, Path(id): Path<String>) -> ApiResult {
+    end_now(&app, id).await?;
+    Ok(no_content())
+}
+
+/// Validates a new silence and shares it. Returns it with its id and author.
+pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> ApiResult<Silence> {
+    silence.id = uuid::Uuid::new_v4().to_string();
+    if silence.begin == Time::default() {
+        silence.begin = clock::now();
+    }
+    // Without a login, anyone can claim any name.
+    let is_claimed = caller.name().is_empty() && !silence.author.is_empty();
+    silence.author = if is_claimed {
+        format!("{} ({})", silence.author, caller.address)
+    } else {
+        caller.author()
+    };
+    silence.validate().map_err(ApiError::bad)?;
+    if encode(&silence).len() > MAX_SILENCE_BYTES {
+        return Err(ApiError::bad(format!(
+            "the silence has more than {MAX_SILENCE_BYTES} bytes: use fewer tags"
+        )));
+    }
+    let total = |member: &Member| member.silences().map(|it| encode(it).len()).sum::<usize>();
+    if !caller.has(Needs::Api) && app.member.look(total).await? > MAX_TOTAL_BYTES {
+        return Err(ApiError::bad(
+            "there are too many silences: log in with the permission \"api\" to add more",
+        ));
+    }
+    put(app, &silence).await?;
+    Ok(silence)
+}
+
+pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
+    let (unknown, now) = (ApiError::missing(format!("unknown silence: {id:?}")), clock::now());
+    let look = move |member: &Member| member.silences().find(|s| s.id == id).cloned();
+    let silence = app.member.look(look).await?.ok_or(unknown)?;
+    if silence.end > now {
+        put(app, &Silence { begin: silence.begin.min(now), end: now, ..silence }).await?;
+    }
+    Ok(())
+}
+
+async fn put(app: &App, silence: &Silence) -> ApiResult<()> {
+    let key = SpecKey::Silence { id: silence.id.as_str().into() };
+    app.member.command(Command::Share(vec![(key, Some(encode(silence).into()))])).await?;
+    Ok(())
+}
+
+fn encode(silence: &Silence) -> String {
+    serde_json::to_string(silence).expect("a silence is plain JSON")
+}

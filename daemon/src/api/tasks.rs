@@ -1,0 +1,194 @@
+//! `/tasks` and `/templates`: define, list, show, change, delete. Also serves `httpOut` nodes.
+
+use std::collections::BTreeMap;
+
+use axum::Extension;
+use axum::body::Bytes;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use serde_json::{Value as Json, json};
+use tokio::task::block_in_place;
+
+use super::request::{Params, read};
+use super::response::{ApiError, ApiResult, no_content, ok, raw, with_notes};
+use super::routes::{Route, missing_id, route};
+use super::{AppState, login};
+use crate::access::auth::host::HostRight;
+use crate::access::auth::permissions::Caller;
+use crate::access::auth::permissions::Needs::{Api, Read};
+use crate::app::App;
+use crate::tasks::definition::{TASK_KEYS, TEMPLATE_KEYS, TaskRequest};
+use crate::tasks::view::{ViewOptions, stats};
+
+type Right = Extension<HostRight>;
+
+/// Stands in for a script. It is not a valid task, so it cannot be imported by mistake.
+const HIDDEN: &str = "// Log in with the permission \"api\" to see the script and its vars.\n";
+
+pub(super) fn routes() -> Vec<Route> {
+    let mut routes = vec![
+        route("GET /tasks", Read, list_tasks),
+        route("POST /tasks", Api, create_task),
+        route("GET /tasks/{*path}", Read, get_task),
+        route("PATCH /tasks/{*path}", Api, patch_task),
+        route("POST /tasks/{*path}", Api, reload_task),
+        route("DELETE /tasks/{*path}", Api, delete_task),
+        route("GET /templates", Api, list_templates),
+        route("POST /templates", Api, create_template),
+        route("GET /templates/{*path}", Api, get_template),
+        route("PATCH /templates/{*path}", Api, patch_template),
+        route("DELETE /templates/{*path}", Api, delete_template),
+    ];
+    routes.extend(missing_id("/tasks/", "task id"));
+    routes.extend(missing_id("/templates/", "template id"));
+    routes
+}
+
+async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) -> ApiResult {
+    if params.fields().iter().any(|field| ["script", "vars"].contains(field)) {
+        login::require(&app, &caller, Api)?;
+    }
+    let ids = params.page(app.tasks.ids(), |id| id)?;
+    let tasks = app.tasks.list(&ids, view_options(&params)?, &params.fields()).await;
+    block_in_place(|| {
+        let mut tasks = params.select(tasks.into_iter().map(|task| shown_to(&caller, task)))?;
+        for task in &mut tasks {
+            task.retain(|field, value| field != "template-id" || value != "");
+        }
+        Ok(ok(&BTreeMap::from([("tasks", tasks)])))
+    })
+}
+
+async fn list_templates(app: AppState, params: Params) -> ApiResult {
+    let (all, options) = (params.page(app.tasks.templates(), |t| &t.id)?, view_options(&params)?);
+    let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
+    let mut templates = block_in_place(|| params.select(shown))?;
+    // The original lists `vars` only on request.
+    if params.fields().is_empty() {
+        for template in &mut templates {
+            template.shift_remove("vars");
+        }
+    }
+    Ok(ok(&json!({"templates": templates})))
+}
+
+async fn create_task(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
+    if params.is_dry_run() {
+        app.tasks.check(request, &right)?;
+        return Ok(no_content());
+    }
+    let id = app.tasks.create(request, &right).await?;
+    app.tasks.wait_until_ready(&id).await;
+    changed_task(&app, &id, true).await
+}
+
+async fn create_template(app: AppState, right: Right, params: Params, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
+    if params.is_dry_run() {
+        app.tasks.build_template(&request.id, &request.script, &right)?;
+        return Ok(no_content());
+    }
+    let template = app.tasks.create_template(request, &right).await?;
+    Ok(login::about(
+        &template.id,
+        ok(&app.tasks.template_json(&template, &[], ViewOptions::default())),
+    ))
+}
+
+/// `GET /tasks/ID` and `GET /tasks/ID/ENDPOINT`
+async fn get_task(
+    app: AppState,
+    caller: Extension<Caller>,
+    Path(id): Path<String>,
+    params: Params,
+) -> ApiResult {
+    if let Some((id, endpoint)) = id.split_once('/') {
+        // The points may come from an InfluxDB that asks for a login.
+        login::require(&app, &caller, Api)?;
+        let series = app.tasks.http_out(id, endpoint).await?;
+        return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
+    }
+    let (options, replay) = (view_options(&params)?, params.get("replay-id"));
+    let mut task = app.tasks.show(&id, options).await.ok_or_else(no_task)?;
+    if !replay.is_empty() {
+        let name = id.clone();
+        let inspect = move |task: &engine::Task, now| {
+            (task.dot_running(&name, options.labels, now).into(), stats(&task.stats(now)))
+        };
+        (task["dot"], task["stats"]) = app.replays.inspect(replay, &id, inspect).await?;
+        task["executing"] = true.into();
+    }
+    Ok(ok(&shown_to(&caller, task)))
+}
+
+/// Scripts and vars may hold the keys of receivers, so they need more than the permission `read`.
+fn shown_to(caller: &Caller, mut task: Json) -> Json {
+    if !caller.has(Api) {
+        (task["script"], task["vars"]) = (HIDDEN.into(), json!({}));
+        task.as_object_mut().and_then(|fields| fields.shift_remove("index"));
+    }
+    task
+}
+
+async fn get_template(app: AppState, id: Path<String>, params: Params) -> ApiResult {
+    let options = view_options(&params)?;
+    let template =
+        app.tasks.template(&id).ok_or_else(|| ApiError::missing("no template exists"))?;
+    Ok(ok(&app.tasks.template_json(&template, &[], options)))
+}
+
+async fn patch_task(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TASK_KEYS)?;
+    let is_redefined = request.defines();
+    let was_started = app.tasks.task(&id).is_some_and(|(_, state)| state.is_started());
+    let id = app.tasks.patch(&id, request, &right).await?;
+    if !was_started {
+        app.tasks.wait_until_ready(&id).await;
+    }
+    changed_task(&app, &id, is_redefined).await
+}
+
+/// `POST /tasks/ID/reload`
+async fn reload_task(app: AppState, right: Right, Path(path): Path<String>) -> ApiResult {
+    let id = path.strip_suffix("/reload").ok_or_else(|| ApiError::missing("Not Found"))?;
+    app.tasks.reload(id, &right).await?;
+    app.tasks.wait_until_ready(id).await;
+    changed_task(&app, id, false).await
+}
+
+async fn patch_template(app: AppState, right: Right, id: Path<String>, body: Bytes) -> ApiResult {
+    let request = TaskRequest::from_json(read(&body)?, TEMPLATE_KEYS)?;
+    let template = app.tasks.patch_template(&id, request, &right).await?;
+    Ok(ok(&app.tasks.template_json(&template, &[], ViewOptions::default())))
+}
+
+async fn delete_task(app: AppState, id: Path<String>) -> ApiResult {
+    app.tasks.delete(&id).await?;
+    Ok(no_content())
+}
+
+async fn delete_template(app: AppState, id: Path<String>) -> ApiResult {
+    app.tasks.delete_template(&id).await?;
+    Ok(no_content())
+}
+
+/// Responds with a task and its notes. InfluxDB is consulted only if the definition has changed.
+async fn changed_task(app: &App, id: &str, is_redefined: bool) -> ApiResult {
+    let task = app.tasks.show(id, ViewOptions::default()).await.ok_or_else(no_task)?;
+    Ok(with_notes(login::about(id, ok(&task)), app.tasks.notes(id, is_redefined).await))
+}
+
+fn no_task() -> ApiError {
+    ApiError::missing("no task exists")
+}
+
+fn view_options(params: &Params) -> ApiResult<ViewOptions> {
+    let switch = |name, off, on| match params.get(name) {
+        value if value.is_empty() || value == off || value == on => Ok(value == on),
+        value => Err(ApiError::bad(format!("invalid {name} parameter {value:?}"))),
+    };
+    let raw = switch("script-format", "formatted", "raw")?;
+    let labels = switch("dot-view", "attributes", "labels")?;
+    Ok(ViewOptions { raw, labels, memory: switch("memory", "false", "true")? })
+}

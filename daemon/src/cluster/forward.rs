@@ -1,0 +1,124 @@
+//! Forwards cluster-wide writes to the other members. A member that is down or too slow misses the points, as
+//! it would with a subscription. Misses are counted, and logged at most once a minute.
+
+use std::collections::BTreeMap;
+
+use gossip::LogRateLimit;
+use member::{Callee, Member};
+use model::MemberId;
+use parking_lot::Mutex;
+use rpc::{Call, Request, Write};
+use tokio::task::JoinSet;
+
+use super::call::Caller;
+use super::member_handle::{Gone, MemberHandle};
+use crate::system::clock;
+
+pub(crate) struct Forwarder {
+    member: MemberHandle,
+    caller: Caller,
+    missed: Mutex<Missed>,
+}
+
+/// Points that other members did not accept.
+#[derive(Default)]
+struct Missed {
+    points: BTreeMap<MemberId, u64>,
+    log_limit: LogRateLimit<MemberId>,
+}
+
+impl Forwarder {
+    pub(crate) fn new(member: MemberHandle, caller: Caller) -> Self {
+        Self { member, caller, missed: Mutex::default() }
+    }
+
+    /// The members to forward writes to.
+    pub(crate) async fn others(&self) -> Result<Vec<Callee>, Gone> {
+        self.member.look(Member::others).await
+    }
+
+    /// Returns once every member has accepted or missed the write.
+    pub(crate) async fn forward(&self, others: Vec<Callee>, write: Write, points: usize) {
+        let mut calls = JoinSet::new();
+        for Callee { member, address, header, is_up } in others {
+            if !is_up {
+                self.miss(member, points, "it is down");
+                continue;
+            }
+            let (caller, request) = (self.caller.clone(), Request::Write(write.clone()));
+            calls.spawn(async move {
+                let called = caller.call(&address, &header, &request, Call::Write.deadline());
+                let answer = called.await.map_err(|error| error.to_string());
+                (member, answer.and_then(|answer| answer.map_err(|refusal| refusal.to_string())))
+            });
+        }
+        while let Some(ended) = calls.join_next().await {
+            if let Ok((member, Err(problem))) = ended {
+                self.miss(member, points, &problem);
+            }
+        }
+    }
+
+    fn miss(&self, member: MemberId, points: usize, problem: &str) {
+        let writes = {
+            let mut missed = self.missed.lock();
+            *missed.points.entry(member).or_default() += points as u64;
+            missed.log_limit.note(clock::elapsed(), member)
+        };
+        if let Some(writes) = writes {
+            tracing::warn!(service = "cluster", %member, writes, problem, "failed to forward points to a member");
+        }
+    }
+
+    /// How many points each member has missed.
+    pub(crate) fn missed(&self) -> BTreeMap<MemberId, u64> {
+        self.missed.lock().points.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use gossip::Key;
+    use model::line::Precision;
+    use model::{BootGeneration, ClusterId, Time};
+    use rpc::Header;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::access::listener::rejections::Rejections;
+    use crate::cluster::credentials::Credentials;
+
+    #[tokio::test]
+    async fn an_unresponsive_member_misses_the_points_and_causes_only_a_short_delay() {
+        let credentials = Credentials::new(Vec::new(), Key::new([7; 32])).expect("made");
+        let caller = Caller {
+            credentials: Arc::new(credentials),
+            refused: Arc::new(Rejections::new("rpc")),
+        };
+        let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller);
+        // The kernel accepts connections, but there is never a response.
+        let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = silent.local_addr().expect("bound").to_string();
+        let member = |n| MemberId::from_uuid(uuid::Uuid::from_u128(n));
+        let callee = |n, is_up| {
+            let cluster = ClusterId::from_uuid(uuid::Uuid::from_u128(9));
+            let boot = BootGeneration(1);
+            let header = Header { from: member(1), boot, cluster, to: Some(member(n)) };
+            Callee { member: member(n), address: address.as_str().into(), header, is_up }
+        };
+        let write = Write {
+            database: "d".into(),
+            retention_policy: "r".into(),
+            precision: Precision::Nanos,
+            time: Time(0),
+            packed: false,
+            lines: "m f=1\nm f=2".into(),
+        };
+        let forwarded = forwarder.forward(vec![callee(2, true), callee(3, false)], write, 2);
+        let limit = 2 * Call::Write.deadline();
+        tokio::time::timeout(limit, forwarded).await.expect("it gives up");
+        assert_eq!(forwarder.missed(), BTreeMap::from([(member(2), 2), (member(3), 2)]));
+    }
+}

@@ -1,0 +1,409 @@
+//! Drives the member: one thread owns the [`Member`] state machine, feeds it all inputs and dispatches its outputs.
+//!
+//! Messages are handled in arrival order. After each round of messages, all outputs are dispatched in order,
+//! so a write starts before anything that follows it. The state machine holds back whatever depends on a
+//! write until an input reports the commit.
+
+mod disk;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread;
+use std::time::Duration;
+
+use alert::Event;
+use member::{Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
+use rpc::{Answer, Header, Request};
+use tokio::sync::oneshot;
+
+pub(crate) use disk::{Disk, RECORD_KIND};
+
+use crate::system::clock;
+use crate::system::fault;
+
+/// Maximum number of messages to handle before dispatching outputs.
+const ROUND: usize = 512;
+
+/// Time limit for handling events in one round, so that they cannot starve other messages.
+const EVENTS_TIME: Duration = Duration::from_millis(200);
+
+/// A task is paused while this many of its events are waiting for the member.
+const RAISED_LIMIT: usize = 512;
+
+/// Maximum number of queued gossip packets. More are dropped, as by a full socket.
+const PACKETS: usize = 4_096;
+
+/// Frames from peers are rejected while this many bytes of writes are pending. The limit for local events is
+/// much lower, because messages from peers matter more.
+const WRITES_FOR_PEERS: usize = 64 << 20;
+
+/// Carries out the outputs of the member, on its thread. None of the methods may block.
+pub(crate) trait Executor: Send + 'static {
+    fn member(&self) -> &MemberHandle;
+    /// False while so many writes are pending that new events have to wait.
+    fn disk_has_room(&self) -> bool;
+    fn carry_out(&mut self, output: Output);
+    /// Ends a round of outputs.
+    fn flush(&mut self);
+    /// Resumes tasks that were paused because too many of their events waited.
+    fn wake_tasks(&self);
+}
+
+enum Message {
+    Input(Input),
+    Packet(SocketAddr, Vec<u8>),
+    Raise(Vec<Event>, Arc<Backlog>),
+    Raised(oneshot::Sender<()>),
+    Command(Command, oneshot::Sender<Result<Done, CommandError>>),
+    Request(Header, Request, oneshot::Sender<Answer>),
+    Sync(SocketAddr, Vec<u8>, oneshot::Sender<Vec<u8>>),
+    Rewrite(Vec<Vec<u8>>, oneshot::Sender<bool>),
+    Look(Box<dyn FnOnce(&Member) + Send>),
+    End,
+}
+
+/// The number of a task's events that are waiting for the member.
+#[derive(Debug, Default)]
+pub(crate) struct Backlog(AtomicUsize);
+
+impl Backlog {
+    /// True if the task may raise more events.
+    pub(crate) fn has_room(&self) -> bool {
+        self.0.load(Ordering::Relaxed) < RAISED_LIMIT
+    }
+}
+
+/// Queue statistics that can be read without involving the member thread.
+#[derive(Debug, Default)]
+pub(crate) struct Load {
+    packets: AtomicUsize,
+    /// Incoming packets dropped because the queue was full.
+    pub(crate) packets_dropped: AtomicU64,
+    /// Outgoing packets dropped because too many were waiting for DNS or the socket.
+    pub(crate) packets_unsent: AtomicU64,
+    /// Bytes of pending writes.
+    pub(crate) writes: AtomicUsize,
+}
+
+/// A handle on the member; cheap to clone.
+#[derive(Clone)]
+pub(crate) struct MemberHandle {
+    mail: Sender<Message>,
+    load: Arc<Load>,
+}
+
+/// The member thread has ended because the daemon is shutting down.
+#[derive(Debug)]
+pub(crate) struct Gone;
+
+impl MemberHandle {
+    /// Creates a handle and the mailbox for [`start`]. This is a separate step because the executor needs the handle.
+    pub(crate) fn mailbox() -> (Self, Mailbox) {
+        let (mail, inbox) = channel();
+        (Self { mail, load: Arc::default() }, Mailbox(inbox))
+    }
+
+    pub(crate) fn load(&self) -> &Load {
+        &self.load
+    }
+
+    /// False while the disk is so far behind that peers must retry later.
+    pub(crate) fn hears_peers(&self) -> bool {
+        self.load.writes.load(Ordering::Relaxed) < WRITES_FOR_PEERS
+    }
+
+    /// Queues a gossip packet, or drops it if the queue is full.
+    pub(crate) fn packet(&self, from: SocketAddr, bytes: Vec<u8>) {
+        if self.load.packets.fetch_add(1, Ordering::Relaxed) < PACKETS {
+            let _ = self.mail.send(Message::Packet(from, bytes));
+        } else {
+            self.load.packets.fetch_sub(1, Ordering::Relaxed);
+            self.load.packets_dropped.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Sends an input without waiting for a result.
+    pub(crate) fn tell(&self, input: Input) {
+        let _ = self.mail.send(Message::Input(input));
+    }
+
+    /// Queues a task's events.
+    pub(crate) fn raise(&self, events: Vec<Event>, backlog: Arc<Backlog>) {
+        backlog.0.fetch_add(events.len(), Ordering::Relaxed);
+        let _ = self.mail.send(Message::Raise(events, backlog));
+    }
+
+    /// Waits until the member has handled all earlier events, which may be delayed by the disk.
+    pub(crate) async fn raised(&self) {
+        let _ = self.ask(Message::Raised).await;
+    }
+
+    /// Ends the thread after all earlier messages. Later messages are discarded.
+    pub(crate) fn end(&self) {
+        let _ = self.mail.send(Message::End);
+    }
+
+    /// Runs a command. Its effects are durable when this returns.
+    pub(crate) async fn command(&self, command: Command) -> Result<Done, CommandError> {
+        let answered = self.ask(|answer| Message::Command(command, answer));
+        answered.await.unwrap_or(Err(CommandError::Leaving("going down")))
+    }
+
+    /// Handles a call from a peer.
+    pub(crate) async fn request(&self, header: Header, request: Request) -> Result<Answer, Gone> {
+        self.ask(|answer| Message::Request(header, request, answer)).await.map_err(|_| Gone)
+    }
+
+    /// Handles a peer's push/pull. On an error, the caller closes the stream.
+    pub(crate) async fn sync(&self, from: SocketAddr, bytes: Vec<u8>) -> Result<Vec<u8>, Gone> {
+        self.ask(|answer| Message::Sync(from, bytes, answer)).await.map_err(|_| Gone)
+    }
+
+    /// Reads from the state machine, after all earlier messages have been handled.
+    pub(crate) async fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Member) -> T + Send + 'static,
+    ) -> Result<T, Gone> {
+        self.post_look(look).await.map_err(|_| Gone)
+    }
+
+    /// Like [`Self::look`], but also waits until the state that was read is durable. Fails if the disk rejects writes.
+    pub(crate) async fn look_durable<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Member) -> T + Send + 'static,
+    ) -> Result<T, CommandError> {
+        // Read first: a read after the barrier could see newer events that are not durable yet.
+        let going = |Gone| CommandError::Leaving("going down");
+        let seen = self.look(look).await.map_err(going)?;
+        self.command(Command::Barrier).await?;
+        Ok(seen)
+    }
+
+    /// Like [`Self::look`], for threads outside the async runtime.
+    pub(crate) fn look_blocking<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Member) -> T + Send + 'static,
+    ) -> Result<T, Gone> {
+        self.post_look(look).blocking_recv().map_err(|_| Gone)
+    }
+
+    /// Asks the member to rewrite the live records among these. Yields true once that is durable.
+    fn rewrite(&self, records: Vec<Vec<u8>>) -> oneshot::Receiver<bool> {
+        self.ask(|answer| Message::Rewrite(records, answer))
+    }
+
+    /// Sends a message that carries a channel for the result.
+    fn ask<T>(&self, message: impl FnOnce(oneshot::Sender<T>) -> Message) -> oneshot::Receiver<T> {
+        let (answer, answered) = oneshot::channel();
+        let _ = self.mail.send(message(answer));
+        answered
+    }
+
+    fn post_look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Member) -> T + Send + 'static,
+    ) -> oneshot::Receiver<T> {
+        self.ask(|answer| Message::Look(Box::new(move |member| _ = answer.send(look(member)))))
+    }
+}
+
+/// The receiving end of a [`MemberHandle`].
+pub(crate) struct Mailbox(Receiver<Message>);
+
+/// Starts the member thread, which runs until [`MemberHandle::end`].
+pub(crate) fn start(member: Member, mailbox: Mailbox, executor: impl Executor) {
+    let driver = Driver {
+        member,
+        executor,
+        tickets: BTreeMap::new(),
+        rewrites: BTreeMap::new(),
+        requests: BTreeMap::new(),
+        syncs: BTreeMap::new(),
+        waiting: VecDeque::new(),
+        events_until: Duration::ZERO,
+        next: 0,
+        ended: false,
+    };
+    thread::Builder::new()
+        .name("member".to_owned())
+        .spawn(move || driver.run(&mailbox.0))
+        .expect("a thread can be started at start-up");
+}
+
+enum Waiting {
+    Events(std::vec::IntoIter<Event>, Arc<Backlog>),
+    Marker(oneshot::Sender<()>),
+}
+
+struct Driver<E> {
+    member: Member,
+    executor: E,
+    tickets: BTreeMap<Ticket, oneshot::Sender<Result<Done, CommandError>>>,
+    rewrites: BTreeMap<Ticket, oneshot::Sender<bool>>,
+    requests: BTreeMap<InboundId, oneshot::Sender<Answer>>,
+    syncs: BTreeMap<InboundId, oneshot::Sender<Vec<u8>>>,
+    /// Events that wait because the disk is behind.
+    waiting: VecDeque<Waiting>,
+    events_until: Duration,
+    next: u64,
+    ended: bool,
+}
+
+impl<E: Executor> Driver<E> {
+    fn run(mut self, inbox: &Receiver<Message>) {
+        loop {
+            self.carry_out();
+            if self.ended {
+                return;
+            }
+            let wait = match self.member.next_timeout() {
+                _ if self.may_raise() => Duration::ZERO,
+                Some(at) => at.saturating_sub(clock::elapsed()),
+                None => Duration::MAX,
+            };
+            let message = inbox.recv_timeout(wait);
+            self.events_until = clock::elapsed() + EVENTS_TIME;
+            match message {
+                Ok(message) => self.take(message),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            inbox.try_iter().take(ROUND).for_each(|message| self.take(message));
+            self.events_until = clock::elapsed() + EVENTS_TIME;
+            self.raise_waiting();
+            let now = now();
+            if self.member.next_timeout().is_some_and(|at| at <= now.elapsed) {
+                self.member.handle(now, Input::Tick);
+            }
+        }
+    }
+
+    fn take(&mut self, message: Message) {
+        match message {
+            Message::Input(input) => self.member.handle(now(), input),
+            Message::Packet(from, bytes) => {
+                self.executor.member().load.packets.fetch_sub(1, Ordering::Relaxed);
+                self.member.handle(now(), Input::Datagram { from, bytes });
+            }
+            Message::Raise(events, backlog) => {
+                self.waiting.push_back(Waiting::Events(events.into_iter(), backlog));
+                self.raise_waiting();
+            }
+            Message::Raised(reached) => {
+                self.waiting.push_back(Waiting::Marker(reached));
+                self.raise_waiting();
+            }
+            Message::Command(command, answer) => {
+                let ticket = Ticket(self.number());
+                self.tickets.insert(ticket, answer);
+                self.member.handle(now(), Input::Command { ticket, command });
+            }
+            Message::Request(header, request, answer) => {
+                let id = InboundId(self.number());
+                self.requests.retain(|_, waits| !waits.is_closed());
+                self.requests.insert(id, answer);
+                fault::received(&request);
+                self.member.handle(now(), Input::Request { id, header, request });
+            }
+            Message::Sync(from, bytes, answer) => {
+                let id = InboundId(self.number());
+                self.syncs.retain(|_, waits| !waits.is_closed());
+                self.syncs.insert(id, answer);
+                self.member.handle(now(), Input::GossipSync { id, from, bytes });
+            }
+            Message::Rewrite(records, answer) => {
+                let ticket = Ticket(self.number());
+                self.rewrites.insert(ticket, answer);
+                self.member.handle(now(), Input::Rewrite { ticket, records });
+            }
+            Message::Look(look) => look(&self.member),
+            Message::End => self.ended = true,
+        }
+    }
+
+    fn number(&mut self) -> u64 {
+        self.next += 1;
+        self.next
+    }
+
+    fn may_raise(&self) -> bool {
+        !self.waiting.is_empty() && self.executor.disk_has_room()
+    }
+
+    /// Handles waiting events for as long as the disk keeps up.
+    fn raise_waiting(&mut self) {
+        let mut taken = 0;
+        while taken < ROUND * 8 && self.may_raise() && clock::elapsed() < self.events_until {
+            let next = match self.waiting.front_mut() {
+                Some(Waiting::Events(events, backlog)) => events.next().zip(Some(backlog)),
+                _ => None,
+            };
+            let Some((raise, backlog)) = next else {
+                if let Some(Waiting::Marker(reached)) = self.waiting.pop_front() {
+                    let _ = reached.send(());
+                }
+                continue;
+            };
+            let left = backlog.0.fetch_sub(1, Ordering::Relaxed) - 1;
+            if left == RAISED_LIMIT - 1 {
+                self.executor.wake_tasks();
+            }
+            fault::point("raise");
+            self.member.handle(now(), Input::Raise(raise));
+            taken += 1;
+            if taken % ROUND == 0 {
+                self.carry_out();
+            }
+        }
+    }
+
+    fn carry_out(&mut self) {
+        while let Some(output) = self.member.poll_output() {
+            match output {
+                Output::Completed { ticket, result } => {
+                    if let Some(waits) = self.rewrites.remove(&ticket) {
+                        let _ = waits.send(result.is_ok());
+                    } else if let Some(waits) = self.tickets.remove(&ticket) {
+                        let _ = waits.send(result);
+                    }
+                }
+                Output::Answer { id, answer } => {
+                    if let Some(waits) = self.requests.remove(&id) {
+                        let _ = waits.send(answer);
+                    }
+                }
+                Output::GossipSyncReply { id, bytes } => {
+                    if let Some(waits) = self.syncs.remove(&id) {
+                        let _ = waits.send(bytes);
+                    }
+                }
+                other => self.executor.carry_out(other),
+            }
+        }
+        self.executor.flush();
+    }
+}
+
+/// The current time on both clocks.
+pub(crate) fn now() -> Now {
+    Now { elapsed: clock::elapsed(), wall: clock::now() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_packets_costs_no_more_than_a_full_socket() {
+        let (member, Mailbox(inbox)) = MemberHandle::mailbox();
+        let from = SocketAddr::from(([127, 0, 0, 1], 9));
+        for _ in 0..PACKETS + 5 {
+            member.packet(from, vec![0]);
+        }
+        assert_eq!(inbox.try_iter().count(), PACKETS);
+        assert_eq!(member.load().packets_dropped.load(Ordering::Relaxed), 5);
+    }
+}

@@ -1,0 +1,118 @@
+//! Reads the points that tasks lack from InfluxDB. [`replica::Replica`] decides which those are.
+//!
+//! Requests that come close together are served in one [`round`], which reads each measurement once. [`probe`] finds
+//! the gaps of running tasks.
+
+pub(crate) mod probe;
+mod round;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Filter;
+use influx::Client;
+use parking_lot::Mutex;
+use replica::{Dbrp, Read, Slice, TaskSpec};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep};
+
+use self::round::Round;
+use super::subscriptions::Subscriptions;
+use crate::influxdb::InfluxDbs;
+
+/// A round begins when no request has come for the first of these times, or else after the second.
+const GATHERING: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(10));
+/// Reads up to this length have rounds of their own, so that a gap does not wait for the history of a new task.
+const SHORT: model::Duration = model::Duration::from_secs(900);
+
+/// One point of a slice for so many bytes of `[task] memory-limit`, within these bounds. A point takes about 600.
+const BYTES_PER_SLICE_POINT: usize = 10_000;
+const SLICE_POINTS: (usize, usize) = (5_000, 150_000);
+
+pub(crate) struct Reader {
+    influxdbs: Arc<InfluxDbs>,
+    subscriptions: Arc<Subscriptions>,
+    /// Slices grow or shrink to about this many points.
+    slice_points: usize,
+    short: Lane,
+    long: Lane,
+}
+
+/// The requests for the next round, at most one for each task. A lane runs one round, and so one query, at a time.
+#[derive(Default)]
+struct Lane {
+    waiting: Mutex<Vec<Request>>,
+    requested: Notify,
+}
+
+struct Request {
+    read: Read,
+    dbrps: Vec<Dbrp>,
+    wanted: Vec<Filter>,
+    slices: mpsc::Sender<Slice>,
+}
+
+/// A read of one task. Dropping it ends the read.
+pub(crate) struct Reading {
+    read: Read,
+    slices: mpsc::Receiver<Slice>,
+}
+
+impl Reader {
+    pub(crate) fn new(
+        influxdbs: Arc<InfluxDbs>,
+        subscriptions: Arc<Subscriptions>,
+        memory_limit: usize,
+    ) -> Self {
+        let slice_points =
+            (memory_limit / BYTES_PER_SLICE_POINT).clamp(SLICE_POINTS.0, SLICE_POINTS.1);
+        let (short, long) = Default::default();
+        Self { influxdbs, subscriptions, slice_points, short, long }
+    }
+
+    /// The InfluxDBs whose subscriptions bring the points of this database.
+    fn sources(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
+        let (clients, names) = (self.influxdbs.now(), self.subscriptions.sources(dbrp));
+        names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
+    }
+
+    /// Returns the next slice of a read. `open` keeps the task's place between calls.
+    pub(crate) async fn next(
+        &self,
+        spec: &TaskSpec,
+        read: Read,
+        open: &mut Option<Reading>,
+    ) -> Slice {
+        let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
+            let (sender, slices) = mpsc::channel(1);
+            let (dbrps, wanted) = (spec.settings.dbrps.clone(), spec.plan.wanted());
+            let lane = if read.until.since(read.from) <= SHORT { &self.short } else { &self.long };
+            lane.waiting.lock().push(Request { read, dbrps, wanted, slices: sender });
+            lane.requested.notify_one();
+            Reading { read, slices }
+        });
+        let slice = reading.slices.recv().await;
+        if matches!(slice, Some(Slice::Points(_))) {
+            *open = Some(reading);
+        }
+        slice.unwrap_or_else(|| Slice::Failed("the task took too long to handle them".to_owned()))
+    }
+
+    /// Serves requests until it is aborted.
+    pub(crate) async fn run(self: Arc<Self>) {
+        tokio::join!(self.serve(&self.short), self.serve(&self.long));
+    }
+
+    async fn serve(&self, lane: &Lane) {
+        loop {
+            lane.requested.notified().await;
+            let (began, mut count) = (Instant::now(), 0);
+            while count < lane.waiting.lock().len() && began.elapsed() < GATHERING.1 {
+                count = lane.waiting.lock().len();
+                sleep(GATHERING.0).await;
+            }
+            let requests = std::mem::take(&mut *lane.waiting.lock());
+            Round::new(self, requests).run().await;
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Asks InfluxDB for newer points while a database is silent. [`replica::WriteLog`] decides when, and what follows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use influx::Client;
+use model::{Str, Time};
+use replica::{COMPARE_INTERVAL, Dbrp, Probe};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+
+use super::Reader;
+use crate::input::ingest::Ingest;
+use crate::input::query_results::Measurements;
+use crate::system::clock;
+
+/// A point that InfluxDB has stored reaches a healthy subscription within this time.
+const IN_TRANSIT: Duration = Duration::from_millis(300);
+/// The timers of tasks wait for a probe, so it ends after this time.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+/// The pause after a probe is this many times as long as its queries took, which spares a large InfluxDB.
+const PAUSE_FACTOR: u32 = 10;
+/// Maximum number of points that came early that a probe looks past.
+const MAX_EARLY: usize = 16;
+
+#[derive(Clone)]
+pub(crate) struct Prober {
+    pub(crate) reader: Arc<Reader>,
+    pub(crate) ingest: Arc<Ingest>,
+}
+
+impl Prober {
+    /// Runs until it is aborted.
+    pub(crate) async fn run(self) {
+        let mut ticks = interval(COMPARE_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut probes, mut open) = (JoinSet::new(), BTreeSet::new());
+        // Older points than these times were written before a task read the database.
+        let mut watched_since = BTreeMap::<Dbrp, Time>::new();
+        loop {
+            ticks.tick().await;
+            while let Some(Ok(dbrp)) = probes.try_join_next() {
+                open.remove(&dbrp);
+            }
+            let mut dbrps = self.ingest.wanted_dbrps();
+            dbrps.retain(|dbrp| self.reader.subscriptions.includes(dbrp));
+            let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or_else(clock::now);
+            watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
+            let due = self.ingest.log.write().watch(clock::elapsed(), &dbrps);
+            for dbrp in due.into_iter().filter(|dbrp| open.insert(dbrp.clone())) {
+                let since = watched_since[&dbrp];
+                probes.spawn(self.clone().probe(dbrp, since));
+            }
+        }
+    }
+
+    async fn probe(self, dbrp: Dbrp, since: Time) -> Dbrp {
+        let began = Instant::now();
+        let found = timeout(TIME_LIMIT, self.find_newer(&dbrp, since)).await.ok().flatten();
+        let pause = (began.elapsed() * PAUSE_FACTOR).min(TIME_LIMIT);
+        let probe = match found {
+            Some(found) if found.is_empty() => Probe::Nothing,
+            Some(found) => self.confirm(&dbrp, &found).await,
+            None if self.reader.influxdbs.away().is_empty() => Probe::Nothing,
+            None => Probe::Unreachable,
+        };
+        self.ingest.log.write().handle_probe(clock::elapsed(), &dbrp, probe);
+        sleep(pause).await;
+        dbrp
+    }
+
+    /// Returns the measurements that have newer points than those that came here, with the newest time. Returns `None`
+    /// if a query fails.
+    async fn find_newer(&self, dbrp: &Dbrp, since: Time) -> Option<Vec<(Option<Str>, Time)>> {
+        let mut found = Vec::new();
+        for name in self.ingest.wanted_measurements(dbrp) {
+            let measurements = Measurements { dbrp: dbrp.clone(), name };
+            for client in self.reader.sources(dbrp) {
+                let newest = self.newest_unknown(&measurements, &client, since).await.ok()?;
+                found.extend(newest.map(|time| (measurements.name.clone(), time)));
+            }
+        }
+        Some(found)
+    }
+
+    async fn newest_unknown(
+        &self,
+        measurements: &Measurements,
+        client: &Client,
+        since: Time,
+    ) -> Result<Option<Time>, String> {
+        let (known, dbrp, name) =
+            (&self.ingest.newest, &measurements.dbrp, measurements.name.as_ref());
+        let after = known.get(dbrp, name).map_or(since, |time| time.max(since));
+        let (mut times, mut early) = (after.plus(model::Duration(1))..clock::now(), None);
+        for _ in 0..MAX_EARLY {
+            let Some(time) = measurements.newest(client, &times).await? else { break };
+            if !known.came_early(dbrp, name, time) {
+                return Ok(Some(time));
+            }
+            (times.end, early) = (time, early.or(Some(time)));
+        }
+        early.inspect(|time| known.advance(dbrp, name, *time));
+        Ok(None)
+    }
+
+    /// It is a gap unless the points were only on their way.
+    async fn confirm(&self, dbrp: &Dbrp, found: &[(Option<Str>, Time)]) -> Probe {
+        sleep(IN_TRANSIT).await;
+        let newest = &self.ingest.newest;
+        if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
+            return Probe::Nothing;
+        }
+        if !self.ingest.log.read().is_broken(dbrp) {
+            let (database, policy) = dbrp;
+            let text = "InfluxDB has points that its subscription did not bring: reading them until it works again";
+            tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");
+        }
+        // The next probe looks for points after these.
+        for (name, time) in found {
+            newest.advance(dbrp, name.as_ref(), *time);
+        }
+        Probe::Gap
+    }
+}

@@ -1,0 +1,93 @@
+//! Compares this member's writes with those of the others. [`replica::WriteLog`] decides when, and what follows.
+
+use std::sync::Arc;
+
+use member::{Callee, Input, Member};
+use model::MemberId;
+use replica::{COMPARE_INTERVAL, Dbrp, Peer};
+use rpc::{Call, CompareRequest, LogPage, Reply, Request};
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval};
+
+use super::subscriptions::Subscriptions;
+use super::write_log::SharedLog;
+use crate::cluster::call::Caller;
+use crate::cluster::member_handle::MemberHandle;
+use crate::influxdb::InfluxDbs;
+use crate::system::clock;
+use crate::tasks::workers::{Job, Worker};
+
+pub(crate) struct Comparison {
+    pub(crate) log: Arc<SharedLog>,
+    pub(crate) member: MemberHandle,
+    pub(crate) caller: Caller,
+    pub(crate) subscriptions: Arc<Subscriptions>,
+    pub(crate) influxdbs: Arc<InfluxDbs>,
+    pub(crate) workers: Vec<Worker>,
+}
+
+impl Comparison {
+    /// Runs until it is aborted. It never waits for the member thread, because tasks wait for the next comparison.
+    pub(crate) async fn run(self) {
+        let mut ticks = interval(COMPARE_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut calls, mut looks, mut others) = (JoinSet::new(), JoinSet::new(), Vec::new());
+        let (mut was_cut_off, mut was_in_doubt) = (false, false);
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => {
+                    if looks.is_empty() {
+                        let member = self.member.clone();
+                        looks.spawn(async move { member.look(Member::others).await });
+                    }
+                    self.begin(&others, &mut calls);
+                }
+                Some(Ok(Ok(found))) = looks.join_next() => {
+                    let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
+                    others = found;
+                    let peers: Vec<Peer> = others.iter().map(peer).collect();
+                    self.log.write().set_peers(clock::elapsed(), &peers);
+                }
+                Some(Ok((from, page))) = calls.join_next() => {
+                    if let Some(page) = &page {
+                        self.influxdbs.note_up_elsewhere(page.influxdb_up_for);
+                    }
+                    let subscribes = |dbrp: &Dbrp| self.subscriptions.includes(dbrp);
+                    self.log.write().handle_page(clock::elapsed(), from, page, subscribes);
+                }
+            }
+            self.log.compared();
+            let (is_cut_off, is_in_doubt) = {
+                let log = self.log.read();
+                (log.is_cut_off(), log.is_in_doubt(clock::elapsed()))
+            };
+            if std::mem::replace(&mut was_cut_off, is_cut_off) != is_cut_off {
+                self.member.tell(Input::CutOff(is_cut_off));
+            }
+            if std::mem::replace(&mut was_in_doubt, is_in_doubt) || is_in_doubt {
+                self.workers.iter().for_each(|worker| worker.give(Job::Check));
+            }
+        }
+    }
+
+    fn begin(&self, others: &[Callee], calls: &mut JoinSet<(MemberId, Option<LogPage>)>) {
+        let requests = self.log.write().tick(clock::elapsed());
+        for (id, request) in requests {
+            let other = others.iter().find(|other| other.member == id);
+            let other = other.expect("the log knows only these members").clone();
+            calls.spawn(compare(self.caller.clone(), other, request));
+        }
+    }
+}
+
+async fn compare(
+    caller: Caller,
+    other: Callee,
+    request: CompareRequest,
+) -> (MemberId, Option<LogPage>) {
+    let (request, deadline) = (Request::Compare(request), Call::Compare.deadline());
+    match caller.call(&other.address, &other.header, &request, deadline).await {
+        Ok(Ok(Reply::Log(page))) => (other.member, Some(page)),
+        _ => (other.member, None),
+    }
+}

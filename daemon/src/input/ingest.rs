@@ -1,0 +1,358 @@
+//! Logs writes, and routes their points to the tasks that want them.
+
+mod newest;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash as _, Hasher as _};
+use std::sync::Arc;
+
+use engine::{Index, TaskKey};
+use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
+use model::{Point, Str, Time, Value};
+use parking_lot::{Mutex, RwLock};
+use replica::{Dbrp, Points, fingerprint};
+use rpc::{LogPosition, WriteKind};
+use rustc_hash::FxHasher;
+use tokio::time::timeout;
+
+use self::newest::NewestPoints;
+use super::feed::{Admission, Feed, WRITE_TIMEOUT};
+use super::loopback::quota::LoopbackQuota;
+use super::write_log::SharedLog;
+use crate::system::clock;
+use crate::tasks::workers::{Job, LoopbackPoints, POINT_BYTES, Worker};
+
+/// Size of the interner pool: one for each write that is likely to run concurrently.
+const INTERNERS: usize = 8;
+
+/// Maximum number of (database, retention policy, measurement) counters. Further measurements count under `""`.
+const COUNTED: usize = 10_000;
+
+/// Where the points of a running task go.
+#[derive(Clone)]
+pub(crate) struct Target {
+    pub(crate) worker: Worker,
+    pub(crate) feed: Arc<Feed>,
+}
+
+/// Parses writes and hands points to tasks.
+#[derive(Default)]
+pub(crate) struct Ingest {
+    default_retention_policy: String,
+    routes: RwLock<Routes>,
+    interners: Mutex<Vec<Interner>>,
+    /// The memory that each interner may take.
+    interner_bytes: Option<usize>,
+    received: Mutex<BTreeMap<(Str, Str, Str), u64>>,
+    pub(crate) newest: NewestPoints,
+    /// Databases for which the warning about a missing retention policy has been logged.
+    logged: Mutex<BTreeSet<Str>>,
+    pub(crate) log: Arc<SharedLog>,
+    /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
+    order: Mutex<()>,
+    pub(crate) loopback_quota: Arc<LoopbackQuota>,
+}
+
+/// Points for one task.
+type Share = (Target, TaskKey, Arc<[Arc<Point>]>);
+
+#[derive(Default)]
+struct Routes {
+    index: Index,
+    targets: BTreeMap<TaskKey, Target>,
+}
+
+impl Ingest {
+    pub(crate) fn new(default_retention_policy: &str, log: Arc<SharedLog>) -> Self {
+        Self {
+            default_retention_policy: default_retention_policy.to_owned(),
+            log,
+            ..Self::default()
+        }
+    }
+
+    /// Bounds the memory of the parser's caches.
+    pub(crate) fn with_cache_bytes(self, bytes: usize) -> Self {
+        Self { interner_bytes: Some(bytes / INTERNERS), ..self }
+    }
+
+    /// Starts routing matching points to a task.
+    pub(crate) fn connect(
+        &self,
+        key: TaskKey,
+        dbrps: &[(Str, Str)],
+        wanted: &[engine::Filter],
+        target: Target,
+    ) {
+        let mut routes = self.routes.write();
+        routes.index.insert(key, dbrps, wanted);
+        routes.targets.insert(key, target);
+    }
+
+    /// Stops routing points to a task.
+    pub(crate) fn disconnect(&self, key: TaskKey) {
+        let mut routes = self.routes.write();
+        routes.index.remove(key);
+        routes.targets.remove(&key);
+    }
+
+    /// The tag conditions under which the task is indexed.
+    pub(crate) fn conditions(&self, key: TaskKey) -> BTreeSet<String> {
+        self.routes.read().index.conditions(key)
+    }
+
+    /// Ingests a body of line protocol and returns the number of points. One invalid line rejects the whole
+    /// body. Points without a timestamp get `now`.
+    pub(crate) async fn write(
+        &self,
+        kind: WriteKind,
+        database: &str,
+        retention_policy: &str,
+        precision: Precision,
+        now: Time,
+        body: impl AsRef<[u8]>,
+    ) -> Result<usize, LineErrors> {
+        let policy = match retention_policy {
+            "" => self.default_retention_policy.as_str(),
+            given => given,
+        };
+        let (database, policy) = (Str::from(database), Str::from(policy));
+        let Selection { points, measurements, uses_default_time, .. } =
+            self.parse(&database, &policy, precision, now, body.as_ref())?;
+        let taken: usize = measurements.iter().map(|measurement| measurement.lines).sum();
+        let bytes = body.as_ref().len() * points.len() / taken.max(1);
+        let dbrp = (database, policy);
+        let (database, policy) = &dbrp;
+        let seed = precision.nanos() ^ if uses_default_time { now.0 } else { 0 };
+        let write = self
+            .is_wanted(database, policy)
+            .then(|| fingerprint(&dbrp, seed as u64, body.as_ref()));
+        // Free the body before waiting for slow tasks.
+        drop(body);
+        self.count(database, policy, measurements.iter().map(|m| (&m.name, m.lines)));
+        if kind == WriteKind::Subscription {
+            self.newest.note(&dbrp, &measurements);
+        }
+        if retention_policy.is_empty()
+            && let Some(warning) = self.missed(database, policy)
+        {
+            tracing::warn!(service = "http", "{warning}");
+        }
+        if let Some(write) = write {
+            self.distribute(&dbrp, (kind, write), points, bytes).await;
+        }
+        Ok(taken)
+    }
+
+    /// Returns a warning, once per database, if points without a retention policy reach no task because the
+    /// tasks use a different policy.
+    fn missed(&self, database: &Str, policy: &Str) -> Option<String> {
+        let routes = self.routes.read();
+        if routes.index.matches(database, policy).is_some() {
+            return None;
+        }
+        let wanted: Vec<&str> = routes.index.policies(database).into_iter().map(|p| &**p).collect();
+        let one = wanted.first()?;
+        let mut logged = self.logged.lock();
+        if logged.len() >= COUNTED || !logged.insert(database.clone()) {
+            return None;
+        }
+        Some(format!(
+            "points for database {database:?} have no retention policy and default to {policy:?}, but its tasks \
+             only read {wanted:?}. Write with rp={one}, or set \
+             default-retention-policy = {one:?} at the top of kapacitor.conf"
+        ))
+    }
+
+    /// Builds only the points that some task wants. Defining a task blocks until parsing is done.
+    fn parse(
+        &self,
+        database: &Str,
+        policy: &Str,
+        precision: Precision,
+        now: Time,
+        body: &[u8],
+    ) -> Result<Selection, LineErrors> {
+        let no_tasks = |_: &Str| false;
+        let routes = self.routes.read();
+        let wanted: &dyn Wanted = match routes.index.matches(database, policy) {
+            Some(matches) => matches,
+            None => &no_tasks,
+        };
+        let pooled = self.interners.lock().pop();
+        let mut interner =
+            pooled.or_else(|| self.interner_bytes.map(Interner::within)).unwrap_or_default();
+        let selection = line::select(body, now, precision, &mut interner, database, policy, wanted);
+        drop(routes);
+        let mut kept = self.interners.lock();
+        if kept.len() < INTERNERS {
+            kept.push(interner);
+        }
+        selection
+    }
+
+    /// Ingests points from `kapacitorLoopback`.
+    pub(crate) async fn take_back(&self, written: LoopbackPoints, bytes: usize) {
+        let LoopbackPoints { database, retention_policy, points } = written;
+        let runs = points.chunk_by(|a, b| Arc::ptr_eq(&a.name, &b.name));
+        self.count(&database, &retention_policy, runs.map(|run| (&run[0].name, run.len())));
+        self.distribute_own((database, retention_policy), points, bytes).await;
+    }
+
+    /// True if any task reads this database and retention policy.
+    pub(crate) fn is_wanted(&self, database: &Str, policy: &Str) -> bool {
+        let routes = self.routes.read();
+        routes.index.matches(database, policy).is_some()
+    }
+
+    /// The databases and retention policies that tasks read.
+    pub(crate) fn wanted_dbrps(&self) -> Vec<Dbrp> {
+        self.routes.read().index.pairs().cloned().collect()
+    }
+
+    /// See [`Index::measurements`].
+    pub(crate) fn wanted_measurements(&self, dbrp: &Dbrp) -> BTreeSet<Option<Str>> {
+        self.routes.read().index.measurements(dbrp)
+    }
+
+    /// Ingests points that the member generates itself. They are not counted as received.
+    pub(crate) async fn take_own(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) {
+        self.distribute_own((database.clone(), policy.clone()), points, 0).await;
+    }
+
+    async fn distribute_own(&self, dbrp: Dbrp, points: Vec<Arc<Point>>, bytes: usize) {
+        if self.is_wanted(&dbrp.0, &dbrp.1) {
+            let write = fingerprint(&dbrp, hash_ends(&points), &[]);
+            self.distribute(&dbrp, (WriteKind::Local, write), points, bytes).await;
+        }
+    }
+
+    /// The end of the log. All writes up to there have been passed to the workers.
+    pub(crate) fn distributed(&self) -> LogPosition {
+        let _order = self.order.lock();
+        self.log.read().last()
+    }
+
+    /// Validates a body without ingesting it.
+    pub(crate) fn check(body: &[u8]) -> Result<(), LineErrors> {
+        let nowhere = Str::from("");
+        let (precision, mut interner) = (Precision::default(), Interner::new());
+        let no_tasks = |_: &Str| false;
+        line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &no_tasks)
+            .map(|_| ())
+    }
+
+    /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their
+    /// approximate size as line protocol, which is used to estimate their size in memory.
+    async fn distribute(
+        &self,
+        dbrp: &Dbrp,
+        (kind, fingerprint): (WriteKind, u64),
+        points: Vec<Arc<Point>>,
+        bytes: usize,
+    ) {
+        let each = POINT_BYTES.max(bytes / points.len().max(1));
+        let mut full = Vec::new();
+        {
+            let (shares, _order) = (self.shares(&dbrp.0, &dbrp.1, points), self.order.lock());
+            let now = clock::elapsed();
+            let Some(write) = self.log.write().add(now, dbrp, kind, fingerprint) else { return };
+            for (Target { worker, feed }, key, points) in shares {
+                let bytes = points.len() * each;
+                let admission = feed.admit(bytes, points.len(), now);
+                worker.give(match admission {
+                    Admission::Dropped => Job::Dropped { key },
+                    _ => Job::Points { key, points: Points { write, points, bytes } },
+                });
+                full.extend((admission == Admission::Full).then_some(feed));
+            }
+        }
+        if !full.is_empty() {
+            let _ =
+                timeout(WRITE_TIMEOUT, futures::future::join_all(full.iter().map(|it| it.room())))
+                    .await;
+        }
+    }
+
+    /// Splits the points by task.
+    fn shares(&self, database: &Str, policy: &Str, points: Vec<Arc<Point>>) -> Vec<Share> {
+        let routes = self.routes.read();
+        let Some(matches) = routes.index.matches(database, policy) else { return Vec::new() };
+        let share = |(key, points)| Some((routes.targets.get(&key)?.clone(), key, points));
+        matches.share(points).into_iter().filter_map(share).collect()
+    }
+
+    /// Counts points by measurement.
+    fn count<'a>(
+        &self,
+        database: &Str,
+        policy: &Str,
+        points: impl Iterator<Item = (&'a Str, usize)>,
+    ) {
+        let mut received = self.received.lock();
+        for (measurement, number) in points {
+            let mut key = (database.clone(), policy.clone(), measurement.clone());
+            if received.len() >= COUNTED && !received.contains_key(&key) {
+                key.2 = "".into();
+            }
+            *received.entry(key).or_default() += number as u64;
+        }
+    }
+
+    /// Points received by (database, retention policy, measurement).
+    pub(crate) fn received(&self) -> BTreeMap<(Str, Str, Str), u64> {
+        self.received.lock().clone()
+    }
+}
+
+/// Hashes the number of points and both ends, for points that have no line protocol.
+fn hash_ends(points: &[Arc<Point>]) -> u64 {
+    let mut hasher = FxHasher::default();
+    points.len().hash(&mut hasher);
+    for point in points.first().into_iter().chain(points.last()) {
+        (&point.name, &point.tags, point.time).hash(&mut hasher);
+        for (_, value) in &point.fields {
+            match value {
+                Value::Str(text) => text.hash(&mut hasher),
+                Value::Bool(flag) => flag.hash(&mut hasher),
+                number => number.as_float().map(f64::to_bits).hash(&mut hasher),
+            }
+        }
+    }
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_retention_policy_is_reported_once_per_database() {
+        let ingest = Ingest::new("", Arc::default());
+        let pair = |db: &str, policy: &str| (Str::from(db), Str::from(policy));
+        let wanted = [engine::Filter::default()];
+        let tasks = [[pair("lab", "autogen")], [pair("here", "")], [pair("lab", "week")]];
+        for (key, dbrps) in (1..).map(TaskKey).zip(&tasks) {
+            ingest.routes.write().index.insert(key, dbrps, &wanted);
+        }
+        let missed = |db: &str| ingest.missed(&db.into(), &"".into());
+        let text = missed("lab").expect("its points reach no task");
+        assert!(text.contains("its tasks only read [\"autogen\", \"week\"]. Write"), "{text}");
+        for database in ["lab", "here", "nobody's"] {
+            assert_eq!(missed(database), None, "{database}");
+        }
+    }
+
+    #[tokio::test]
+    async fn points_of_further_measurements_are_counted_together() {
+        let ingest = Ingest::new("autogen", Arc::default());
+        let lines: Vec<String> = (0..COUNTED + 5).map(|n| format!("m{n} v=1 1\n")).collect();
+        ingest
+            .write(WriteKind::Local, "d", "r", Precision::default(), Time(0), lines.concat())
+            .await
+            .expect("valid");
+        let received = ingest.received();
+        assert_eq!(received.len(), COUNTED + 1);
+        assert_eq!(received[&("d".into(), "r".into(), "".into())], 5);
+    }
+}

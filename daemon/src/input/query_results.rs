@@ -1,0 +1,174 @@
+//! Reads stored points back in the form in which a subscription would have brought them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use influx::{Client, Error, Series, ident};
+use model::{Fields, Point, Str, Tags, Time, Value};
+use replica::Dbrp;
+use serde_json::Value as Json;
+use tokio::time::{sleep, timeout};
+
+use crate::system::clock;
+
+/// Time limit for a query that reads next to nothing.
+pub(crate) const QUICK_LIMIT: Duration = Duration::from_secs(5);
+/// After a reboot, InfluxDB may start later than this member. So the first query is retried for this long.
+const BOOT_TIME: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Time limit for each chunk of points.
+const CHUNK_LIMIT: Duration = Duration::from_secs(20);
+
+/// One or all measurements of a database and retention policy.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Measurements {
+    pub(crate) dbrp: Dbrp,
+    pub(crate) name: Option<Str>,
+}
+
+/// The fields that hold integers, by measurement. JSON does not tell 1 from 1.0.
+#[derive(Default)]
+pub(crate) struct IntegerFields(BTreeMap<String, BTreeSet<String>>);
+
+impl Measurements {
+    /// `"autogen"."cpu"`
+    fn in_database(&self) -> String {
+        format!(
+            "{}.{}",
+            ident(&self.dbrp.1),
+            self.name.as_ref().map_or("/.*/".into(), |it| ident(it))
+        )
+    }
+
+    fn select(&self, times: &Range<Time>, clauses: &str) -> String {
+        let (database, Range { start, end }) = (ident(&self.dbrp.0), times);
+        let from = self.in_database();
+        format!(
+            "SELECT * FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
+            start.0, end.0
+        )
+    }
+
+    pub(crate) async fn integer_fields(&self, client: &Client) -> Result<IntegerFields, String> {
+        let statement = format!("SHOW FIELD KEYS FROM {}", self.in_database());
+        let of_series = |series: Series| {
+            let named = |is_integer: bool| -> BTreeSet<String> {
+                let rows = series
+                    .values
+                    .iter()
+                    .filter(|row| row.get(1).is_some_and(|it| it == "integer") == is_integer);
+                rows.filter_map(|row| Some(row.first()?.as_str()?.to_owned())).collect()
+            };
+            // A field that has changed its type is listed twice, and is read as a float.
+            (series.name.clone(), &named(true) - &named(false))
+        };
+        let query = async || within(QUICK_LIMIT, client.query(&self.dbrp.0, &statement)).await;
+        let mut found = query().await;
+        while found.is_err() && clock::elapsed() < BOOT_TIME {
+            sleep(RETRY_PAUSE).await;
+            found = query().await;
+        }
+        let found = found?;
+        Ok(IntegerFields(found.into_iter().flatten().map(of_series).collect()))
+    }
+
+    /// The time of the newest point in a range.
+    pub(crate) async fn newest(
+        &self,
+        client: &Client,
+        times: &Range<Time>,
+    ) -> Result<Option<Time>, String> {
+        let statement = self.select(times, "ORDER BY time DESC LIMIT 1");
+        let found = within(QUICK_LIMIT, client.select::<Vec<Series>>(&statement)).await?;
+        let rows = found.into_iter().flat_map(|(all, _)| all).flat_map(|series| series.values);
+        Ok(rows.filter_map(|row| row.first()?.as_i64()).max().map(Time))
+    }
+
+    /// Appends the points of a range, series by series. Stops early once there are more than `limit`.
+    pub(crate) async fn read(
+        &self,
+        client: &Client,
+        (times, integers): (&Range<Time>, &IntegerFields),
+        limit: usize,
+        points: &mut Vec<Arc<Point>>,
+    ) -> Result<(), String> {
+        let statement = self.select(times, "GROUP BY *");
+        let Some(mut parts) = within(CHUNK_LIMIT, client.select_in_parts(&statement)).await? else {
+            return Ok(());
+        };
+        let mut names = BTreeSet::new();
+        while points.len() <= limit
+            && let Some(Some((all, _memory))) =
+                within(CHUNK_LIMIT, parts.next::<Vec<Series>>()).await?
+        {
+            for series in all {
+                self.convert(series, integers, &mut names, points);
+            }
+        }
+        Ok(())
+    }
+
+    /// `names` lets all points share their names.
+    fn convert(
+        &self,
+        series: Series,
+        integers: &IntegerFields,
+        names: &mut BTreeSet<Str>,
+        points: &mut Vec<Arc<Point>>,
+    ) {
+        let mut intern = |name: &str| {
+            names.get(name).cloned().unwrap_or_else(|| {
+                let name = Str::from(name);
+                names.insert(name.clone());
+                name
+            })
+        };
+        let integers = integers.0.get(&series.name);
+        let column = |name: &String| (intern(name), integers.is_some_and(|it| it.contains(name)));
+        let columns: Vec<(Str, bool)> = series.columns.iter().skip(1).map(column).collect();
+        // InfluxDB lists the tags of all series of the measurement.
+        let tags = series.tags.iter().filter(|(_, value)| !value.is_empty());
+        let tags: Tags = tags.map(|(key, value)| (intern(key), intern(value))).collect();
+        let (name, mut fields) = (intern(&series.name), Vec::new());
+        for row in series.values {
+            let Some(time) = row.first().and_then(Json::as_i64) else { continue };
+            let field = |((name, is_integer), json): (&(Str, bool), &Json)| {
+                Some((name.clone(), value(json, *is_integer)?))
+            };
+            fields.extend(columns.iter().zip(&row[1..]).filter_map(field));
+            points.push(Arc::new(Point {
+                database: self.dbrp.0.clone(),
+                retention_policy: self.dbrp.1.clone(),
+                name: name.clone(),
+                tags: tags.clone(),
+                fields: Fields::drain_from(&mut fields),
+                time: Time(time),
+            }));
+        }
+    }
+}
+
+/// `None` if the point lacks the field.
+fn value(json: &Json, is_integer: bool) -> Option<Value> {
+    match json {
+        Json::Number(number) if is_integer && number.is_i64() => number.as_i64().map(Value::Int),
+        Json::Number(number) => number.as_f64().map(Value::Float),
+        Json::String(text) => Some(Value::Str(text.as_str().into())),
+        Json::Bool(flag) => Some(Value::Bool(*flag)),
+        Json::Null | Json::Array(_) | Json::Object(_) => None,
+    }
+}
+
+/// Returns `None` if the database or retention policy does not exist, so that it has no points.
+async fn within<T>(
+    limit: Duration,
+    request: impl Future<Output = Result<T, Error>>,
+) -> Result<Option<T>, String> {
+    let late = |_| format!("InfluxDB did not respond within {limit:?}");
+    match timeout(limit, request).await.map_err(late)? {
+        Err(Error::Refused { status: 200, text }) if text.contains("not found") => Ok(None),
+        result => result.map(Some).map_err(|error| error.to_string()),
+    }
+}

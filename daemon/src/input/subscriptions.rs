@@ -1,0 +1,448 @@
+//! Maintains this member's subscriptions in every configured InfluxDB.
+//!
+//! Each `[[influxdb]]` has one task ([`syncs`]). It runs a pass at start-up, every
+//! `subscriptions-sync-interval`, on request, and when the cluster id changes. An unreachable InfluxDB blocks
+//! nothing: the pass is retried with backoff, and `/ready` and the metrics report the error.
+//!
+//! With UDP, each source has a separate port ([`sockets`]).
+//!
+//! If the HTTP API requires authentication, each subscription gets a separate token. Its destination URL is
+//! then a secret and is never logged.
+
+mod sockets;
+mod syncs;
+mod unheard;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use influx::subscription::{
+    DesiredSubscriptions, Source, Subscription, SubscriptionChange, drop_statement, observe, plan,
+};
+use influx::{Client, Error};
+use model::{ClusterId, MemberId, Str};
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use rpc::ClusterState;
+use tokio::sync::{mpsc, oneshot};
+
+use super::udp::UdpInputs;
+use crate::access::auth::subscribers::{Grant, Subscribers};
+use crate::config::{Config, InfluxDb, Mode, Protocol, address};
+use crate::store::StoreError;
+use sockets::Sockets;
+pub(crate) use syncs::{FirstPasses, SubscriptionSyncs};
+use unheard::Transfers;
+
+/// Bounds of the delay between retries.
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(15);
+
+/// Maximum number of queued requests per InfluxDB. Further callers wait.
+const MAX_REQUESTS: usize = 16;
+
+/// The state of one InfluxDB's subscriptions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SubscriptionHealth {
+    /// The error of the last pass.
+    pub(crate) trouble: Option<String>,
+    /// The number of our subscriptions after the last successful pass.
+    pub(crate) linked: usize,
+    pub(crate) passes: u64,
+    pub(crate) failures: u64,
+    /// Databases and retention policies whose points InfluxDB fails to send here.
+    unheard: Vec<String>,
+    /// The subscriptions that this member should have, if their writes can be compared with those of others.
+    compared: Option<DesiredSubscriptions>,
+}
+
+/// The identity that subscriptions are named after.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SubscriberIdentity {
+    pub(crate) cluster: ClusterId,
+    pub(crate) member: MemberId,
+    /// There are other members.
+    pub(crate) in_cluster: bool,
+    /// The member is waiting to join a cluster, and creates no subscriptions until it has.
+    pub(crate) joining: bool,
+}
+
+/// Warns if the configuration asks for a single subscription for the whole cluster.
+pub(crate) fn warn_of_mode(config: &Config, state: ClusterState) {
+    if config.names_cluster_mode && state == ClusterState::Initialized {
+        tracing::warn!(
+            service = "influxdb",
+            "subscription-mode = \"cluster\" is treated as \"server\" in a cluster, because every member needs every point"
+        );
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum SyncError {
+    #[error(transparent)]
+    Influx(#[from] Error),
+    #[error("failed to save the subscription tokens: {0}")]
+    Store(#[from] StoreError),
+    #[error("failed to listen on UDP: {0}")]
+    Socket(#[from] std::io::Error),
+    #[error("the subscription destination is not allowed: {0}")]
+    Refused(String),
+}
+
+/// Receives the result of a pass.
+type Answer = oneshot::Sender<Result<(), String>>;
+
+enum SyncRequest {
+    /// Run a pass now.
+    Pass(Answer),
+    /// Drop the subscriptions and end.
+    Leave,
+}
+
+/// All subscriptions of this member.
+pub(crate) struct Subscriptions {
+    names: RwLock<SubscriberIdentity>,
+    health: Mutex<BTreeMap<String, SubscriptionHealth>>,
+    asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
+}
+
+/// The credentials of subscriptions.
+#[derive(Clone)]
+pub(crate) struct Tokens {
+    pub(crate) subscribers: Arc<Subscribers>,
+    /// The HTTP API requires authentication.
+    pub(crate) needed: bool,
+}
+
+/// Syncs the subscriptions of one InfluxDB.
+struct SubscriptionSync {
+    config: InfluxDb,
+    /// The destination port, or 0 with UDP.
+    port: u16,
+    client: Arc<Client>,
+    tokens: Tokens,
+    sockets: Sockets,
+    transfers: Transfers,
+}
+
+impl Subscriptions {
+    pub(crate) fn new(names: SubscriberIdentity) -> Self {
+        Self { names: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
+    }
+
+    /// Updates the identity after a cluster change, and triggers a pass.
+    pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
+        let in_cluster = state == ClusterState::Initialized;
+        let member = self.names().member;
+        *self.names.write() = SubscriberIdentity { cluster, member, in_cluster, joining: false };
+        for ask in self.asks().values() {
+            // If the queue is full, a pass will run anyway.
+            let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
+        }
+    }
+
+    /// Runs a pass on every InfluxDB and waits for the results.
+    pub(crate) async fn sync_now(&self) -> Result<(), String> {
+        let names: Vec<String> = self.asks().keys().cloned().collect();
+        for name in names {
+            let (answer, answered) = oneshot::channel();
+            let Some(ask) = self.asks().get(&name).cloned() else { continue };
+            // A sync that is ending will not respond, but its replacement starts with a pass.
+            let asked = ask.send(SyncRequest::Pass(answer)).await;
+            drop(ask);
+            if asked.is_ok()
+                && let Ok(result) = answered.await
+            {
+                result?;
+            }
+        }
+        Ok(())
+    }
+
+    fn asks(&self) -> MutexGuard<'_, BTreeMap<String, mpsc::Sender<SyncRequest>>> {
+        self.asks.lock()
+    }
+
+    fn add(
+        &self,
+        name: &str,
+        compared: Option<DesiredSubscriptions>,
+        ask: mpsc::Sender<SyncRequest>,
+    ) {
+        self.health_mut()
+            .insert(name.to_owned(), SubscriptionHealth { compared, ..<_>::default() });
+        self.asks().insert(name.to_owned(), ask);
+    }
+
+    fn remove(&self, name: &str) -> Option<mpsc::Sender<SyncRequest>> {
+        self.health_mut().remove(name);
+        self.asks().remove(name)
+    }
+
+    fn health_mut(&self) -> MutexGuard<'_, BTreeMap<String, SubscriptionHealth>> {
+        self.health.lock()
+    }
+
+    fn names(&self) -> SubscriberIdentity {
+        *self.names.read()
+    }
+
+    /// True if some InfluxDB should send this member the writes to a database and retention policy over HTTP.
+    pub(crate) fn includes(&self, dbrp: &(Str, Str)) -> bool {
+        !self.sources(dbrp).is_empty()
+    }
+
+    /// The names of those InfluxDBs.
+    pub(crate) fn sources(&self, (database, policy): &(Str, Str)) -> Vec<String> {
+        let source = Source { database: database.to_string(), policy: policy.to_string() };
+        let sends = |it: &DesiredSubscriptions| !policy.is_empty() && it.includes(&source);
+        let health = self.health_mut();
+        let sending = health.iter().filter(|(_, it)| it.compared.as_ref().is_some_and(sends));
+        sending.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The state of each InfluxDB, by name.
+    pub(crate) fn health(&self) -> BTreeMap<String, SubscriptionHealth> {
+        self.health_mut().clone()
+    }
+
+    /// Databases and retention policies whose points InfluxDB fails to send here.
+    pub(crate) fn unheard(&self) -> Vec<String> {
+        self.health_mut().values().flat_map(|health| health.unheard.clone()).collect()
+    }
+
+    fn note(&self, name: &str, result: &Result<usize, SyncError>) {
+        let mut all = self.health_mut();
+        // A sync that is ending has no entry.
+        let Some(health) = all.get_mut(name) else { return };
+        match result {
+            Ok(linked) => {
+                if health.trouble.take().is_some() {
+                    tracing::info!(
+                        service = "influxdb",
+                        cluster = name,
+                        "linked subscriptions again"
+                    );
+                }
+                health.passes += 1;
+                health.linked = *linked;
+            }
+            Err(error) => {
+                health.failures += 1;
+                let text = error.to_string();
+                if health.trouble.as_ref() != Some(&text) {
+                    tracing::warn!(
+                        service = "influxdb",
+                        cluster = name,
+                        error = %text,
+                        "failed to link subscriptions, retrying"
+                    );
+                }
+                health.trouble = Some(text);
+            }
+        }
+    }
+}
+
+impl SubscriptionSync {
+    fn new(
+        config: InfluxDb,
+        client: Arc<Client>,
+        api_port: u16,
+        mut tokens: Tokens,
+        packets: &Arc<UdpInputs>,
+    ) -> Self {
+        let is_udp = config.subscription_protocol == Protocol::Udp;
+        tokens.needed &= !is_udp;
+        let port = if is_udp { 0 } else { config.http_port.unwrap_or(api_port) };
+        let sockets = Sockets::new(packets.clone(), &config);
+        let transfers = Transfers::default();
+        Self { config, port, client, tokens, sockets, transfers }
+    }
+
+    /// Runs until it is removed or replaced. `first` receives the result of the first pass.
+    async fn run(
+        mut self,
+        all: Arc<Subscriptions>,
+        mut asks: mpsc::Receiver<SyncRequest>,
+        first: Answer,
+    ) {
+        let mut pause = MIN_BACKOFF;
+        let mut asked = Some(first);
+        loop {
+            let result = self.pass(all.names()).await;
+            all.note(&self.config.name, &result);
+            if let Some(answer) = asked.take() {
+                let _ = answer.send(result.as_ref().map(|_| ()).map_err(ToString::to_string));
+            }
+            let mut wait = self.config.subscriptions_sync_interval;
+            if result.is_ok() {
+                pause = MIN_BACKOFF;
+                let name = self.desired(all.names()).name;
+                let unheard = self.transfers.failing(&self.client, &name).await;
+                if let Some(health) = all.health_mut().get_mut(&self.config.name) {
+                    health.unheard = unheard;
+                }
+            } else {
+                wait = wait.min(pause);
+                pause = MAX_BACKOFF.min(pause * 2);
+            }
+            tokio::select! {
+                () = tokio::time::sleep(wait) => {}
+                ask = asks.recv() => match ask {
+                    Some(SyncRequest::Pass(answer)) => asked = Some(answer),
+                    Some(SyncRequest::Leave) => return self.leave(all.names()).await,
+                    None => return,
+                },
+            }
+        }
+    }
+
+    async fn leave(mut self, names: SubscriberIdentity) {
+        self.config.disable_subscriptions = true;
+        if let Err(error) = self.pass(names).await {
+            let (cluster, subscription) = (&self.config.name, self.desired(names).name);
+            tracing::warn!(
+                service = "influxdb", %cluster, %subscription, %error,
+                "failed to drop subscriptions: drop them in InfluxDB manually"
+            );
+        }
+    }
+
+    /// Runs one pass and returns the number of our subscriptions.
+    async fn pass(&mut self, names: SubscriberIdentity) -> Result<usize, SyncError> {
+        self.client.ping().await?;
+        let desired = self.desired(names);
+        if !desired.disabled {
+            let address = address::join(&self.config.kapacitor_hostname, self.port);
+            let guard = &self.config.subscription_guard;
+            guard.check_address(&address).await.map_err(SyncError::Refused)?;
+        }
+        let (sources, present) = observe(&self.client).await?;
+        if self.is_udp() {
+            let ours: Vec<_> = present.iter().filter(|it| it.name == desired.name).collect();
+            self.sockets.follow(&ours);
+        }
+        if names.joining && !desired.disabled {
+            return Ok(present.iter().filter(|it| it.name == desired.name).count());
+        }
+        for step in plan(&desired, &sources, &present, |subscription| self.takes(subscription)) {
+            match &step {
+                SubscriptionChange::Create { source } => {
+                    tracing::info!(
+                        service = "influxdb",
+                        cluster = %self.config.name,
+                        database = %source.database,
+                        retention_policy = %source.policy,
+                        "creating subscription"
+                    );
+                    self.create(&desired, source).await?;
+                }
+                SubscriptionChange::Drop { source, name, reason } => {
+                    tracing::info!(
+                        service = "influxdb",
+                        cluster = %self.config.name,
+                        database = %source.database,
+                        retention_policy = %source.policy,
+                        subscription = %name,
+                        ?reason,
+                        "dropping subscription"
+                    );
+                    self.change(&drop_statement(source, name)).await?;
+                }
+            }
+        }
+        let (_, mut present) = observe(&self.client).await?;
+        present.retain(|subscription| subscription.name == desired.name);
+        self.sockets.retain(&present.iter().map(|subscription| &subscription.source).collect());
+        let used: BTreeSet<&str> = present.iter().filter_map(Subscription::token).collect();
+        let tokens = &self.tokens.subscribers;
+        tokio::task::block_in_place(|| tokens.retain(&self.config.name, &used))?;
+        Ok(present.len())
+    }
+
+    fn is_udp(&self) -> bool {
+        self.config.subscription_protocol == Protocol::Udp
+    }
+
+    /// The URL that InfluxDB sends points to.
+    fn destination(&self, port: u16) -> String {
+        let host = address::join(&self.config.kapacitor_hostname, port);
+        let scheme = self.config.subscription_protocol.as_str();
+        if self.is_udp() {
+            return format!("{scheme}://{host}");
+        }
+        // InfluxDB appends `/write`.
+        format!(
+            "{scheme}://{host}{}/subscription",
+            self.config.subscription_path.trim_end_matches('/')
+        )
+    }
+
+    /// True if this member would accept the points of an existing subscription.
+    fn takes(&self, subscription: &Subscription) -> bool {
+        if !self.tokens.needed {
+            let arrives = !self.is_udp() || self.sockets.takes(subscription);
+            return arrives && !subscription.has_login();
+        }
+        let grant = subscription.token().and_then(|token| self.tokens.subscribers.find(token));
+        grant.is_some_and(|grant| *grant == Grant::new(&self.config.name, &subscription.source))
+    }
+
+    async fn create(
+        &mut self,
+        desired: &DesiredSubscriptions,
+        source: &Source,
+    ) -> Result<(), SyncError> {
+        if self.is_udp() {
+            let port = self.sockets.port(source)?;
+            let destination = self.destination(port);
+            let desired = DesiredSubscriptions { destination, ..desired.clone() };
+            return Ok(self.change(&desired.create_statement(source, None)).await?);
+        }
+        if !self.tokens.needed {
+            return Ok(self.change(&desired.create_statement(source, None)).await?);
+        }
+        let issue = || self.tokens.subscribers.issue(&self.config.name, source);
+        let token = tokio::task::block_in_place(issue)?;
+        let statement = desired.create_statement(source, Some(token.expose()));
+        self.change(&statement).await.map_err(|error| match error {
+            // InfluxDB quotes a rejected destination, including its token.
+            Error::Refused { status, text } => {
+                let text = text.replace(token.expose(), &token.to_string());
+                Error::Refused { status, text }.into()
+            }
+            error => error.into(),
+        })
+    }
+
+    async fn change(&self, statement: &str) -> Result<(), Error> {
+        match self.client.query("", statement).await {
+            // Another pass was faster.
+            Err(Error::Refused { text, .. })
+                if text.contains("already exists") || text.contains("not found") =>
+            {
+                Ok(())
+            }
+            done => done.map(drop),
+        }
+    }
+
+    fn desired(&self, names: SubscriberIdentity) -> DesiredSubscriptions {
+        let id = match self.config.subscription_mode {
+            Mode::Cluster if !names.in_cluster => names.cluster.to_string(),
+            Mode::Cluster | Mode::Server | Mode::None => names.member.to_string(),
+        };
+        DesiredSubscriptions {
+            name: format!("kapacitor-{id}"),
+            legacy_names: vec!["kapacitor".to_owned(), names.cluster.to_string()],
+            destination: self.destination(self.port),
+            only: self.config.subscriptions.clone(),
+            except: self.config.excluded_subscriptions.clone(),
+            disabled: self.config.disable_subscriptions,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

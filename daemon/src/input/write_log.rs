@@ -1,0 +1,74 @@
+//! The member's [`WriteLog`], which writers, workers, deliveries and the comparison with other members share.
+
+use std::sync::Arc;
+use std::thread;
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use replica::{COMPARE_INTERVAL, Clearance, WriteLog};
+use tokio::sync::watch;
+
+use crate::system::clock;
+
+/// Hold its locks only briefly: every write needs them.
+pub(crate) struct SharedLog {
+    log: RwLock<WriteLog>,
+    compared: watch::Sender<()>,
+}
+
+impl Default for SharedLog {
+    fn default() -> Self {
+        let id = getrandom::u64().expect("the system provides random bytes");
+        Self { log: RwLock::new(WriteLog::new(id)), compared: watch::Sender::new(()) }
+    }
+}
+
+impl SharedLog {
+    /// Creates a log, with a thread that tells a stall of the process from a busy async runtime.
+    pub(crate) fn start() -> Arc<Self> {
+        let log = Arc::<Self>::default();
+        let weak = Arc::downgrade(&log);
+        let watch = move || {
+            while weak.upgrade().map(|log| log.write().note_running(clock::elapsed())).is_some() {
+                thread::sleep(COMPARE_INTERVAL);
+            }
+        };
+        thread::Builder::new()
+            .name("stalls".to_owned())
+            .spawn(watch)
+            .expect("a thread can be started at start-up");
+        log
+    }
+
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, WriteLog> {
+        self.log.read()
+    }
+
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, WriteLog> {
+        self.log.write()
+    }
+
+    /// Call this after each comparison.
+    pub(crate) fn compared(&self) {
+        self.compared.send_replace(());
+    }
+
+    /// Waits until `clear` lets a delivery go on, or returns the reason why its attempt fails.
+    pub(crate) async fn clearance(
+        &self,
+        clear: impl Fn(&mut WriteLog) -> Clearance,
+    ) -> Result<(), &'static str> {
+        let mut compared = self.compared.subscribe();
+        loop {
+            let clearance = clear(&mut self.write());
+            match clearance {
+                Clearance::Send => return Ok(()),
+                Clearance::Wait => compared.changed().await.expect("`self` holds the sender"),
+                Clearance::Abort => {
+                    return Err(
+                        "this member was cut off from the others, and syncs with them first",
+                    );
+                }
+            }
+        }
+    }
+}

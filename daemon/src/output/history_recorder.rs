@@ -1,0 +1,199 @@
+//! Alert history: each update becomes log lines and a record in `data_dir/history`.
+//!
+//! A thread writes the records in batches, without fsync. A full or slow disk loses records, never alerts.
+
+pub(crate) mod chronograf;
+mod files;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use alert::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
+use tokio::sync::{Mutex, oneshot};
+
+use crate::config::Alert;
+use crate::system::clock;
+use crate::system::panics;
+use files::Files;
+
+/// Maximum number of queued updates. Further ones are dropped and counted.
+const WAITING: usize = 10_000;
+
+/// How long updates are collected for one write.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// How long a reader waits for queued updates.
+const FLUSH: Duration = Duration::from_secs(1);
+
+/// Records and queries the history.
+pub(crate) struct Recorder {
+    jobs: SyncSender<Job>,
+    lost: Arc<AtomicU64>,
+    dir: PathBuf,
+    /// Allows one query at a time, since each can keep a core busy.
+    reading: Arc<Mutex<()>>,
+}
+
+enum Job {
+    Record(AlertUpdate),
+    /// Dropped once all earlier jobs are written.
+    Flush(oneshot::Sender<()>),
+}
+
+impl Recorder {
+    /// Starts the thread, which ends with the recorder.
+    pub(crate) fn start(data_dir: &Path, config: &Alert) -> Self {
+        let (dir, lost) = (data_dir.join("history"), Arc::<AtomicU64>::default());
+        let (jobs, inbox) = sync_channel(WAITING);
+        let files = Files::new(dir.clone(), config.history_size, config.history_time);
+        let writer = Writer { files, lost: lost.clone(), is_failing: false };
+        thread::Builder::new()
+            .name("history".to_owned())
+            .spawn(move || writer.run(&inbox))
+            .expect("a thread can be started at start-up");
+        Self { jobs, lost, dir, reading: Arc::default() }
+    }
+
+    /// Queues an update, or drops it if the queue is full.
+    pub(crate) fn record(&self, update: AlertUpdate) {
+        if self.jobs.try_send(Job::Record(update)).is_err() {
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// The number of updates that were not written.
+    pub(crate) fn lost(&self) -> u64 {
+        self.lost.load(Ordering::Relaxed)
+    }
+
+    /// Returns when everything that was recorded before is written, or the disk takes too long.
+    pub(crate) async fn flush(&self) {
+        let (written, is_written) = oneshot::channel();
+        if self.jobs.try_send(Job::Flush(written)).is_ok() {
+            let _ = tokio::time::timeout(FLUSH, is_written).await;
+        }
+    }
+
+    /// Queries the records of this member, whose id is `me`.
+    pub(crate) async fn read(&self, query: HistoryQuery, me: &str) -> History {
+        self.flush().await;
+        // The guard moves into the read, which continues even if the caller goes away.
+        let turn = self.reading.clone().lock_owned().await;
+        let dir = self.dir.clone();
+        let read = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            panics::catch(|| files::read(&dir, &query)).unwrap_or_default()
+        });
+        let mut history = read.await.unwrap_or_default();
+        for delivery in history.history.iter_mut().flat_map(|alert| &mut alert.deliveries) {
+            if delivery.member.is_empty() && delivery.state != DeliveryState::Done {
+                delivery.member = me.into();
+            }
+        }
+        history
+    }
+}
+
+struct Writer {
+    files: Files,
+    lost: Arc<AtomicU64>,
+    is_failing: bool,
+}
+
+impl Writer {
+    fn run(mut self, inbox: &Receiver<Job>) {
+        while let Ok(first) = inbox.recv() {
+            if matches!(first, Job::Record(_)) {
+                // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
+                thread::sleep(PAUSE);
+            }
+            let (mut updates, mut flushed) = (Vec::new(), Vec::new());
+            for job in std::iter::once(first).chain(inbox.try_iter().take(WAITING)) {
+                match job {
+                    Job::Record(update) => updates.push(update),
+                    Job::Flush(written) => flushed.push(written),
+                }
+            }
+            updates.iter().for_each(log);
+            let (mut lines, mut count) = (Vec::new(), 0);
+            for record in records(&updates) {
+                serde_json::to_writer(&mut lines, &record).expect("plain data");
+                lines.push(b'\n');
+                count += 1;
+                if lines.len() >= self.files.batch() {
+                    self.write(&lines, count);
+                    (lines, count) = (Vec::new(), 0);
+                }
+            }
+            self.write(&lines, count);
+        }
+    }
+
+    fn write(&mut self, lines: &[u8], count: u64) {
+        if count == 0 {
+            return;
+        }
+        let written = self.files.write(lines, clock::now());
+        if let Err(error) = &written {
+            self.lost.fetch_add(count, Ordering::Relaxed);
+            if !self.is_failing {
+                tracing::warn!(service = "history", %error, "failed to record alerts; they are still sent");
+            }
+        }
+        self.is_failing = written.is_err();
+    }
+}
+
+/// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves the work and the space.
+fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
+    let (mut records, mut index) = (Vec::<AlertRecord>::new(), BTreeMap::new());
+    for update @ AlertUpdate { body, deliveries, .. } in updates {
+        let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
+        match records.get_mut(at) {
+            Some(record) => record.update(deliveries.clone()),
+            None => records.push(update.record()),
+        }
+    }
+    records
+}
+
+/// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.
+fn log(update: &AlertUpdate) {
+    let body = &*update.body;
+    let (task, node) = (&body.data.task, body.source.node());
+    let (id, level) = (&body.id, body.level);
+    if update.is_raised {
+        tracing::debug!(
+            service = "kapacitor", task_master = "main", %task, node, %level, %id,
+            event_message = %body.message, "alert triggered"
+        );
+    }
+    for delivery in &update.deliveries {
+        let DeliveryRecord { topic, handler, attempts, reason, .. } = delivery;
+        macro_rules! line {
+            ($severity:ident, $text:literal) => {
+                tracing::$severity!(
+                    service = "kapacitor", task_master = "main", %task, node, %level, %id, %topic, %handler,
+                    attempts, reason, $text
+                )
+            };
+        }
+        match delivery.state {
+            DeliveryState::Sent => line!(debug, "alert sent"),
+            DeliveryState::Refused => line!(error, "alert refused by its receiver"),
+            DeliveryState::GivenUp => line!(error, "alert given up"),
+            DeliveryState::Filtered => line!(debug, "alert filtered"),
+            DeliveryState::Silenced => line!(debug, "alert silenced"),
+            DeliveryState::Inhibited => line!(debug, "alert inhibited"),
+            DeliveryState::Unhandled
+            | DeliveryState::Waiting
+            | DeliveryState::Failing
+            | DeliveryState::Done => {}
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Handles the member's notices to the rest of the daemon.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use gossip::Key;
+use model::{ClusterId, Str};
+use rpc::{ClusterState, SpecKey};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+
+use super::member_outputs::Notice;
+use crate::app::App;
+use crate::cluster::keys::new_cluster;
+use crate::input::subscriptions::warn_of_mode;
+use crate::store::files::write_whole;
+use crate::tasks::{ClusterInfo, shared};
+
+#[derive(Clone)]
+pub(crate) struct MemberNotices {
+    pub(crate) app: Arc<App>,
+}
+
+impl MemberNotices {
+    /// Runs until the member is gone. Signals `stopped` once a stopping member has nothing left in flight.
+    pub(crate) async fn run(
+        self,
+        mut notices: UnboundedReceiver<Notice>,
+        stopped: oneshot::Sender<()>,
+    ) {
+        // Restarting tasks takes as long as the slowest one, so do it in the background.
+        let (changes, changed) = watch::channel(None);
+        let mut follower = JoinSet::new();
+        follower.spawn(self.clone().follow(changed));
+        let tasks = self.app.tasks.clone();
+        follower.spawn(async move { tasks.follow_shared().await });
+        let mut stopped = Some(stopped);
+        while let Some(notice) = notices.recv().await {
+            match notice {
+                Notice::ClusterChanged(cluster, state, key) => {
+                    let _ = changes.send(Some((cluster, state, key)));
+                }
+                Notice::SaveSpecs(specs) => self.save(&specs),
+                Notice::LevelsChanged(task) => self.app.tasks.runner.recheck_levels(&task),
+                Notice::NeedCluster => {
+                    self.app.member.tell(member::Input::NextCluster(new_cluster()));
+                }
+                Notice::Stopped => {
+                    if let Some(stopped) = stopped.take() {
+                        let _ = stopped.send(());
+                    }
+                }
+            }
+        }
+    }
+
+    /// Applies cluster changes. If several arrive at once, only the last is applied.
+    async fn follow(self, mut changes: watch::Receiver<Option<(ClusterId, ClusterState, Key)>>) {
+        while changes.changed().await.is_ok() {
+            let change = changes.borrow_and_update().clone();
+            if let Some((cluster, state, key)) = change {
+                self.cluster_changed(cluster, state, &key).await;
+            }
+        }
+    }
+
+    async fn cluster_changed(&self, cluster: ClusterId, state: ClusterState, key: &Key) {
+        tracing::info!(service = "cluster", cluster = %cluster, %state, "cluster changed");
+        let App { config, tasks, subscriptions, member_id, .. } = &*self.app;
+        let files = tasks.store().identity();
+        let written = tokio::task::block_in_place(|| files.write(*member_id, cluster, key));
+        if let Err(error) = written {
+            tracing::error!(service = "cluster", %error, "failed to write the new cluster id to its file; it is saved in the database");
+        }
+        let mut server = (*tasks.runner.cluster().server).clone();
+        server.cluster_id = cluster.to_string().into();
+        let align_windows = state == ClusterState::Initialized && config.cluster.align_windows;
+        let aligned_before = tasks.runner.cluster().align_windows;
+        tasks.runner.set_cluster(ClusterInfo { server: Arc::new(server), align_windows });
+        if aligned_before != align_windows {
+            // Windows must be aligned in the same way on all members.
+            tasks.restart_running().await;
+        }
+        warn_of_mode(config, state);
+        subscriptions.set_cluster(cluster, state);
+    }
+
+    /// After removal from a cluster, saves the shared definitions as files that a user can define again.
+    fn save(&self, specs: &[(SpecKey, Str)]) {
+        let mut count = 0;
+        for (key, text) in specs {
+            let (folder, name, json) = match key {
+                // Ids and topics cannot contain an @.
+                SpecKey::Handler { topic, id } => {
+                    ("removed-handlers", format!("{id}@{topic}"), Some(text.to_string()))
+                }
+                SpecKey::Task { id } => ("removed-tasks", id.to_string(), shared::as_task(text)),
+                SpecKey::Template { id } => {
+                    ("removed-templates", id.to_string(), shared::as_template(text))
+                }
+                SpecKey::Deletion { .. } | SpecKey::Silence { .. } | SpecKey::Override { .. } => {
+                    continue;
+                }
+            };
+            let Some(json) = json else { continue };
+            let file = self.app.config.data_dir.join(folder).join(name + ".json");
+            match tokio::task::block_in_place(|| write(&file, &json)) {
+                Ok(()) => count += 1,
+                Err(error) => tracing::error!(
+                    service = "cluster", file = %file.display(), %error, "failed to save the {key}"
+                ),
+            }
+        }
+        let dir = self.app.config.data_dir.display();
+        tracing::info!(
+            service = "cluster", count, %dir, "removed from the cluster; its definitions were saved"
+        );
+    }
+}
+
+fn write(file: &Path, json: &str) -> std::io::Result<()> {
+    if let Some(dir) = file.parent().filter(|dir| !dir.is_dir()) {
+        crate::store::create_dir(dir)?;
+    }
+    write_whole(file, json.as_bytes())
+}

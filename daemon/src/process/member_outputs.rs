@@ -1,0 +1,160 @@
+//! Dispatches each output of the member to the part of the daemon that carries it out. Results come back as
+//! inputs. Nothing here blocks.
+
+use std::sync::Arc;
+
+use alert::{Attempt, Handler};
+use gossip::Key;
+use member::{Input, LogLine, Output, Severity};
+use model::{ClusterId, Str};
+use rpc::{ClusterState, SpecKey};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::UnboundedSender;
+
+use crate::cluster::member_handle::{Disk, Executor, MemberHandle};
+use crate::cluster::{datagram, probe::Dialer, stream};
+use crate::output::deliver::Deliverer;
+use crate::system::fault;
+use crate::tasks::shared::SharedChanges;
+use crate::tasks::workers::{Job, Worker};
+
+/// A message from the member to the rest of the daemon.
+pub(crate) enum Notice {
+    /// The member belongs to another cluster now.
+    ClusterChanged(ClusterId, ClusterState, Key),
+    /// The member was removed from its cluster, which shared these definitions.
+    SaveSpecs(Vec<(SpecKey, Str)>),
+    /// See [`Output::LevelsChanged`].
+    LevelsChanged(Str),
+    /// The member has used its spare cluster id and needs a new one.
+    NeedCluster,
+    /// Nothing is in flight any more.
+    Stopped,
+}
+
+pub(crate) struct OutputExecutor {
+    pub(crate) member: MemberHandle,
+    pub(crate) runtime: Handle,
+    pub(crate) disk: Disk,
+    pub(crate) packets: datagram::Sender,
+    /// For calls and probes.
+    pub(crate) dialer: Dialer,
+    pub(crate) deliverer: Deliverer,
+    /// The attempts of this round. They start once its writes have been passed to the disk.
+    pub(crate) attempts: Vec<(Attempt, Arc<Handler>)>,
+    pub(crate) workers: Vec<Worker>,
+    pub(crate) notices: UnboundedSender<Notice>,
+    /// Set if `share-definitions` is enabled.
+    pub(crate) shared: Option<Arc<SharedChanges>>,
+    /// The cluster's generated key.
+    pub(crate) key: Key,
+}
+
+impl Executor for OutputExecutor {
+    fn member(&self) -> &MemberHandle {
+        &self.member
+    }
+
+    fn disk_has_room(&self) -> bool {
+        self.disk.has_room()
+    }
+
+    fn carry_out(&mut self, output: Output) {
+        match output {
+            Output::Persist { number, write } => self.disk.write(number, write),
+            Output::Datagram { to, bytes } => self.packets.send(&self.member, to.address, bytes),
+            Output::GossipSync { to, bytes } => self.sync(to, bytes),
+            Output::Call { id, to, header, request, deadline } => {
+                let (handle, caller) = (self.member.clone(), self.dialer.caller.clone());
+                self.runtime.spawn(async move {
+                    fault::calling(&request);
+                    let result = caller.call(&to, &header, &request, deadline).await;
+                    fault::answered(&request);
+                    handle.tell(Input::Answer { id, result });
+                });
+            }
+            Output::Probe { id, service, address, member, deadline } => {
+                let (handle, dialer) = (self.member.clone(), self.dialer.clone());
+                self.runtime.spawn(async move {
+                    let result = dialer.probe(service, &address, member, deadline).await;
+                    handle.tell(Input::Probed { id, result });
+                });
+            }
+            Output::Attempt { attempt, handler } => self.attempts.push((attempt, handler)),
+            Output::ClusterChanged { cluster, state } => {
+                self.dialer.header.cluster = cluster;
+                if state == ClusterState::Initialized {
+                    self.dialer.caller.credentials.end_invitation();
+                }
+                self.notice(Notice::ClusterChanged(cluster, state, self.key.clone()));
+            }
+            Output::DefinitionChanged(SpecKey::Override { .. }) => {
+                self.deliverer.services.overrides.hear_of_change();
+            }
+            Output::DefinitionChanged(key) => {
+                if let Some(shared) = &self.shared {
+                    shared.add(key);
+                }
+            }
+            Output::PlacementChanged => self.shared.iter().for_each(|it| it.placement.notify_one()),
+            Output::LevelsChanged(task) => self.notice(Notice::LevelsChanged(task)),
+            Output::SaveSpecs(specs) => self.notice(Notice::SaveSpecs(specs)),
+            Output::ClusterKey(key) => {
+                // The next calls must already use this key.
+                self.dialer.caller.credentials.set_own(key.clone());
+                self.key = key;
+            }
+            Output::NeedCluster => self.notice(Notice::NeedCluster),
+            Output::Stopped => self.notice(Notice::Stopped),
+            Output::Record(update) => self.deliverer.services.history.record(update),
+            Output::Log(line) => log(&line),
+            Output::Completed { .. } | Output::Answer { .. } | Output::GossipSyncReply { .. } => {
+                unreachable!("the driver handles responses")
+            }
+        }
+    }
+
+    fn flush(&mut self) {
+        self.disk.flush();
+        for (attempt, handler) in self.attempts.drain(..) {
+            let saved = self.disk.written(attempt.since);
+            self.deliverer.attempt(attempt, handler, saved);
+        }
+    }
+
+    fn wake_tasks(&self) {
+        for worker in &self.workers {
+            worker.give(Job::Wake);
+        }
+    }
+}
+
+impl OutputExecutor {
+    fn notice(&self, notice: Notice) {
+        // The receiver is gone only during shutdown.
+        let _ = self.notices.send(notice);
+    }
+
+    fn sync(&self, to: gossip::Destination, bytes: Vec<u8>) {
+        let handle = self.member.clone();
+        self.runtime.spawn(async move {
+            let reply = stream::exchange(&to.address, &bytes).await;
+            if let Err(error) = &reply {
+                tracing::debug!(service = "gossip", to = %to.address, %error, "push/pull failed");
+            }
+            handle.tell(Input::GossipSyncReply(reply.ok()));
+        });
+    }
+}
+
+fn log(line: &LogLine) {
+    let fields: Vec<_> = line.fields.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let details = fields.join(" ");
+    let message = line.message;
+    match line.severity {
+        Severity::Debug => tracing::debug!(service = "cluster", details, "{message}"),
+        Severity::Info => tracing::info!(service = "cluster", details, "{message}"),
+        Severity::Warn => tracing::warn!(service = "cluster", details, "{message}"),
+        Severity::Error => tracing::error!(service = "cluster", details, "{message}"),
+    }
+}

@@ -1,0 +1,342 @@
+//! Starts and stops a member.
+//!
+//! The start order is: disk, sockets, member, subscriptions, tasks, and the HTTP API last, so that a client
+//! never sees a half-started member. Stopping goes in reverse.
+
+mod assemble;
+mod restore;
+mod sockets;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use member::Input;
+use model::MemberId;
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinHandle;
+
+use super::member_notices::MemberNotices;
+use crate::access::listener::{ListenerLimits, serve};
+use crate::access::tls;
+use crate::app::App;
+use crate::cluster::member_handle::Disk;
+use crate::config::{Config, Environment};
+use crate::input::catch_up::probe::Prober;
+use crate::input::compare::Comparison;
+use crate::input::subscriptions::{FirstPasses, warn_of_mode};
+use crate::input::udp::UdpListener;
+use crate::output::history_recorder::chronograf;
+use crate::status::problems::{self, Problems};
+use crate::status::statistics;
+use crate::store::Store;
+use crate::store::crashes::CrashFile;
+use crate::system::clock;
+use crate::system::logging::Log;
+use crate::tasks::load;
+use crate::tasks::shared;
+use crate::{api as http, cluster as net, rpc_port};
+
+use assemble::Base;
+use sockets::Sockets;
+
+/// How long the start waits for subscriptions, and for user-defined functions.
+const STARTUP_WAIT: Duration = Duration::from_secs(3);
+/// How often a stopping member checks if the store has been released.
+const RELEASE_POLL: Duration = Duration::from_millis(2);
+
+/// The addresses that a member listens on, with the actual ports if 0 was configured.
+#[derive(Clone, Copy, Debug)]
+pub struct Addrs {
+    /// Both UDP and TCP.
+    pub gossip: SocketAddr,
+    pub rpc: SocketAddr,
+    pub http: SocketAddr,
+}
+
+/// A running member. If it is dropped without [`Handle::stop`], its threads run until the process ends.
+pub struct Handle {
+    addrs: Addrs,
+    app: Arc<App>,
+    http_stop: watch::Sender<bool>,
+    http: JoinHandle<()>,
+    rpc_stop: watch::Sender<bool>,
+    /// The sockets of `[[udp]]`.
+    inputs: Vec<UdpListener>,
+    background: Vec<JoinHandle<()>>,
+    stopped: oneshot::Receiver<()>,
+    store: Arc<Store>,
+}
+
+/// Starts a member and returns once it serves requests.
+pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
+    let config = Arc::new(config);
+    let (store, stored) = restore::open_store(&config)?;
+    let crash_file = CrashFile::open(&config.data_dir, clock::now());
+    let started = start_parts(config, log, (store.clone(), stored), crash_file.clone()).await;
+    started.inspect_err(|_| crash_file.start_failed())
+}
+
+async fn start_parts(
+    config: Arc<Config>,
+    log: Log,
+    (store, stored): (Arc<Store>, member::Stored),
+    crash_file: CrashFile,
+) -> anyhow::Result<Handle> {
+    let sockets = Sockets::bind(&config).await?;
+    let addrs = sockets.addrs()?;
+    let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
+    let (cluster, state) = (restored.member.cluster(), restored.member.state());
+    let (written, rpc_address) =
+        (shared::written(&restored.member), restored.addresses.rpc.clone());
+
+    let (notices, notice_inbox) = mpsc::unbounded_channel();
+    let (crashed, crashed_tasks) = mpsc::unbounded_channel();
+    let base = Base::start(
+        config.clone(),
+        store.clone(),
+        restored,
+        sockets.udp.clone(),
+        notices,
+        crashed,
+    )?;
+    let app = Arc::new(base.into_app(addrs.http.port(), log, crash_file)?);
+    warn_of_mode(&config, state);
+    let first_passes = connect_influxdbs(&app).await?;
+
+    let problems = Arc::<Problems>::default();
+    let (stopped_sender, stopped) = oneshot::channel();
+    let (rpc_stop, rpc) = serve_rpc(&app, &problems, sockets.rpc);
+    let (member, seeds) = (&app.member, config.cluster.seeds.clone());
+    let mut background = vec![
+        tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
+        tokio::spawn(net::datagram::receive(sockets.udp, member.clone())),
+        tokio::spawn(net::stream::serve(sockets.gossip, member.clone(), app.ended.clone())),
+        rpc,
+        tokio::spawn(Disk::report_trouble(app.disk.clone(), member.clone())),
+        tokio::spawn(app.keys.clone().watch()),
+        tokio::spawn(app.auth.clone().watch()),
+        tokio::spawn(net::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
+        tokio::spawn(app.overrides.clone().follow(member.clone())),
+        tokio::spawn(comparison(&app).run()),
+        tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
+    ];
+
+    background.extend(start_catch_up(&app));
+    background.extend(start_tasks(&app).await);
+    app.tasks.compare_with_shared(Some(written)).await;
+    background.push(tokio::spawn(statistics::feed(app.clone())));
+    let inputs = listen_on_udp(&app)?;
+    first_passes.done(STARTUP_WAIT).await;
+    background.push(tokio::spawn(problems::watch(app.clone(), problems.clone()).await));
+
+    let (http_stop, http) = serve_http(&app, problems, sockets.http)?;
+    addrs.announce(app.member_id, cluster, state);
+    if let Some(advice) = app.old_database() {
+        tracing::warn!(service = "run", "{advice}");
+    }
+    Ok(Handle { addrs, app, http_stop, http, rpc_stop, inputs, background, stopped, store })
+}
+
+fn comparison(app: &App) -> Comparison {
+    Comparison {
+        log: app.ingest.log.clone(),
+        member: app.member.clone(),
+        caller: app.dialer.caller.clone(),
+        subscriptions: app.subscriptions.clone(),
+        influxdbs: app.tasks.runner.common.influxdbs.clone(),
+        workers: app.tasks.runner.workers.clone(),
+    }
+}
+
+/// Starts reading the points that tasks lack from InfluxDB, unless `[task] catch-up` is off.
+fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
+    if app.config.catch_up.is_zero() {
+        return Vec::new();
+    }
+    let reader = app.tasks.runner.common.reader.clone();
+    let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
+    vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
+}
+
+/// Creates the InfluxDB clients and starts syncing subscriptions.
+async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
+    let syncs = &app.subscription_syncs;
+    let change = syncs.prepare(&app.overrides.in_effect().influxdb).or_else(|error| {
+        // A broken override must not prevent the start, because only the API can remove it.
+        let change = syncs.prepare(&app.config.influxdb)?;
+        let error = connect::causes(&*error);
+        tracing::warn!(service = "config", error, "ignoring the API's overrides of [[influxdb]]");
+        anyhow::Ok(change)
+    })?;
+    let first_passes = syncs.follow(change).await;
+    if app.config.alert.history_influxdb {
+        app.writer.create_database(&chronograf::DESTINATION);
+    }
+    Ok(first_passes)
+}
+
+/// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to date.
+async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
+    let context = &app.tasks.runner.common;
+    context.functions.wait(STARTUP_WAIT).await;
+    app.tasks.start_enabled().await;
+    let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
+    let loaded = load::fingerprint(&app.config.load);
+    load::load(&app.loader).await;
+    let files = tokio::spawn(load::watch(app.loader.clone(), loaded));
+    let placement = tokio::spawn(app.tasks.clone().follow_placement());
+    let snapshots = tokio::spawn(app.tasks.clone().save_periodically(app.config.snapshot_interval));
+    let memory = tokio::spawn(app.tasks.clone().enforce_memory_limit());
+    [
+        functions,
+        files,
+        placement,
+        snapshots,
+        memory,
+        tokio::spawn(context.sideloads.clone().watch()),
+    ]
+}
+
+fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
+    let inputs = app.config.udp.iter().map(|udp| {
+        let listener = app.packets.listen(udp);
+        listener.map_err(|e| anyhow::anyhow!("[[udp]]: failed to listen on {}: {e}", udp.bind))
+    });
+    inputs.collect()
+}
+
+/// The switch that stops a server, and the server's task.
+type Server = (watch::Sender<bool>, JoinHandle<()>);
+
+fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> Server {
+    let router = rpc_port::router(rpc_port::Port {
+        app: app.clone(),
+        problems: problems.clone(),
+        followers: Arc::default(),
+    });
+    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
+    let (tls, grace) = (Some(app.credentials.acceptor()), Duration::from_secs(1));
+    let (stop, stops) = watch::channel(false);
+    (stop, tokio::spawn(serve(socket, router, limits, tls, app.refused.clone(), stops, grace)))
+}
+
+fn serve_http(
+    app: &Arc<App>,
+    problems: Arc<Problems>,
+    socket: TcpListener,
+) -> anyhow::Result<Server> {
+    let router = http::router(app.clone(), problems);
+    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
+    let tls = tls::http_server(&app.config)?.map(|acceptor| watch::channel(acceptor).1);
+    let (refused, grace) = (app.refused_http.clone(), app.config.http.shutdown_timeout / 2);
+    let (stop, stops) = watch::channel(false);
+    Ok((stop, tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace))))
+}
+
+impl Handle {
+    pub fn addrs(&self) -> Addrs {
+        self.addrs
+    }
+
+    pub fn member(&self) -> MemberId {
+        self.app.member_id
+    }
+
+    /// Handles SIGHUP: reopens the log file, and reloads the log level, keys, users, the load directory and
+    /// sideload sources. Anything invalid is logged and keeps its previous value.
+    pub async fn reload(&self) {
+        if let Err(error) = self.app.log.reopen() {
+            tracing::error!(service = "run", %error, "failed to reopen the log file");
+        }
+        match crate::config::load(&self.app.config.flags, &Environment::of_process()) {
+            Ok(config) => {
+                self.app.log.set_level(config.logging.level);
+                self.app.keys.set(&config);
+                self.app.auth.set(&config);
+                let changed = self.app.config.settings.need_restart(&config.settings);
+                if !changed.is_empty() {
+                    let changed = changed.join(", ");
+                    tracing::warn!(service = "run", "changed, but needs a restart: {changed}");
+                }
+            }
+            Err(problems) => {
+                tracing::error!(service = "run", %problems, "invalid configuration, keeping the previous one");
+            }
+        }
+        load::reload(&self.app.loader).await;
+        // Failures are logged.
+        let _ = tokio::task::block_in_place(|| self.app.tasks.runner.common.sideloads.reload());
+    }
+
+    /// Stops accepting requests, saves the tasks, hands over pending events and finishes deliveries, all within
+    /// `[http] shutdown-timeout`. Each step has a share of that time, so one that hangs cannot starve the rest.
+    pub async fn stop(self) {
+        let timeout = self.app.config.http.shutdown_timeout;
+        let began = tokio::time::Instant::now();
+        let by = |tenths| began + timeout * tenths / 10;
+        let crash_file = self.app.crash_file.clone();
+        let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
+        self.app.services.crashes.stop(timeout / 20).await;
+        let _ = tokio::time::timeout_at(by(1), forgotten).await;
+        let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
+        let _ = self.http_stop.send(true);
+        self.app.log.end_followers();
+        drop(self.inputs);
+        let _ = tokio::time::timeout_at(by(4), self.http).await;
+        tokio::task::block_in_place(|| {
+            self.app.recordings.runs.stop_all(timeout / 20);
+            self.app.replays.runs.stop_all(timeout / 20);
+        });
+        let _ = tokio::time::timeout_at(by(6), self.app.tasks.suspend_all(by(5))).await;
+        let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
+        self.app.writer.stop(by(7)).await;
+        self.app.member.tell(Input::Stop);
+        if tokio::time::timeout_at(by(8), self.stopped).await.is_err() {
+            tracing::warn!(
+                service = "run",
+                "stopped with events still in flight; they are on disk"
+            );
+        }
+        let _ = self.rpc_stop.send(true);
+        let written = self.app.member.command(member::Command::Barrier);
+        if !matches!(tokio::time::timeout_at(by(9), written).await, Ok(Ok(_))) {
+            tracing::error!(service = "run", "the last writes did not reach the disk");
+        }
+        self.app.services.history.flush().await;
+        self.app.tasks.runner.end_workers();
+        self.app.member.end();
+        self.app.subscription_syncs.stop().await;
+        for task in self.background {
+            task.abort();
+            let _ = task.await;
+        }
+        drop(self.app);
+        close(self.store, by(10)).await;
+        tracing::info!(service = "run", "stopped");
+    }
+}
+
+/// Closes the store once all other threads and connections have released it, so that it can be opened again.
+async fn close(mut store: Arc<Store>, deadline: tokio::time::Instant) {
+    loop {
+        match Arc::try_unwrap(store) {
+            Ok(store) => {
+                if let Err(error) = tokio::task::block_in_place(|| store.close()) {
+                    tracing::error!(service = "run", %error, "failed to close the store");
+                }
+                return;
+            }
+            Err(held) if tokio::time::Instant::now() < deadline => store = held,
+            Err(_) => {
+                tracing::warn!(
+                    service = "run",
+                    "the store is still in use; the next start checks it"
+                );
+                return;
+            }
+        }
+        tokio::time::sleep(RELEASE_POLL).await;
+    }
+}

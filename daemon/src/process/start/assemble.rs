@@ -1,0 +1,311 @@
+//! Creates the parts of a member, connects them and starts their threads.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use alert::ServerInfo;
+use member::{Member, Readiness};
+use model::Str;
+use rpc::ClusterState;
+use tokio::net::UdpSocket;
+use tokio::runtime::Handle as Runtime;
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::restore::Restored;
+use crate::access::auth::Auth;
+use crate::access::auth::admin::AdminAccess;
+use crate::access::auth::host::HostRight;
+use crate::access::auth::origin::Origins;
+use crate::access::auth::permissions::Needs;
+use crate::access::listener::rejections::{Rejections, Tally};
+use crate::app::App;
+use crate::cluster::call::Caller;
+use crate::cluster::credentials::Credentials;
+use crate::cluster::datagram;
+use crate::cluster::forward::Forwarder;
+use crate::cluster::keys::{self, Keys};
+use crate::cluster::member_handle::{self, Disk, MemberHandle};
+use crate::cluster::overrides::Overrides;
+use crate::cluster::probe::{Dialer, api_client};
+use crate::config::Config;
+use crate::influxdb::cluster_writer::ClusterWriter;
+use crate::influxdb::write::Writer;
+use crate::influxdb::{InfluxDbs, outage};
+use crate::input::catch_up::Reader;
+use crate::input::ingest::Ingest;
+use crate::input::subscriptions::{SubscriberIdentity, SubscriptionSyncs, Subscriptions, Tokens};
+use crate::input::udp::UdpInputs;
+use crate::input::write_log::SharedLog;
+use crate::output::deliver::Deliverer;
+use crate::output::deliver::crash_guard::CrashGuard;
+use crate::output::deliver::http::Clients;
+use crate::output::deliver::kafka::Producers;
+use crate::output::deliver::log::Files;
+use crate::output::deliver::mqtt::Publisher;
+use crate::output::deliver::services::Services;
+use crate::output::history_recorder::Recorder;
+use crate::process::member_outputs::{Notice, OutputExecutor};
+use crate::store::Store;
+use crate::store::crashes::CrashFile;
+use crate::store::health::DiskHealth;
+use crate::system::clock;
+use crate::system::logging::Log;
+use crate::system::memory;
+use crate::tasks::host::TaskHost;
+use crate::tasks::load::Loader;
+use crate::tasks::recordings::Recordings;
+use crate::tasks::replays::Replays;
+use crate::tasks::runner::snapshots::SnapshotFiles;
+use crate::tasks::shared::SharedChanges;
+use crate::tasks::sideload::Sideloads;
+use crate::tasks::udf::Functions;
+use crate::tasks::workers::{CrashedTask, Worker};
+use crate::tasks::{ClusterInfo, Runner, TaskContext, Tasks};
+
+/// Maximum number of task threads. There is at most one per core.
+const MAX_WORKERS: usize = 8;
+
+/// The parts that the member thread, the tasks and the API all build on.
+pub(super) struct Base {
+    config: Arc<Config>,
+    store: Arc<Store>,
+    member: MemberHandle,
+    names: SubscriberIdentity,
+    services: Arc<Services>,
+    dialer: Dialer,
+    disk: Arc<DiskHealth>,
+    ingest: Arc<Ingest>,
+    influxdbs: Arc<InfluxDbs>,
+    writer: Arc<Writer>,
+    task_host: Arc<TaskHost>,
+    workers: Vec<Worker>,
+    shared: Option<Arc<SharedChanges>>,
+}
+
+impl Base {
+    /// Starts the task workers, the disk thread and the member thread.
+    pub(super) fn start(
+        config: Arc<Config>,
+        store: Arc<Store>,
+        restored: Restored,
+        gossip: Arc<UdpSocket>,
+        notices: UnboundedSender<Notice>,
+        crashed: UnboundedSender<CrashedTask>,
+    ) -> anyhow::Result<Self> {
+        let Restored { member, header, addresses } = restored;
+        let (handle, mailbox) = MemberHandle::mailbox();
+        let write_log = SharedLog::start();
+        let services = services(&config, &store, &member, &addresses.api, write_log.clone())?;
+        let credentials =
+            Credentials::new(keys::configured(&config.cluster), member.key().clone())?;
+        let caller = Caller {
+            credentials: Arc::new(credentials),
+            refused: Arc::new(Rejections::new("rpc")),
+        };
+        let ingest = Ingest::new(&config.default_retention_policy, write_log);
+        let ingest = Arc::new(ingest.with_cache_bytes(memory::for_caches()));
+        let influxdbs = Arc::<InfluxDbs>::default();
+        tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
+        let writer = Writer::new(influxdbs.clone(), Runtime::current());
+        let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), writer.clone()));
+        let host = TaskHost::new(
+            handle.clone(),
+            services.clone(),
+            influxdbs.clone(),
+            cluster_writer,
+            &ingest,
+            crashed,
+        );
+        let task_host = Arc::new(host);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let workers = (0..cores.min(MAX_WORKERS)).map(|n| Worker::start(n, task_host.clone()));
+        let base = Self {
+            names: SubscriberIdentity {
+                cluster: header.cluster,
+                member: header.from,
+                in_cluster: member.state() == ClusterState::Initialized,
+                joining: member.readiness() == Readiness::Joining,
+            },
+            dialer: Dialer { caller, api: api_client()?, header },
+            workers: workers.collect(),
+            shared: config.cluster.share_definitions.then(Arc::default),
+            disk: Arc::default(),
+            member: handle,
+            config,
+            store,
+            services,
+            ingest,
+            influxdbs,
+            writer,
+            task_host,
+        };
+        let executor = base.executor(&member, gossip, notices);
+        member_handle::start(member, mailbox, executor);
+        Ok(base)
+    }
+
+    fn executor(
+        &self,
+        member: &Member,
+        gossip: Arc<UdpSocket>,
+        notices: UnboundedSender<Notice>,
+    ) -> OutputExecutor {
+        OutputExecutor {
+            member: self.member.clone(),
+            runtime: Runtime::current(),
+            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk.clone()),
+            packets: datagram::Sender::new(Runtime::current(), gossip),
+            dialer: self.dialer.clone(),
+            deliverer: Deliverer {
+                runtime: Runtime::current(),
+                member: self.member.clone(),
+                services: self.services.clone(),
+                disabled: self.config.disabled_handlers.clone(),
+            },
+            attempts: Vec::new(),
+            workers: self.workers.clone(),
+            notices,
+            shared: self.shared.clone(),
+            key: member.key().clone(),
+        }
+    }
+
+    /// Reads the task definitions without starting any task.
+    fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
+        let Self { config, store, services, names, .. } = self;
+        let server = Arc::new(ServerInfo {
+            hostname: config.hostname.as_str().into(),
+            cluster_id: names.cluster.to_string().into(),
+            server_id: names.member.to_string().into(),
+        });
+        let cluster =
+            ClusterInfo { server, align_windows: names.in_cluster && config.cluster.align_windows };
+        let disabled = &config.disabled_handlers;
+        let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
+        let memory_limit = config.memory_limit.unwrap_or_else(memory::for_tasks);
+        let context = TaskContext {
+            services: services.clone(),
+            influxdbs: self.influxdbs.clone(),
+            cluster_writer: self.task_host.cluster_writer.clone(),
+            reader: Arc::new(Reader::new(
+                self.influxdbs.clone(),
+                subscriptions.clone(),
+                memory_limit,
+            )),
+            catch_up: model::Duration(config.catch_up.as_nanos() as i64),
+            subscriptions,
+            delay_per_member: config.alert.delay_per_member,
+            disabled_handlers: disabled.iter().map(|kind| Str::from(kind.as_str())).collect(),
+            zone: clock::zone(),
+            functions: Functions::open(&config.functions, runs_programs, interval, store.clone()),
+            deadman: config.deadman.clone(),
+            memory_limit,
+            history_influxdb: config.alert.history_influxdb,
+            statistics: config.stats.enabled.then(|| {
+                (
+                    config.stats.database.as_str().into(),
+                    config.stats.retention_policy.as_str().into(),
+                )
+            }),
+            sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
+        };
+        let (workers, ingest) = (self.workers.clone(), self.ingest.clone());
+        let member = (self.member.clone(), self.dialer.caller.clone());
+        let snapshots = SnapshotFiles::open(&config.data_dir);
+        let runner = Runner::new(workers, ingest, member, cluster, context, snapshots);
+        let spreads = config.cluster.task_members > 0;
+        Ok(Arc::new(Tasks::open(store.clone(), runner, self.shared.clone(), spreads)?))
+    }
+
+    /// Adds tasks, recordings, authentication and subscriptions. `port` is the port of the HTTP API.
+    pub(super) fn into_app(
+        self,
+        port: u16,
+        log: Log,
+        crash_file: CrashFile,
+    ) -> anyhow::Result<App> {
+        let subscriptions = Arc::new(Subscriptions::new(self.names));
+        let tasks = self.open_tasks(subscriptions.clone())?;
+        let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
+        let recordings =
+            Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
+        let auth = Arc::new(Auth::open(&config, &store)?);
+        let permission = Arc::new(AdminAccess {
+            token: store.identity().admin_token()?,
+            token_file: config.data_dir.join("admin.token"),
+            admin_keys: config.cluster.admin_keys.clone().into(),
+        });
+        let Caller { credentials, refused } = dialer.caller.clone();
+        let packets = UdpInputs::new(ingest.clone());
+        let needed = !Needs::WritePoints.is_met_by(&auth.anonymous);
+        let tokens = Tokens { subscribers: auth.subscribers.clone(), needed };
+        let subscription_syncs = SubscriptionSyncs::new(
+            subscriptions.clone(),
+            self.influxdbs,
+            port,
+            tokens,
+            packets.clone(),
+        );
+        Ok(App {
+            cluster_writer: task_host.cluster_writer.clone(),
+            replays: Replays::open(store, tasks.clone(), recordings.clone(), task_host)?,
+            keys: Arc::new(Keys::new(
+                &config,
+                member.clone(),
+                credentials.clone(),
+                permission.clone(),
+            )),
+            forwarder: Forwarder::new(member.clone(), dialer.caller.clone()),
+            loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
+            overrides: services.overrides.clone(),
+            host: HostRight::new(&config),
+            origins: Origins::new(&config),
+            refused_http: Arc::new(Rejections::new("http")),
+            bodies: Arc::default(),
+            ended: Arc::default(),
+            responses: Tally::default(),
+            writer: self.writer,
+            disk: self.disk,
+            member_id: self.names.member,
+            config,
+            member,
+            tasks,
+            recordings,
+            ingest,
+            packets,
+            subscriptions,
+            subscription_syncs,
+            services,
+            auth,
+            permission,
+            credentials,
+            refused,
+            dialer,
+            log,
+            crash_file,
+        })
+    }
+}
+
+/// Creates everything that deliveries need. `api` is the advertised address of the HTTP API.
+fn services(
+    config: &Arc<Config>,
+    store: &Arc<Store>,
+    member: &Member,
+    api: &str,
+    write_log: Arc<SharedLog>,
+) -> anyhow::Result<Arc<Services>> {
+    let scheme = if config.http.https.is_some() { "https" } else { "http" };
+    Ok(Arc::new(Services {
+        overrides: Arc::new(Overrides::open(config.clone(), store.clone(), member)?),
+        clients: Clients::new(write_log.clone()),
+        write_log,
+        hostname: config.hostname.clone(),
+        kafka: Producers::default(),
+        mqtt: Publisher::default(),
+        crashes: CrashGuard::open(&config.data_dir, Instant::now())?,
+        files: Arc::new(Files::new(&config.data_dir)),
+        history: Recorder::start(&config.data_dir, &config.alert),
+        api: format!("{scheme}://{api}/kapacitor/v1"),
+    }))
+}

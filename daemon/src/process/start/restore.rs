@@ -1,0 +1,113 @@
+//! Restores the member's identity and state machine from the data directory.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use gossip::{Addresses, KeyRing};
+use member::{Identity, Member, NewCluster, Readiness, Stored};
+use model::{BootGeneration, MemberId, Str};
+use rpc::Header;
+
+use crate::cluster::keys::{self, new_cluster};
+use crate::cluster::member_handle;
+use crate::config::Config;
+use crate::store::Store;
+use crate::system::clock;
+
+/// A member that is ready to run.
+pub(super) struct Restored {
+    pub(super) member: Member,
+    /// Identifies the member in its calls.
+    pub(super) header: Header,
+    pub(super) addresses: Addresses,
+}
+
+/// Opens the data directory and reads the member's rows and journal records.
+pub(super) fn open_store(config: &Config) -> anyhow::Result<(Arc<Store>, Stored)> {
+    let mut journal = Vec::new();
+    let store = Store::open(&config.data_dir, &config.storage.database, &mut |_, kind, record| {
+        if kind == member_handle::RECORD_KIND {
+            journal.push(record.to_vec());
+        }
+    })?;
+    let mut stored = Stored { rows: Vec::new(), journal };
+    for table in member::TABLES {
+        for (key, value) in store.rows(table)? {
+            stored.rows.push((member::StoreKey { table, key }, value));
+        }
+    }
+    Ok((Arc::new(store), stored))
+}
+
+/// Builds the state machine and updates the identity files.
+pub(super) fn restore(
+    config: &Config,
+    store: &Store,
+    stored: &Stored,
+    addresses: Addresses,
+) -> anyhow::Result<Restored> {
+    let identity = identify(store, stored)?;
+    let (from, boot) = (identity.member, identity.boot);
+    let member_config = member_config(config, addresses.clone());
+    let member =
+        Member::new(member_config, identity, stored, Box::new(random), member_handle::now())
+            .context("the data directory cannot be read; restore it from a backup")?;
+    anyhow::ensure!(
+        member.readiness() != Readiness::Joining || !config.cluster.keys.is_empty(),
+        "[cluster] seeds: all members need the same key: create one with `kapacitorctl keys generate`, and set \
+         keys-file on every member"
+    );
+    let cluster = member.cluster();
+    store.identity().write(from, cluster, member.key())?;
+    Ok(Restored { member, header: Header { from, boot, cluster, to: None }, addresses })
+}
+
+/// Takes the identity from the database, or else from the identity files, or else generates one.
+fn identify(store: &Store, stored: &Stored) -> anyhow::Result<Identity> {
+    let files = store.identity();
+    let member = match member::stored_member(stored)? {
+        Some(id) => id,
+        None => files.member()?.unwrap_or_else(|| MemberId::from_uuid(uuid::Uuid::new_v4())),
+    };
+    let fresh = new_cluster();
+    let cluster = NewCluster {
+        id: match member::stored_cluster(stored)? {
+            Some(id) => id,
+            None => files.cluster()?.unwrap_or(fresh.id),
+        },
+        key: match member::stored_key(stored)? {
+            Some(key) => key,
+            None => files.key()?.unwrap_or(fresh.key),
+        },
+    };
+    let unix_ms = u64::try_from(clock::now().0 / 1_000_000).unwrap_or(0);
+    let boot = BootGeneration::next(member::stored_boot(stored)?, unix_ms);
+    Ok(Identity { member, cluster, next_cluster: new_cluster(), boot })
+}
+
+fn random() -> [u8; 8] {
+    let mut bytes = [0; 8];
+    getrandom::fill(&mut bytes).expect("the system provides random bytes");
+    bytes
+}
+
+fn member_config(config: &Config, addresses: Addresses) -> member::Config {
+    member::Config {
+        release: crate::VERSION.into(),
+        roles: config.cluster.roles.iter().map(|r| Str::from(r.as_str())).collect(),
+        gossip_members: u32::try_from(config.cluster.gossip_members).unwrap_or(u32::MAX),
+        gossip_interval: config.cluster.gossip_interval,
+        gossip_sync_interval: config.cluster.gossip_sync_interval,
+        keys: KeyRing::sealed(keys::configured(&config.cluster)),
+        has_seeds: !config.cluster.seeds.is_empty(),
+        task_members: config.cluster.task_members,
+        redundancy: config.alert.redundancy,
+        delay_per_member: config.alert.delay_per_member,
+        full_sync_interval: config.alert.full_sync_interval,
+        delivery_timeout: config.alert.delivery_timeout,
+        deduplicate_inline: config.alert.deduplicate_inline,
+        persist_topics: config.alert.persist_topics,
+        seed: u64::from_ne_bytes(random()),
+        ..member::Config::new(addresses)
+    }
+}

@@ -1,0 +1,394 @@
+//! Collects the facts in which [`KINDS`] look for problems: a quick check every second, and an audit of all definitions
+//! every minute or after a task has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use alert::HandlerSpec;
+use alert::handler::Action;
+use gossip::Status;
+use member::{Member, MemberView, Readiness};
+use model::{MemberId, Str, Time};
+use rpc::SpecKey;
+use tokio::time::Instant;
+
+use super::Problems;
+use super::kinds::KINDS;
+use super::losses::Losses;
+use super::traffic::Traffic;
+use crate::app::App;
+use crate::cluster::member_handle::Gone;
+use crate::config::check_protocols;
+use crate::output::deliver::ATTEMPT_LIMIT;
+use crate::system::clock;
+use crate::system::fault;
+use crate::tasks::Disagreement;
+use crate::tasks::findings::{Finding, missing_section};
+use crate::tasks::workers::RunningTask;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const AUDIT_INTERVAL: Duration = Duration::from_mins(1);
+
+/// A pause lasts this many times as long as the work before it, which caps the work at 2 % of the time.
+const PAUSE_FACTOR: u32 = 50;
+
+/// A task that failed on fewer inputs is reported only if no input succeeds for [`AUDIT_INTERVAL`].
+const CERTAIN_FAILURES: u64 = 3;
+
+/// A series that was dropped because of its times is named for this long.
+const MISTIMED: Duration = Duration::from_mins(10);
+
+/// A gap is a problem for this long after its end.
+const GAP_SHOWN: Duration = Duration::from_hours(1);
+
+/// The result of one check.
+pub(super) struct Observation<'a> {
+    pub(super) app: &'a App,
+    pub(super) now: Time,
+    pub(super) member: MemberFacts,
+    pub(super) failing_tasks: Vec<(Str, engine::Failure)>,
+    /// The tasks that have been behind for long or often, by cause.
+    pub(super) lagging_tasks: BTreeMap<replica::Cause, Vec<Str>>,
+    /// The recent times whose points tasks could not read from InfluxDB.
+    pub(super) gaps: Vec<(Str, replica::Gap)>,
+    /// Recent losses: the things lost, their number, and the reason.
+    pub(super) losses: Vec<(String, u64, String)>,
+    /// Tasks that have recently dropped data because of its times.
+    pub(super) mistimed: Vec<(Str, engine::Dropped)>,
+    /// Clocks that differ: the member that is ahead, the other one, and the seconds.
+    pub(super) skews: Vec<(Str, Str, u64)>,
+    /// Pairs of members with different time zones.
+    pub(super) zones: Vec<[(Str, String); 2]>,
+    pub(super) audit: &'a Audit,
+}
+
+/// Facts that are expensive to collect.
+#[derive(Default)]
+pub(super) struct Audit {
+    /// Findings in task definitions, by subject.
+    pub(super) tasks: Vec<(String, Finding)>,
+    /// Topic handlers that lack a section of the configuration, by subject.
+    pub(super) handlers: Vec<(String, Finding)>,
+    /// Tasks and the members that did not run them. Each check confirms these.
+    missing_tasks: Vec<(Str, Vec<(MemberId, Str)>)>,
+    pub(super) disagreements: Vec<Disagreement>,
+    /// Definitions that are in the load directory, and are shared, too.
+    pub(super) two_sources: Vec<SpecKey>,
+    /// Contradictions between options.
+    pub(super) options: Vec<String>,
+    /// Databases whose points have stopped, and the time of the last ones.
+    pub(super) silent: Vec<(Str, Time)>,
+}
+
+/// Facts from the workers.
+#[derive(Default)]
+struct TaskFacts {
+    failing: Vec<(Str, engine::Failure)>,
+    lagging: BTreeMap<replica::Cause, Vec<Str>>,
+    gaps: Vec<(Str, replica::Gap)>,
+    /// The number of points that each task has dropped because it could not keep up.
+    dropped: Vec<(Str, u64)>,
+    mistimed: Vec<(Str, engine::Dropped)>,
+}
+
+/// Facts from the member thread.
+pub(super) struct MemberFacts {
+    pub(super) members: Vec<MemberView>,
+    pub(super) readiness: Readiness,
+    /// Handlers whose last attempt failed, by subject.
+    pub(super) failing_handlers: BTreeMap<String, HandlerFailure>,
+    /// The last delivery of handlers that work here and fail on other members.
+    delivered: BTreeMap<String, Time>,
+    pub(super) missing_tasks: Vec<(Str, Vec<Str>)>,
+    overflowed: u64,
+}
+
+pub(super) struct HandlerFailure {
+    at: Time,
+    pub(super) error: String,
+    /// Alerts that were refused or given up.
+    pub(super) lost: u64,
+}
+
+impl MemberFacts {
+    /// `reconnected` is the last time at which the member ceased to be cut off.
+    fn of(
+        member: &Member,
+        failing_elsewhere: &BTreeSet<String>,
+        audit: &Audit,
+        reconnected: Option<Duration>,
+    ) -> Self {
+        let missing_tasks = audit.missing_tasks.iter().filter_map(|(task, members)| {
+            let lacking = members.iter().filter(|(id, _)| !member.runs_on(task, *id));
+            let names: Vec<Str> = lacking.map(|(_, name)| name.clone()).collect();
+            (!names.is_empty()).then(|| (task.clone(), names))
+        });
+        let (now, elapsed) = (clock::now(), clock::elapsed());
+        let (mut failing_handlers, mut delivered) = (BTreeMap::new(), BTreeMap::new());
+        for (name, counters) in member.deliveries() {
+            let subject = || format!("handler {} of topic {}", name.handler, name.topic);
+            let age = elapsed.saturating_sub(counters.last_attempt);
+            let at = now.minus(model::Duration(age.as_nanos() as i64));
+            if let Some(error) = counters.last_error {
+                let lost = counters.refused + counters.given_up;
+                // Attempts from the time without a network say nothing about the receiver.
+                let was_cut_off =
+                    reconnected.is_some_and(|end| counters.last_attempt <= end + ATTEMPT_LIMIT);
+                if !was_cut_off || lost > 0 || counters.pending > 0 {
+                    failing_handlers.insert(subject(), HandlerFailure { at, error, lost });
+                }
+            } else if counters.delivered > 0
+                && !failing_elsewhere.is_empty()
+                && failing_elsewhere.contains(&subject())
+            {
+                delivered.insert(subject(), at);
+            }
+        }
+        Self {
+            members: member.cluster_view().members,
+            readiness: member.readiness(),
+            failing_handlers,
+            delivered,
+            missing_tasks: missing_tasks.collect(),
+            overflowed: member.counters().dedup.overflowed,
+        }
+    }
+}
+
+/// Finds the tasks that do not run on all ready members that should run them.
+fn missing_tasks(
+    member: &Member,
+    members: &[MemberView],
+    spread: &BTreeSet<String>,
+) -> Vec<(Str, Vec<(MemberId, Str)>)> {
+    let placement = member.placement();
+    let ready = members.iter().filter(|member| member.status == Status::Alive && member.ready);
+    let running = member.tasks_view(usize::MAX).shown.into_iter().map(|task| task.id);
+    let tasks: BTreeSet<Str> = running.chain(spread.iter().map(|id| id.as_str().into())).collect();
+    let missing = tasks.into_iter().filter_map(|task| {
+        let should_run = |id| !spread.contains(&*task) || placement.is_assigned(&task, id);
+        let lacking = ready.clone().filter(|it| !member.runs_on(&task, it.id) && should_run(it.id));
+        let lacking: Vec<_> = lacking.map(|it| (it.id, it.addresses.api.clone())).collect();
+        (!lacking.is_empty()).then_some((task, lacking))
+    });
+    missing.collect()
+}
+
+/// Keeps this member's problems up to date.
+pub(super) struct Observer {
+    app: Arc<App>,
+    problems: Arc<Problems>,
+    losses: Losses,
+    traffic: Traffic,
+    audit: Arc<Audit>,
+    /// The earliest time for the next audit, if a task has changed.
+    earliest_audit: Instant,
+    next_audit: Instant,
+    /// The state of the tasks at the last audit.
+    audited: (usize, Option<Time>),
+}
+
+impl Observer {
+    pub(super) fn new(app: Arc<App>, problems: Arc<Problems>) -> Self {
+        let (losses, traffic, audit, audited) = Default::default();
+        // The first audit must not delay the start.
+        let soon = Instant::now() + CHECK_INTERVAL;
+        Self {
+            app,
+            problems,
+            losses,
+            traffic,
+            audit,
+            earliest_audit: soon,
+            next_audit: soon,
+            audited,
+        }
+    }
+
+    /// Runs until the member stops.
+    pub(super) async fn run(mut self) {
+        while self.audit_if_due().await.is_ok() {
+            let began = Instant::now();
+            let Ok(()) = self.check().await else { return };
+            let pause = began.elapsed() * PAUSE_FACTOR;
+            tokio::time::sleep(pause.clamp(CHECK_INTERVAL, MAX_CHECK_INTERVAL)).await;
+        }
+    }
+
+    pub(super) async fn check(&mut self) -> Result<(), Gone> {
+        fault::point("observe");
+        let (failing, audit) = (self.problems.lock().failing_elsewhere(), self.audit.clone());
+        let reconnected = self.app.ingest.log.read().reconnected();
+        let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
+        let mut member = self.app.member.look(facts).await?;
+        let now = clock::now();
+        let TaskFacts { failing: failing_tasks, lagging: lagging_tasks, gaps, dropped, mistimed } =
+            self.tasks(now).await;
+        let losses = self.losses(member.overflowed, dropped, now);
+        let up = member.members.iter().filter(|member| member.status.is_active());
+        let up = up.map(|member| (member.id, member.addresses.api.clone())).collect();
+        let all: Vec<_> = member.members.iter().map(|member| member.id).collect();
+        {
+            let mut list = self.problems.lock();
+            list.set_members(self.app.member_id, up, &all);
+            list.delivered = std::mem::take(&mut member.delivered);
+            member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
+        }
+        let (app, audit) = (&*self.app, &*self.audit);
+        let (skews, zones) = {
+            let list = self.problems.lock();
+            (list.skews(), list.zones())
+        };
+        let seen = Observation {
+            app,
+            now,
+            member,
+            failing_tasks,
+            lagging_tasks,
+            gaps,
+            losses,
+            mistimed,
+            skews,
+            zones,
+            audit,
+        };
+        let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
+        let found = found.into_iter().enumerate();
+        let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
+        self.problems.lock().update(now, found);
+        app.tasks.set_problems(self.problems.of_tasks());
+        Ok(())
+    }
+
+    async fn tasks(&self, now: Time) -> TaskFacts {
+        let tasks = &self.app.tasks.runner;
+        let look = |running: &RunningTask| {
+            let cause = running.replica.lag().lasting_cause(clock::elapsed()).cloned();
+            let task = running.task();
+            (
+                task.failure(),
+                cause,
+                running.feed.dropped(),
+                task.dropped().clone(),
+                running.gap.clone(),
+            )
+        };
+        let seen = tasks.look_at(&tasks.running(), look).await;
+        let is_tasks_fault = |failure: &engine::Failure| {
+            let is_certain = failure.messages >= CERTAIN_FAILURES
+                || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
+            let is_query = failure.node.starts_with("query");
+            is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
+        };
+        let mut facts = TaskFacts::default();
+        for (id, (failure, cause, dropped, mut off, gap)) in seen {
+            let gap = gap.filter(|gap| now.since(gap.until).to_std() < GAP_SHOWN);
+            facts.gaps.extend(gap.map(|gap| (id.clone(), gap)));
+            if let Some(cause) = cause {
+                facts.lagging.entry(cause).or_default().push(id.clone());
+            }
+            off.series.retain(|it| now.since(it.at).0.unsigned_abs() < MISTIMED.as_nanos() as u64);
+            facts.mistimed.extend((!off.series.is_empty()).then(|| (id.clone(), off)));
+            let failure = failure.filter(is_tasks_fault);
+            facts.failing.extend(failure.map(|failure| (id.clone(), failure)));
+            facts.dropped.extend((dropped > 0).then_some((id, dropped)));
+        }
+        facts
+    }
+
+    fn losses(
+        &mut self,
+        overflowed: u64,
+        dropped: Vec<(Str, u64)>,
+        now: Time,
+    ) -> Vec<(String, u64, String)> {
+        let mut recent = Vec::new();
+        let mut count = |what: String, lost: u64, why: &str| {
+            if self.losses.is_recent(&what, lost, now) {
+                recent.push((what, lost, why.to_owned()));
+            }
+        };
+        for (database, status) in self.app.writer.status() {
+            let why = format!("InfluxDB did not accept them: {}", status.loss.unwrap_or_default());
+            count(format!("points for {database}"), status.lost, &why);
+        }
+        for (id, points) in dropped {
+            count(format!("points of task {id}"), points, "the task cannot keep up");
+        }
+        for (address, counts) in self.app.packets.counts() {
+            let packets = counts.dropped.load(Ordering::Relaxed);
+            count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
+        }
+        count("alerts".to_owned(), overflowed, "too many were waiting for receivers");
+        count(
+            "requests".to_owned(),
+            self.app.bodies.refused(),
+            "they were too large, or too much was being written at once",
+        );
+        let looped = self.app.ingest.loopback_quota.lost();
+        count("points of kapacitorLoopback".to_owned(), looped, "tasks write too many");
+        recent
+    }
+
+    async fn audit_if_due(&mut self) -> Result<(), Gone> {
+        let (began, state) = (Instant::now(), self.app.tasks.last_change());
+        let due = if state == self.audited { self.next_audit } else { self.earliest_audit };
+        if began >= due {
+            self.audited = state;
+            self.audit = Arc::new(self.audit().await?);
+            let after =
+                |pause: Duration| Instant::now() + pause.max(began.elapsed() * PAUSE_FACTOR);
+            (self.earliest_audit, self.next_audit) = (after(CHECK_INTERVAL), after(AUDIT_INTERVAL));
+        }
+        Ok(())
+    }
+
+    async fn audit(&mut self) -> Result<Audit, Gone> {
+        let app = &*self.app;
+        let spread = app.tasks.spread();
+        let facts = move |member: &Member| {
+            let specs: Vec<Str> = member.specs().handlers().cloned().collect();
+            let members = member.cluster_view().members;
+            let missing_tasks = missing_tasks(member, &members, &spread);
+            (members, missing_tasks, specs)
+        };
+        let (members, missing_tasks, specs) = app.member.look(facts).await?;
+        let mut tasks = app.tasks.tasks();
+        tasks.retain(|(_, state)| state.executing);
+        let databases =
+            tasks.iter().flat_map(|(task, _)| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
+        let inventory = app.tasks.runner.common.influxdbs.inventory(&databases).await;
+        let findings = tasks.iter().flat_map(|(task, _)| {
+            let findings = app.tasks.findings(task, inventory.as_ref()).into_iter();
+            findings.map(|finding| (format!("task {}", task.id), finding))
+        });
+        let sections = app.services.sections();
+        let handler = |text: Str| {
+            let spec: HandlerSpec = serde_json::from_str(&text).ok()?;
+            let action = Action::parse(&spec.kind, &spec.options).ok()?;
+            let finding = missing_section(&sections, &action)?;
+            Some((format!("handler {} of topic {}", spec.id, spec.topic), finding))
+        };
+        let mut totals = BTreeMap::<Str, u64>::new();
+        for ((database, policy, _), points) in app.ingest.received() {
+            if app.ingest.is_wanted(&database, &policy) {
+                *totals.entry(database).or_default() += points;
+            }
+        }
+        let silent = self.traffic.stopped(clock::now(), totals);
+        let two_sources =
+            if members.len() < 2 { Vec::new() } else { app.tasks.loaded_and_shared().await };
+        Ok(tokio::task::block_in_place(|| Audit {
+            two_sources,
+            tasks: findings.collect(),
+            handlers: specs.into_iter().filter_map(handler).collect(),
+            missing_tasks,
+            disagreements: if members.len() < 2 { Vec::new() } else { app.tasks.disagreements() },
+            options: check_protocols(&app.overrides.in_effect()),
+            silent,
+        }))
+    }
+}

@@ -1,0 +1,51 @@
+//! `[stats]`: feeds the statistics of `/debug/vars` to tasks as points.
+
+pub(crate) mod sets;
+
+use std::sync::Arc;
+
+use model::{Fields, Point, Str, Time, Value};
+use serde_json::Value as Json;
+
+use crate::app::App;
+use crate::system::clock;
+
+/// Sends all statistics to the tasks of their database, once per interval.
+pub(crate) async fn feed(app: Arc<App>) {
+    let stats = app.config.stats.clone();
+    if !stats.enabled {
+        return;
+    }
+    let (database, policy) = (Str::from(stats.database), Str::from(stats.retention_policy));
+    let mut interval = tokio::time::interval(stats.interval);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        interval.tick().await;
+        if app.ingest.is_wanted(&database, &policy) {
+            let Ok(statistics) = sets::collect(&app).await else { return };
+            let now = clock::now();
+            let points =
+                statistics.sets.iter().filter_map(|set| point(set, &database, &policy, now));
+            app.ingest.take_own(&database, &policy, points.map(Arc::new).collect()).await;
+        }
+    }
+}
+
+/// Converts a set of statistics to a point. All values are integers or strings.
+fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> {
+    let field = |v: &Json| v.as_i64().map(Value::Int).or_else(|| v.as_str().map(Value::from));
+    let tags = set["tags"].as_object()?.iter();
+    let tags = tags.filter_map(|(key, tag)| Some((key.as_str().into(), tag.as_str()?.into())));
+    let fields = set["values"].as_object()?.iter();
+    let fields: Fields =
+        fields.filter_map(|(key, v)| Some((key.as_str().into(), field(v)?))).collect();
+    let (name, tags) = (set["name"].as_str()?.into(), tags.collect());
+    Some(Point {
+        database: database.clone(),
+        retention_policy: policy.clone(),
+        name,
+        tags,
+        fields,
+        time,
+    })
+}

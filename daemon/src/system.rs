@@ -1,0 +1,10 @@
+//! What every part of the daemon needs from the operating system: clocks, memory, text files and the log.
+//! Also decides what a panic ends.
+
+pub(crate) mod clock;
+pub(crate) mod fault;
+pub mod logging;
+pub(crate) mod memory;
+pub(crate) mod panics;
+pub(crate) mod text_file;
+pub(crate) mod watched;

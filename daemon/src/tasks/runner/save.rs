@@ -1,0 +1,91 @@
+//! Saves the state of tasks on the disk: periodically, and when the member stops.
+
+use std::io;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use member::Input;
+use replica::Stop;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use super::snapshots::SnapshotFiles;
+use super::{Runner, TaskHandle};
+use crate::system::{clock, panics};
+use crate::tasks::workers::{Remains, RunningTask};
+
+impl Runner {
+    /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
+    pub(crate) async fn suspend_all(&self, deadline: Instant) {
+        self.save_paused(|_, _| true).await;
+        let handles = std::mem::take(&mut *self.handles.lock());
+        let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
+            self.ingest.disconnect(handle.key);
+            let remains = handle.end(Stop::Suspend, deadline).await;
+            (id, handle.spec.key, remains)
+        };
+        let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
+        let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
+        let mut result = Ok(());
+        while let Some((id, key, remains)) = suspended.next().await {
+            if let Remains::Snapshot(snapshot) = remains {
+                let id = id.clone();
+                result =
+                    result.and(self.on_disk(move |files| files.write(&id, key, *snapshot)).await);
+            }
+            ids.push(id);
+        }
+        if result.is_ok() {
+            result = self.on_disk(SnapshotFiles::mark_stopped).await;
+        }
+        warn_if_unsaved(result);
+        self.wait_for_events().await;
+        for id in ids {
+            self.member.tell(Input::TaskStopped { id: id.into(), deleted: false });
+        }
+    }
+
+    /// Saves the tasks whose state has changed, and removes the snapshots of tasks that are not in `kept`.
+    /// With `is_refresh`, also saves the idle tasks that catch up, so that a restart knows when their gap began.
+    pub(crate) async fn save_all(&self, kept: Vec<String>, is_refresh: bool) {
+        let mut result = {
+            let _saving = self.saving.lock().await;
+            self.on_disk(move |files| {
+                files.retain(&kept);
+                Ok(())
+            })
+            .await
+        };
+        for id in self.running() {
+            let _saving = self.saving.lock().await;
+            let Some(TaskHandle { key, start, worker, spec, .. }) = self.handle(&id) else {
+                continue;
+            };
+            let is_forced = is_refresh && spec.catch_up.0 > 0;
+            let changed = move |running: &RunningTask| {
+                let is_due =
+                    running.start == start && (!running.is_saved.replace(true) || is_forced);
+                is_due.then(|| running.replica.snapshot(clock::now())).flatten()
+            };
+            if let Some(snapshot) = worker.look(key, changed).await.flatten() {
+                result = result
+                    .and(self.on_disk(move |files| files.write(&id, spec.key, snapshot)).await);
+            }
+        }
+        warn_if_unsaved(result);
+    }
+
+    pub(super) async fn on_disk(
+        &self,
+        work: impl FnOnce(&SnapshotFiles) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let files = self.snapshots.clone();
+        spawn_blocking(move || panics::catch(|| work(&files))).await?.map_err(io::Error::other)?
+    }
+}
+
+pub(super) fn warn_if_unsaved(result: io::Result<()>) {
+    if let Err(error) = result {
+        tracing::warn!(service = "tasks", %error, "failed to save the state of tasks");
+    }
+}

@@ -1,0 +1,532 @@
+//! Worker threads. Each runs its assigned tasks, one batch of points at a time.
+//!
+//! A worker never blocks on I/O for a task: requests go to the async runtime, and the results come back as
+//! jobs. A task with too much in flight leaves its points in its inbox while the worker runs the others. Idle
+//! tasks cost nothing.
+
+mod crash;
+mod log;
+mod running;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+use std::time::Duration;
+
+use alert::Event;
+use connect::response::MemoryReservation;
+use engine::{Answer, Destination, Effect, NodeRequest, TaskKey, Token, World, Write};
+use member::Input;
+use model::{MemberId, Str};
+use replica::{Cause, Output, Points, StateOffer, Stop};
+use rpc::{LogPosition, StateReply, StateRequest};
+use tokio::sync::oneshot;
+
+pub(crate) use crate::input::loopback::{LoopbackPoints, POINT_BYTES};
+pub(crate) use crash::CrashedTask;
+pub(crate) use log::log_line;
+pub(crate) use running::{Need, Remains, RunningTask, Supply};
+
+use super::udf::Agent;
+use crate::input::feed::Feed;
+use crate::input::write_log::SharedLog;
+use crate::system::clock;
+use crate::system::panics::{self, Panic};
+
+/// Points that one task processes before the worker moves on to the next.
+const SLICE: usize = 512;
+
+/// A wake-up time that moves by less than this stays as it is.
+const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
+
+/// Gets a task's answer to another member, and the task if it runs here.
+type Served = Box<dyn FnOnce(Result<(StateOffer, &RunningTask), StateReply>) + Send>;
+
+/// Reads from a worker's tasks.
+type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
+
+/// Something for a worker to do.
+pub(crate) enum Job {
+    /// Start a task, with any points that were held for its key.
+    Start(Box<RunningTask>),
+    /// The outcome of a task's [`Need`], with new agents if it is a state. See [`RunningTask::start`].
+    Supply { key: TaskKey, start: u64, supply: Supply, agents: Option<Vec<Agent>> },
+    /// Answer another member's request for the state of a task. All writes up to `last` were given before.
+    Serve { key: TaskKey, from: MemberId, request: StateRequest, last: LogPosition, served: Served },
+    /// Points for a task, which its feed has admitted.
+    Points { key: TaskKey, points: Points },
+    /// The feed of a task has dropped points.
+    Dropped { key: TaskKey },
+    /// See [`member::Output::LevelsChanged`].
+    LevelsChanged { key: TaskKey },
+    /// See [`engine::Task::forget_group`].
+    ForgetGroup { key: TaskKey, node: Str, group: Str },
+    /// The result of a request, and the memory reserved for it.
+    Answer { request_id: RequestId, answer: Answer, reservation: MemoryReservation },
+    /// Read from the tasks, optionally after one task has processed its queued points.
+    Look { after: Option<TaskKey>, look: Look },
+    /// Stop a task: flush its pending output, remove it and signal `done`.
+    Stop { key: TaskKey, how: Stop, done: oneshot::Sender<Remains> },
+    /// Remove a stopping task immediately, even if it is still waiting for something.
+    Abort { key: TaskKey },
+    /// Remove a task that has panicked while it was read.
+    Crash { key: TaskKey, panic: Panic },
+    /// Drop the points held for a task that will not restart.
+    Forget { key: TaskKey },
+    /// Recheck paused tasks.
+    Wake,
+    /// Recheck all tasks, because they may have missed writes.
+    Check,
+    /// End the thread and abandon any running tasks.
+    End,
+}
+
+/// Identifies a request. `run` distinguishes successive tasks with the same key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RequestId {
+    key: TaskKey,
+    run: u64,
+    token: Token,
+}
+
+/// A worker's interface to the rest of the daemon.
+pub(crate) trait Host: World + Send + Sync {
+    /// Starts a request without blocking. The result is sent to `reply` as [`Job::Answer`].
+    fn request(&self, request_id: RequestId, request: NodeRequest, reply: Sender<Job>);
+    /// False while too many events of the task wait to be accepted: it gets no points meanwhile.
+    fn has_room(&self, task: &RunningTask) -> bool;
+    /// Accepts the events that a task raised in one slice.
+    fn raise(&self, task: &RunningTask, events: Vec<Event>);
+    /// Records an alert that another one inhibits.
+    fn inhibited(&self, topic: &Str, body: Arc<alert::Body>);
+    /// Writes points of a task back into the member, in order.
+    fn loopback(&self, task: &RunningTask, written: LoopbackPoints);
+    /// Writes points of a task to an InfluxDB.
+    fn write(&self, task: &RunningTask, write: Write);
+    /// Creates a database before any later write to it.
+    fn create_database(&self, to: &Arc<Destination>);
+    /// Copies an event's state from another topic.
+    fn restore(&self, topic: Str, id: Str, state: alert::EventState);
+    /// Passes news about a task to the member.
+    fn tell(&self, input: Input);
+    /// A task has copied the state of another member, which has done whatever led to that state.
+    fn copied(&self, task: &RunningTask);
+    /// Reports that a task has panicked and is gone.
+    fn crashed(&self, task: CrashedTask);
+    fn log(&self) -> &SharedLog;
+}
+
+/// A handle on a worker thread; it ends with [`Job::End`].
+#[derive(Clone)]
+pub(crate) struct Worker {
+    jobs: Sender<Job>,
+}
+
+impl Worker {
+    /// Starts worker number `n`.
+    pub(crate) fn start(n: usize, host: Arc<dyn Host>) -> Self {
+        let (jobs, inbox) = channel();
+        let own = jobs.clone();
+        thread::Builder::new()
+            .name(format!("tasks-{n}"))
+            .spawn(move || Loop::new(host, own).run(&inbox))
+            .expect("a thread can be started at start-up");
+        Self { jobs }
+    }
+
+    /// A handle that sends its jobs to a custom consumer, such as a recording.
+    pub(crate) fn of(jobs: Sender<Job>) -> Self {
+        Self { jobs }
+    }
+
+    /// Queues a job. Jobs run in order.
+    pub(crate) fn give(&self, job: Job) {
+        // The thread is gone only when the member has stopped.
+        let _ = self.jobs.send(job);
+    }
+
+    /// Reads from a task after its queued points. Returns `None` if the task does not run here.
+    pub(crate) async fn look<T: Send + 'static>(
+        &self,
+        key: TaskKey,
+        look: impl FnOnce(&RunningTask) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, answered) = oneshot::channel();
+        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
+            let _ = answer.send(tasks.get(&key).map(look));
+        });
+        self.give(Job::Look { after: Some(key), look });
+        answered.await.ok().flatten()
+    }
+
+    /// Reads from those of the tasks that run here, without waiting for their queued points.
+    pub(crate) fn look_at<T: Send + 'static>(
+        &self,
+        keys: Vec<TaskKey>,
+        look: impl Fn(&RunningTask) -> T + Send + 'static,
+    ) -> oneshot::Receiver<Vec<(Str, T)>> {
+        let (answer, answered) = oneshot::channel();
+        let worker = self.clone();
+        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
+            let seen = keys.iter().filter_map(|&key| {
+                let running = tasks.get(&key)?;
+                let seen = panics::catch(|| (running.id.clone(), look(running)));
+                seen.map_err(|panic| worker.give(Job::Crash { key, panic })).ok()
+            });
+            let _ = answer.send(seen.collect());
+        });
+        self.give(Job::Look { after: None, look });
+        answered
+    }
+}
+
+struct Loop {
+    tasks: BTreeMap<TaskKey, RunningTask>,
+    /// Tasks that have queued points, responses or agents.
+    busy: BTreeSet<TaskKey>,
+    /// The wake-up times of tasks.
+    timeouts: BTreeSet<(Duration, TaskKey)>,
+    steps: clock::Steps,
+    /// Points held for tasks that are restarting.
+    held: BTreeMap<TaskKey, (VecDeque<Points>, Arc<Feed>)>,
+    /// The number of task starts so far.
+    runs: u64,
+    host: Arc<dyn Host>,
+    own: Sender<Job>,
+    ended: bool,
+}
+
+impl Loop {
+    fn new(host: Arc<dyn Host>, own: Sender<Job>) -> Self {
+        let (tasks, busy, timeouts, held) = Default::default();
+        Self {
+            tasks,
+            busy,
+            timeouts,
+            steps: clock::Steps::new(),
+            held,
+            runs: 0,
+            host,
+            own,
+            ended: false,
+        }
+    }
+
+    fn run(mut self, inbox: &Receiver<Job>) {
+        while !self.ended {
+            self.follow_clock();
+            let is_busy = self.run_each(self.busy.iter().copied().collect());
+            let wait = match self.timeouts.first() {
+                _ if is_busy => Duration::ZERO,
+                Some((due, _)) => due.saturating_sub(clock::elapsed()),
+                None => Duration::MAX,
+            };
+            let first = if wait.is_zero() { None } else { inbox.recv_timeout(wait).ok() };
+            let mut must_check = false;
+            for job in first.into_iter().chain(inbox.try_iter()) {
+                must_check |= matches!(job, Job::Check);
+                self.take_guarded(job);
+            }
+            if must_check {
+                self.run_each(self.tasks.keys().copied().collect());
+            }
+            self.wake_tasks();
+        }
+    }
+
+    /// Tells the tasks if the wall clock was set. Call it after each wait, before they see the clock.
+    fn follow_clock(&mut self) {
+        let Some(step) = self.steps.poll() else { return };
+        for key in self.tasks.keys().copied().collect::<Vec<_>>() {
+            self.tasks.entry(key).and_modify(|running| running.replica.handle_clock_step(step));
+            self.schedule(key);
+        }
+    }
+
+    fn take(&mut self, job: Job) {
+        self.follow_clock();
+        match job {
+            Job::Start(mut running) => {
+                self.runs += 1;
+                running.run = self.runs;
+                let (key, held) = (running.key, self.held.remove(&running.key));
+                for points in held.into_iter().flat_map(|(inbox, _)| inbox) {
+                    running.replica.handle_points(points);
+                }
+                self.tasks.insert(key, *running);
+                self.run_slice(key);
+            }
+            Job::Supply { key, start, supply, agents } => {
+                let is_it = |it: &&mut RunningTask| it.start == start && it.stopping.is_none();
+                let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
+                if let Some(agents) = agents {
+                    self.runs += 1;
+                    (running.run, running.agents) = (self.runs, agents);
+                    running.is_saved.set(false);
+                }
+                let (now, replica) = (clock::elapsed(), &mut running.replica);
+                match supply {
+                    Supply::Response(it) => {
+                        replica.handle_response(clock::both(), it, &self.host.log().read());
+                    }
+                    Supply::Loaded(state) => replica.handle_loaded(now, state.map(|it| *it)),
+                    Supply::Slice(slice) => replica.handle_slice(slice),
+                }
+                self.run_slice(key);
+            }
+            Job::Serve { key, from, request, last, served } => {
+                while self.run_slice(key) && request.needs.is_some() {}
+                if let Some(running) = self.tasks.get_mut(&key).filter(|_| request.needs.is_some())
+                {
+                    running.replica.finish_write(clock::both(), &*self.host);
+                    self.settle(key);
+                }
+                let Some(running) = self.tasks.get_mut(&key) else {
+                    return served(Err(StateReply::Absent));
+                };
+                let offer = running.replica.serve(
+                    clock::both(),
+                    (from, &request),
+                    last,
+                    &self.host.log().read(),
+                );
+                served(offer.map(|offer| (offer, &*running)));
+            }
+            Job::Points { key, points } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.handle_points(points);
+                    self.busy.insert(key);
+                } else if let Some((inbox, _)) = self.held.get_mut(&key) {
+                    inbox.push_back(points);
+                }
+            }
+            Job::Dropped { key } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.handle_dropped(clock::elapsed());
+                }
+            }
+            Job::LevelsChanged { key } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.handle_levels_changed();
+                }
+            }
+            Job::ForgetGroup { key, node, group } => {
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.replica.forget_group(clock::now(), &node, &group, &*self.host);
+                    running.is_saved.set(false);
+                    self.busy.insert(key);
+                }
+            }
+            Job::Answer {
+                request_id: RequestId { key, run, token },
+                answer,
+                reservation: _reservation,
+            } => {
+                if let Some(running) = self.tasks.get_mut(&key).filter(|r| r.run == run) {
+                    running.replica.handle_answer(clock::elapsed(), token, answer);
+                    self.run_slice(key);
+                }
+            }
+            Job::Look { after, look } => {
+                while after.is_some_and(|key| self.run_slice(key)) {}
+                look(&self.tasks);
+            }
+            Job::Stop { key, how, done } => {
+                // A task that is disabled may never start again, so it handles the points that it can.
+                while how == Stop::Restart && self.run_slice(key) {}
+                if let Some(running) = self.tasks.get_mut(&key) {
+                    running.stopping = Some((how, done));
+                    running.replica.stop(how);
+                    self.run_slice(key);
+                }
+            }
+            Job::Abort { key } => self.end(key),
+            Job::Crash { key, panic } => self.crash(key, panic),
+            Job::Forget { key } => {
+                if let Some((inbox, feed)) = self.held.remove(&key) {
+                    release(&inbox, &feed);
+                }
+            }
+            Job::Wake | Job::Check => {}
+            Job::End => self.ended = true,
+        }
+    }
+
+    fn wake_tasks(&mut self) {
+        if self.timeouts.is_empty() {
+            return;
+        }
+        self.follow_clock();
+        let due = self.timeouts.extract_if(..(clock::elapsed(), TaskKey(u64::MAX)), |_| true);
+        for (_, key) in due.collect::<Vec<_>>() {
+            if let Some(running) = self.tasks.get_mut(&key) {
+                running.timeout = None;
+                self.guard(key, |this| this.run_slice(key));
+            }
+        }
+    }
+
+    /// Runs one slice of each of these tasks. Returns true if any made progress.
+    fn run_each(&mut self, keys: Vec<TaskKey>) -> bool {
+        let mut busy = false;
+        for key in keys {
+            busy |= self.guard(key, |this| this.run_slice(key));
+        }
+        busy
+    }
+
+    /// Runs one slice of a task. Returns false if it could not run.
+    fn run_slice(&mut self, key: TaskKey) -> bool {
+        let Some(running) = self.tasks.get_mut(&key) else { return false };
+        let (now, host) = (clock::both(), &*self.host);
+        running.replica.check(now.elapsed, &host.log().read());
+        let has_room = host.has_room(running);
+        let takes_points = has_room && running.agents.iter().all(Agent::has_room);
+        let mut has_run = running.replica.step(now, if takes_points { SLICE } else { 0 }, host);
+        let is_held = running.replica.is_held(now.elapsed);
+        if is_held {
+            running.feed.widen();
+        }
+        let may_compute = !is_held || running.replica.is_catching_up();
+        if may_compute && has_room && !running.agents.is_empty() && running.task().has_room() {
+            for agent in &mut running.agents {
+                let said = agent.take();
+                if !said.is_empty() {
+                    has_run = true;
+                    running.replica.handle_agent(now.wall, &agent.node, said, host);
+                }
+            }
+        }
+        running.is_saved.set(running.is_saved.get() && !has_run);
+        self.settle(key);
+        has_run
+    }
+
+    /// Carries out a task's outputs, and removes the task if it has finished.
+    fn settle(&mut self, key: TaskKey) {
+        let Some(running) = self.tasks.get_mut(&key) else { return };
+        if let freed @ 1.. = running.replica.take_freed() {
+            running.feed.release(freed);
+        }
+        let mut raised = Vec::new();
+        let mut written = Vec::new();
+        while let Some(output) = running.replica.poll_output() {
+            let Some(effect) = running.carry_out(output, &*self.host) else { continue };
+            match effect {
+                Effect::Request { token, request } => {
+                    let request_id = RequestId { key, run: running.run, token };
+                    self.host.request(request_id, request, self.own.clone());
+                }
+                Effect::Raise { topic, body } => {
+                    raised.push(Event { version: running.version, ..Event::new(topic, body) });
+                }
+                Effect::Inhibited { topic, body } => self.host.inhibited(&topic, body),
+                Effect::Loopback { database, retention_policy, points } => {
+                    LoopbackPoints { database, retention_policy, points }.add_to(&mut written);
+                }
+                Effect::Write(write) => self.host.write(running, write),
+                Effect::CreateDatabase(to) => self.host.create_database(&to),
+                Effect::Restore { topic, id, state } => self.host.restore(topic, id, state),
+                Effect::Agent { node, message } => {
+                    if let Some(agent) = running.agents.iter().find(|agent| agent.node == node) {
+                        agent.give(message);
+                    }
+                }
+                Effect::Log { node, level, prefix, text } => {
+                    log_line("main", &running.id, &node, level, &prefix, &text);
+                }
+            }
+        }
+        if !raised.is_empty() {
+            self.host.raise(running, raised);
+        }
+        for written in written {
+            self.host.loopback(running, written);
+        }
+        if running.replica.is_finished() {
+            self.end(key);
+        } else {
+            self.schedule(key);
+        }
+    }
+
+    /// Updates a task's entries in `busy` and `timeouts`. Call it whenever they may have changed.
+    fn schedule(&mut self, key: TaskKey) {
+        let Some(running) = self.tasks.get_mut(&key) else { return };
+        if running.replica.has_input() || !running.agents.is_empty() {
+            self.busy.insert(key);
+        } else {
+            self.busy.remove(&key);
+        }
+        let timeout = running.replica.poll_timeout(clock::both());
+        if timeout
+            .zip(running.timeout)
+            .is_none_or(|(new, old)| new.abs_diff(old) > TIMEOUT_PRECISION)
+        {
+            if let Some(before) = std::mem::replace(&mut running.timeout, timeout) {
+                self.timeouts.remove(&(before, key));
+            }
+            self.timeouts.extend(timeout.map(|time| (time, key)));
+        }
+    }
+
+    fn end(&mut self, key: TaskKey) {
+        let Some(mut running) = self.tasks.remove(&key) else { return };
+        self.busy.remove(&key);
+        if let Some(timeout) = running.timeout {
+            self.timeouts.remove(&(timeout, key));
+        }
+        let (how, done) = running.stopping.unzip();
+        let is_suspended = how == Some(Stop::Suspend);
+        let snapshot = is_suspended.then(|| running.replica.snapshot(clock::now())).flatten();
+        running.feed.release(running.replica.take_freed());
+        let (state, inbox) = running.replica.into_parts();
+        let remains = if how == Some(Stop::Restart) {
+            self.held.insert(key, (inbox, running.feed));
+            state.map(|state| Remains::State(Box::new(state)))
+        } else {
+            release(&inbox, &running.feed);
+            snapshot.map(|snapshot| Remains::Snapshot(Box::new(snapshot)))
+        };
+        if let Some(done) = done {
+            let _ = done.send(remains.unwrap_or(Remains::Nothing));
+        }
+    }
+}
+
+impl RunningTask {
+    /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a node.
+    fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
+        // The receiver is gone only if the task is stopping.
+        match output {
+            Output::Ask(ask) => _ = self.needs.send(Need::Ask(ask)),
+            Output::Load => _ = self.needs.send(Need::Load),
+            Output::Read(read) => _ = self.needs.send(Need::Read(read)),
+            Output::Gap(gap) => {
+                let (from, until, why) = (gap.from, gap.until, &gap.why);
+                tracing::warn!(service = "tasks", task = %self.id, %from, %until, why, "failed to read missed points from InfluxDB");
+                self.gap = Some(gap);
+            }
+            Output::Tell(input) => host.tell(input),
+            Output::Copied => host.copied(self),
+            Output::FellBehind(cause @ Cause::Gap(_)) => {
+                tracing::debug!(service = "tasks", task = %self.id, %cause, "the task is behind");
+            }
+            Output::FellBehind(cause) => {
+                let text = "the task is behind, and waits for the state of another member";
+                tracing::warn!(service = "tasks", task = %self.id, %cause, "{text}");
+            }
+            Output::Effect(effect) => return Some(effect),
+        }
+        None
+    }
+}
+
+/// Releases the queue space of points that will not be processed.
+fn release(inbox: &VecDeque<Points>, feed: &Feed) {
+    feed.release(inbox.iter().map(|points| points.bytes).sum());
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,96 @@
+//! A task on a worker: its [`Replica`], and its connections to the rest of the daemon.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::{Snapshot, Task, TaskKey};
+use model::Str;
+use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::cluster::member_handle::Backlog;
+use crate::input::feed::Feed;
+use crate::tasks::udf::Agent;
+
+/// Something that a quiet task needs, and that takes I/O.
+pub(crate) enum Need {
+    Ask(Ask),
+    Load,
+    Read(Read),
+}
+
+/// The outcome of a [`Need`].
+pub(crate) enum Supply {
+    Response(Response),
+    Loaded(Option<Box<State>>),
+    Slice(Slice),
+}
+
+/// What a task leaves when it has stopped.
+pub(crate) enum Remains {
+    Nothing,
+    /// After [`Stop::Suspend`].
+    Snapshot(Box<Snapshot>),
+    /// After [`Stop::Restart`].
+    State(Box<State>),
+}
+
+pub(crate) struct RunningTask {
+    pub(crate) key: TaskKey,
+    /// Distinguishes successive starts with the same key.
+    pub(crate) start: u64,
+    pub(crate) id: Str,
+    pub(crate) replica: Replica,
+    pub(crate) feed: Arc<Feed>,
+    pub(crate) backlog: Arc<Backlog>,
+    /// The agents of its user-defined functions.
+    pub(crate) agents: Vec<Agent>,
+    /// The version of its definition.
+    pub(crate) version: u64,
+    /// Its alerts are also written to InfluxDB, for Chronograf.
+    pub(crate) writes_history: bool,
+    /// It has done nothing since the last snapshot for the disk.
+    pub(crate) is_saved: Cell<bool>,
+    /// The last time whose points it could not read from InfluxDB.
+    pub(crate) gap: Option<Gap>,
+    pub(super) needs: mpsc::UnboundedSender<Need>,
+    /// Distinguishes the requests of successive states.
+    pub(super) run: u64,
+    pub(super) stopping: Option<(Stop, oneshot::Sender<Remains>)>,
+    /// The wake-up time that is registered with the worker.
+    pub(super) timeout: Option<Duration>,
+}
+
+impl RunningTask {
+    /// The task has at most one open [`Need`].
+    pub(crate) fn new(
+        key: TaskKey,
+        replica: Replica,
+        feed: Arc<Feed>,
+    ) -> (Self, mpsc::UnboundedReceiver<Need>) {
+        let (needs, receiver) = mpsc::unbounded_channel();
+        let running = Self {
+            key,
+            start: 0,
+            id: replica.spec().settings.task_id.clone(),
+            replica,
+            feed,
+            backlog: Arc::default(),
+            agents: Vec::new(),
+            version: 0,
+            writes_history: false,
+            is_saved: Cell::new(true),
+            gap: None,
+            needs,
+            run: 0,
+            stopping: None,
+            timeout: None,
+        };
+        (running, receiver)
+    }
+
+    pub(crate) fn task(&self) -> &Task {
+        self.replica.task()
+    }
+}

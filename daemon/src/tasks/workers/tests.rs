@@ -1,0 +1,180 @@
+//! Tasks on the same worker must not block each other.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use engine::Settings;
+use model::{Fields, Point, Tags, Time, Value};
+use replica::{Logged, Replica, TaskSpec};
+
+use super::*;
+use crate::cluster::member_handle::MemberHandle;
+use crate::tasks::script;
+
+/// A member that accepts no events, and servers that never respond.
+struct StalledHost {
+    member: MemberHandle,
+    raised: AtomicUsize,
+    log: SharedLog,
+}
+
+impl StalledHost {
+    fn new(member: MemberHandle) -> Arc<Self> {
+        Arc::new(Self { member, raised: AtomicUsize::new(0), log: SharedLog::default() })
+    }
+}
+
+impl World for StalledHost {}
+
+impl Host for StalledHost {
+    fn request(&self, _: RequestId, _: NodeRequest, _: Sender<Job>) {}
+
+    fn has_room(&self, task: &RunningTask) -> bool {
+        task.backlog.has_room()
+    }
+
+    fn raise(&self, task: &RunningTask, events: Vec<Event>) {
+        self.raised.fetch_add(events.len(), Ordering::Relaxed);
+        self.member.raise(events, task.backlog.clone());
+    }
+
+    fn inhibited(&self, _: &Str, _: Arc<alert::Body>) {}
+
+    fn loopback(&self, _: &RunningTask, _: LoopbackPoints) {}
+
+    fn write(&self, _: &RunningTask, _: Write) {}
+
+    fn create_database(&self, _: &Arc<Destination>) {}
+
+    fn restore(&self, _: Str, _: Str, _: alert::EventState) {}
+
+    fn tell(&self, _: Input) {}
+
+    fn copied(&self, _: &RunningTask) {}
+
+    fn crashed(&self, _: CrashedTask) {}
+
+    fn log(&self) -> &SharedLog {
+        &self.log
+    }
+}
+
+fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
+    let (wants, provides, options) = (engine::Edge::Stream, engine::Edge::Stream, BTreeMap::new());
+    let function = engine::Function { wants, provides, options };
+    let functions = engine::Functions::from([("f".into(), Ok(function))]);
+    let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
+    let settings = Settings::new(id.into(), Vec::new());
+    let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
+    let member = MemberId::from_uuid(uuid::Uuid::nil());
+    let spec = Arc::new(TaskSpec::new(plan, settings, member));
+    let replica =
+        Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
+    (key, feed.clone(), RunningTask::new(key, replica, feed).0)
+}
+
+/// Admits `n` points to a feed.
+fn points(n: i64, bytes: usize, feed: &Feed) -> Points {
+    feed.admit(bytes, 1, clock::elapsed());
+    let point = |at| Point {
+        database: "d".into(),
+        retention_policy: "r".into(),
+        name: "m".into(),
+        tags: Tags::empty(),
+        fields: Fields::from_unsorted(vec![("v".into(), Value::Int(at))]),
+        time: Time(at),
+    };
+    Points {
+        write: Logged::default(),
+        points: (1..=n).map(|at| Arc::new(point(at))).collect(),
+        bytes,
+    }
+}
+
+#[tokio::test]
+async fn a_task_with_a_full_backlog_keeps_its_points_and_others_go_on() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let around = StalledHost::new(member);
+    let worker = Worker::start(0, around.clone());
+    let alerts = "stream|from()|alert().crit(lambda: TRUE).topic('t')";
+    let (alerting, feed, start) = running(1, "alerting", alerts);
+    worker.give(Job::Start(Box::new(start)));
+    let (other, of_other, start) = running(2, "other", "stream|from()|httpOut('o')");
+    worker.give(Job::Start(Box::new(start)));
+    let bytes = 1000;
+    for (key, feed) in [(alerting, &feed), (other, &of_other)] {
+        worker.give(Job::Points { key, points: points(5000, bytes, feed) });
+    }
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
+    assert_eq!(worker.look(other, taken).await, Some(5000));
+    assert_eq!(worker.look(alerting, taken).await, Some(SLICE as u64));
+    assert_eq!(around.raised.load(Ordering::Relaxed), SLICE);
+    assert_eq!((feed.waiting(), of_other.waiting()), (bytes, 0));
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn looking_at_many_tasks_waits_for_none_of_their_points() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, StalledHost::new(member));
+    let (key, feed, start) = running(1, "t", "stream|from()|httpOut('o')");
+    worker.give(Job::Start(Box::new(start)));
+    // Keep the worker busy until both the points and the read are queued.
+    let (ends, end) = channel::<()>();
+    let busy = worker.look_at(vec![key], move |_| end.recv().is_ok());
+    worker.give(Job::Points { key, points: points(5000, 1000, &feed) });
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[1].collected;
+    let seen = worker.look_at(vec![key, TaskKey(9)], move |r| (taken(r), r.feed.waiting()));
+    ends.send(()).expect("the worker listens");
+    assert_eq!(busy.await, Ok(vec![("t".into(), true)]));
+    assert_eq!(seen.await, Ok(vec![("t".into(), (0, 1000))]));
+    assert_eq!(worker.look(key, taken).await, Some(5000));
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let worker = Worker::start(0, StalledHost::new(member));
+    let [(a, feed_a), (b, feed_b), (c, feed_c)] =
+        [(1, "a"), (2, "b"), (3, "c")].map(|(key, id)| {
+            let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
+            // A task that is starting holds its points.
+            let (spec, log) = (start.replica.spec().clone(), replica::WriteLog::new(0));
+            let task = spec.start().expect("it starts");
+            start.replica = Replica::starting(spec, task, clock::both(), &log);
+            worker.give(Job::Start(Box::new(start)));
+            worker.give(Job::Points { key, points: points(1, 1000, &feed) });
+            (key, feed)
+        });
+    assert_eq!(worker.look(a, |_| panic!("a bug")).await, None::<()>);
+    let seen = worker.look_at(vec![a, b, c], |running| assert_ne!(&*running.id, "b"));
+    assert_eq!(seen.await, Ok(vec![("c".into(), ())]));
+    assert_eq!(worker.look_at(vec![a, b, c], |_| ()).await, Ok(vec![("c".into(), ())]));
+    assert_eq!([feed_a, feed_b, feed_c].map(|feed| feed.waiting()), [0, 0, 1000]);
+    worker.give(Job::End);
+}
+
+#[tokio::test]
+async fn a_task_whose_agent_is_full_keeps_its_points() {
+    let (member, _mailbox) = MemberHandle::mailbox();
+    let around = StalledHost::new(member);
+    let worker = Worker::start(0, around);
+    let (key, feed, mut start) = running(1, "t", "stream|from()@f()|httpOut('o')");
+    // Nothing listens on this socket.
+    let dir = tempfile::tempdir().expect("a directory");
+    let agent = crate::config::Agent::Socket(dir.path().join("none"));
+    let function = crate::config::Function { timeout: Duration::from_secs(1), agent };
+    let store = crate::store::Store::open(dir.path(), &dir.path().join("k"), &mut |_, _, _| {});
+    let configured = BTreeMap::from([("f".to_owned(), function)]);
+    let store = Arc::new(store.expect("a store"));
+    let functions = crate::tasks::udf::Functions::open(&configured, true, Duration::ZERO, store);
+    let (node, function) = ("f2".into(), "f".into());
+    let spec = engine::AgentSpec { node, function, options: Vec::new() };
+    let wake: crate::tasks::udf::Wake = Arc::new(|| {});
+    start.agents = functions.start(&"t".into(), vec![spec], &wake);
+    worker.give(Job::Start(Box::new(start)));
+    worker.give(Job::Points { key, points: points(20_000, 1, &feed) });
+    let taken = |running: &RunningTask| running.task().stats(Time(0)).nodes[2].collected;
+    assert_eq!(worker.look(key, taken).await, Some(10 * SLICE as u64), "5 000 and what is begun");
+    worker.give(Job::End);
+}

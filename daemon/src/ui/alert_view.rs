@@ -1,0 +1,351 @@
+//! `/ui/alert?topic=…&id=…`: one alert with its last day, its values and its notifications.
+
+use std::collections::BTreeMap;
+
+use alert::{
+    AlertRecord, CurrentAlert, DeliveryRecord, DeliveryState, History, HistoryQuery, Level,
+    Silence, Topics,
+};
+use axum::Extension;
+use axum::body::Bytes;
+use axum::response::Redirect;
+use engine::JudgedValues;
+use maud::{Markup, html};
+use member::Member;
+use model::Time;
+
+use super::filter::AlertFilter;
+use super::layout::{self, Tab, card, task_address};
+use super::plot::plot;
+use super::rows::{headline, silence_address};
+use super::strip::{DAY, strip};
+use super::text::{
+    LINE, NAME, PARAGRAPH, badge, cut, level_word, literal, moment, pair, period, time_of_day,
+};
+use super::{PageResult, form, inspect_task};
+use crate::access::auth::permissions::Caller;
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+use crate::api::{AppState, alerts, history};
+use crate::app::App;
+use crate::system::clock;
+use crate::tasks::inspect::{InspectionRequest, TaskInspection};
+
+/// Changes of level that are read from the history.
+const MAX_CHANGES: usize = 200;
+
+/// Events that are listed with their deliveries.
+const MAX_EVENTS: usize = 10;
+
+/// The latest events are listed even if they repeat a level.
+const MAX_REPEATS: usize = 2;
+
+/// Tags, and deliveries per event, that are shown.
+const MAX_ITEMS: usize = 20;
+
+/// The member's own data about an alert.
+struct AlertFacts {
+    alert: CurrentAlert,
+    /// The details of its last event, as HTML for emails.
+    details: String,
+    /// The active silences.
+    silences: Vec<Silence>,
+    /// The topics that `publish` and `aggregate` handlers of its topic lead to.
+    next_topics: Vec<String>,
+}
+
+pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
+    let (topic, id, now) =
+        (params.get("topic").to_owned(), params.get("id").to_owned(), clock::now());
+    let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
+    let unknown = "no such alert: it recovered long ago, or its task or topic was deleted";
+    let facts = facts.ok_or_else(|| ApiError::missing(unknown))?;
+    let CurrentAlert { origin, id, .. } = &facts.alert;
+    let request = InspectionRequest {
+        task: origin.task.to_string(),
+        memory: false,
+        alert: Some((origin.source.node().into(), id.clone())),
+    };
+    let (inspection, history) =
+        tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
+    let (history, token) = (history?, form::token_field(&app, &caller).await?);
+    let content = html! {
+        (tokio::task::block_in_place(|| heading(&app, &facts, now)))
+        div #columns .columns {
+            div {
+                (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
+                (card("Values", &values(facts.alert.level, &inspection)))
+                (card("Notifications", &notifications(&facts, &history)))
+            }
+            div {
+                (card("About", &about(&facts, history.history.last())))
+                @if facts.alert.level > Level::Ok { (card("End", &end_form(&facts.alert, &token))) }
+            }
+        }
+    };
+    layout::page(&app, Tab::Alerts, &headline(&facts.alert), content).await
+}
+
+/// `POST /ui/end-alert`
+pub(super) async fn end(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: Bytes,
+) -> PageResult<Redirect> {
+    let fields = form::read(&app, &caller, &body).await?;
+    alerts::end_one(&app, &caller, fields.get("topic").into(), fields.get("id").into()).await?;
+    Ok(Redirect::to("alerts"))
+}
+
+impl AlertFacts {
+    fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
+        let alert = member.topics().alert(topic, id)?;
+        let silences = member.silences().filter(|silence| silence.is_active(now));
+        let targets = member.handlers_of(topic).flat_map(|handler| handler.action().targets());
+        Some(Self {
+            details: cut(&member.topics().stored(topic, id)?.details, PARAGRAPH),
+            silences: silences.cloned().collect(),
+            next_topics: targets.map(str::to_owned).collect(),
+            alert,
+        })
+    }
+}
+
+/// The alert's changes of level and its latest events, from all members, in order of event time.
+async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<History> {
+    let (task, id) = (&alert.origin.task, &alert.id);
+    let query = HistoryQuery {
+        until: now,
+        task: task.to_string(),
+        alert: literal(id),
+        ..HistoryQuery::default()
+    };
+    let changes = HistoryQuery { changes_only: true, limit: MAX_CHANGES, ..query.clone() };
+    let latest = HistoryQuery { since: now.minus(DAY), limit: MAX_REPEATS, ..query };
+    let (changes, latest) =
+        tokio::try_join!(history::read(app, changes), history::read(app, latest))?;
+    let records = changes.history.into_iter().chain(latest.history);
+    // The pattern may match other ids, too.
+    let records = records.filter(|record| record.id == *id && record.task == *task);
+    let by_time: BTreeMap<_, _> = records.map(|record| (record.key(), record)).collect();
+    Ok(History { history: by_time.into_values().collect(), ..changes })
+}
+
+/// The levels of the history, and the current one in case the history lacks it.
+fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> {
+    let mut changes: Vec<_> = records.iter().map(|record| (record.time, record.level)).collect();
+    let is_older = changes.first().is_none_or(|(first, _)| alert.since < *first);
+    changes.push((if is_older { alert.since } else { alert.time }, alert.level));
+    changes.sort();
+    changes.dedup_by_key(|(_, level)| *level);
+    changes
+}
+
+fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time) -> Markup {
+    let silence = silences.iter().filter(|it| it.matcher()(alert)).max_by_key(|it| it.end);
+    let link = app.config.http.alert_link.as_ref().map(|link| link.render(alert));
+    let age = period(now.since(alert.since));
+    html! {
+        div #heading .heading {
+            div {
+                p {
+                    (badge(alert.level)) " "
+                    span .meta {
+                        @if alert.level == Level::Ok { (age) " ago, at " }
+                        @else { "for " (age) ", since " }
+                        (moment(alert.since))
+                    }
+                }
+                h1 { (headline(alert)) }
+            }
+            p .buttons {
+                @if let Some(Ok(link)) = &link {
+                    a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
+                }
+                @if silence.is_none() {
+                    a #silence .button .primary href=(silence_address(alert)) { "Silence" }
+                }
+            }
+        }
+        @if let Some(Err(error)) = &link {
+            p #link-error .notice .warning { "Fix [http] alert-link: " (cut(error, LINE)) }
+        }
+        @if alert.level > Level::Ok && app.tasks.is_disabled(&alert.origin.task) {
+            p #disabled .notice .warning { "Its task is disabled, so this alert cannot recover." }
+        }
+        @if let Some(silence) = silence {
+            p #silenced .notice {
+                a href="silences" { "Silenced" } " until " (moment(silence.end))
+                @if !silence.author.is_empty() { " by " (silence.author) }
+                @if !silence.comment.is_empty() { ": " (silence.comment) }
+            }
+        }
+    }
+}
+
+fn end_form(alert: &CurrentAlert, token: &Markup) -> Markup {
+    html! {
+        form #end method="post" action="end-alert" {
+            p .meta {
+                "Use this if its host is gone for good. Handlers get a recovery. If its condition "
+                "still holds at the next point, the alert fires again."
+            }
+            (token)
+            input type="hidden" name="topic" value=(alert.topic);
+            input type="hidden" name="id" value=(alert.id);
+            p { button .button { "End alert" } }
+        }
+    }
+}
+
+fn values(level: Level, inspection: &TaskInspection) -> Markup {
+    html! {
+        @if let Some(JudgedValues { conditions, fields }) = &inspection.judged {
+            @for field in fields { (plot(field)) }
+            @if fields.is_empty() { p .meta { "The conditions use no numeric field." } }
+            ul .legend .conditions {
+                @for (level, condition) in conditions {
+                    li .(level_word(*level)) { (level.name()) " if " code { (cut(condition, LINE)) } }
+                }
+            }
+        } @else if level == Level::Ok {
+            p .meta { "Values are kept only while an alert is firing." }
+        } @else if let Some(error) = &inspection.error {
+            p .meta .sentence { (cut(error, LINE)) }
+        } @else {
+            p .meta { "The task has not evaluated this alert since it started." }
+        }
+    }
+}
+
+fn notifications(facts: &AlertFacts, history: &History) -> Markup {
+    html! {
+        @if !history.unanswered.is_empty() {
+            p #unanswered .notice .warning {
+                "No response from " (history.unanswered.join(", ")) ": some deliveries may be missing."
+            }
+        }
+        @if history.history.is_empty() { p .meta { "The history has no record of this alert." } }
+        ol #events {
+            @for record in history.history.iter().rev().take(MAX_EVENTS) {
+                li {
+                    p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
+                    ul {
+                        @for it in record.deliveries.iter().take(MAX_ITEMS) { (delivery(it, facts)) }
+                    }
+                }
+            }
+        }
+        @if history.history.len() > MAX_EVENTS {
+            p .meta { code { "kapacitor history" } " lists earlier events." }
+        }
+    }
+}
+
+fn delivery(record: &DeliveryRecord, facts: &AlertFacts) -> Markup {
+    let DeliveryRecord { topic, handler, state, at, member, attempts, reason } = record;
+    let is_passed_on = *topic == facts.alert.topic && !facts.next_topics.is_empty();
+    let at = time_of_day(*at);
+    let (tone, outcome) = match state {
+        DeliveryState::Sent => ("ok", html! { "sent at " (at) " by " (member) }),
+        DeliveryState::Done => {
+            ("", html! { "handled at " (at) " by another member, result unknown" })
+        }
+        DeliveryState::Waiting => ("warning", html! { "waiting to be sent" }),
+        DeliveryState::Failing => ("critical", html! { "failing since " (at) ", still retrying" }),
+        DeliveryState::Refused => ("critical", html! { "refused by the receiver at " (at) }),
+        DeliveryState::GivenUp => ("critical", html! { "given up at " (at) }),
+        DeliveryState::Silenced => ("", html! { "not sent: silenced" }),
+        DeliveryState::Filtered if record.is_withdrawn() => ("", html! { "not sent" }),
+        DeliveryState::Filtered => ("", html! { "not sent: filtered by its match" }),
+        DeliveryState::Inhibited => ("", html! { "not sent: inhibited by another alert" }),
+        DeliveryState::Unhandled if is_passed_on => {
+            ("", html! { "only forwards to topic " (cut(&facts.next_topics.join(", "), LINE)) })
+        }
+        DeliveryState::Unhandled => ("warning", html! { "not sent: the topic has no handler" }),
+    };
+    html! {
+        li .dot .(tone) {
+            @if handler.is_empty() { "Topic " b { (cut(topic, NAME)) } } @else { b { (cut(handler, NAME)) } }
+            " " (outcome)
+            @if *attempts > 1 { ", after " (attempts) " attempts" }
+            @if !reason.is_empty() && *state != DeliveryState::Silenced { ": " (cut(reason, LINE)) }
+        }
+    }
+}
+
+fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertRecord>) -> Markup {
+    let (origin, details) = (&alert.origin, plain_details(details));
+    let with_tag = |name: &str, value: &str| {
+        AlertFilter { tags: vec![format!("{name}={value}")], ..AlertFilter::default() }.address()
+    };
+    html! {
+        dl {
+            @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }
+            @if !details.is_empty() { dt { "Details" } dd .text { (details) } }
+            @if !origin.tags.is_empty() {
+                dt { "Tags" }
+                dd .tags {
+                    @for (name, value) in origin.tags.iter().take(MAX_ITEMS) {
+                        a .tag href=(with_tag(name, value)) { (pair(name, value)) } " "
+                    }
+                }
+            }
+            @if let Some(last) = last.filter(|last| !last.fields.is_empty()) {
+                dt { "Fields of the last event" }
+                dd .tags {
+                    @for (name, value) in last.fields.iter().take(MAX_ITEMS) {
+                        span .tag { (pair(name, &value.to_string())) } " "
+                    }
+                }
+            }
+            @if !origin.task.is_empty() {
+                dt { "Task" } dd { a href=(task_address(&origin.task)) { (cut(&origin.task, LINE)) } }
+            }
+            @if !Topics::is_anonymous(&alert.topic) { dt { "Topic" } dd { (cut(&alert.topic, LINE)) } }
+            dt { "Alert ID" } dd { code { (cut(&alert.id, LINE)) } }
+        }
+    }
+}
+
+/// The text of details, without their HTML tags. Empty for the default, which repeats the event as JSON.
+fn plain_details(html: &str) -> String {
+    const INLINE: [&str; 8] = ["a", "b", "code", "em", "font", "i", "span", "strong"];
+    if html.starts_with("{&#34;Name&#34;:") {
+        return String::new();
+    }
+    let mut parts = html.split('<');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for (tag, after) in parts.filter_map(|part| part.split_once('>')) {
+        let name = tag.trim_start_matches('/').split([' ', '/']).next().unwrap_or_default();
+        text.push_str(if INLINE.contains(&name) { "" } else { "\n" });
+        text.push_str(after);
+    }
+    let entities = [
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&#34;", "\""),
+        ("&#39;", "'"),
+        ("&#43;", "+"),
+        ("&amp;", "&"),
+    ];
+    let text = entities.iter().fold(text, |text, (entity, plain)| text.replace(entity, plain));
+    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn details_lose_their_tags() {
+        for (html, text) in [
+            ("plain", "plain"),
+            ("<h1>CPU</h1>5 &lt; 7 &amp;lt; <br", "CPU\n5 < 7 &lt;"),
+            ("a <b class='x'>b</b>, c", "a b, c"),
+            ("{&#34;Name&#34;:&#34;cpu&#34;}", ""),
+        ] {
+            assert_eq!(plain_details(html), text, "{html}");
+        }
+    }
+}

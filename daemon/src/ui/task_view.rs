@@ -1,0 +1,158 @@
+//! `/ui/task?id=…`: the graph of a task, beside its last error, its vars and its script.
+
+use std::sync::LazyLock;
+
+use axum::Extension;
+use engine::NodeOutline;
+use maud::{Markup, html};
+use model::{ByteSize, Duration, Time};
+use regex::Regex;
+use serde_json::Value as Json;
+
+use super::filter::AlertFilter;
+use super::graph::graph;
+use super::layout::{self, Tab, card};
+use super::tasks_view::{runs_on, source, state_badge};
+use super::text::{LINE, NAME, PARAGRAPH, cut, moment};
+use super::{PageResult, inspect_task};
+use crate::access::auth::permissions::{Caller, Needs};
+use crate::api::AppState;
+use crate::api::request::Params;
+use crate::api::response::ApiError;
+use crate::tasks::inspect::InspectionRequest;
+
+/// Characters of a script that are shown. `kapacitor show` prints all of it.
+const MAX_SCRIPT: usize = 10_000;
+
+/// Vars shown.
+const MAX_VARS: usize = 50;
+
+/// The tokens of TICKscript that get a colour. The name of each group is its CSS class.
+static TOKENS: LazyLock<Regex> = LazyLock::new(|| {
+    let groups = [
+        r"(?<comment>//.*)",
+        r"(?<string>'''(?s:.*?)'''|'(?:\\.|[^'\\])*')",
+        r#"(?<field>"(?:\\.|[^"\\])*")"#,
+        r"(?<call>[|@][a-zA-Z0-9_]+)",
+    ];
+    Regex::new(&groups.join("|")).expect("a valid expression")
+});
+
+pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
+    let id = params.get("id");
+    let (task, _) = app.tasks.task(id).ok_or_else(|| ApiError::missing("no such task"))?;
+    let inspection =
+        inspect_task(&app, InspectionRequest { task: id.to_owned(), alert: None, memory: true })
+            .await;
+    let (plan, script) = tokio::task::block_in_place(|| {
+        let script = tick::format(&task.script).unwrap_or_else(|_| task.script.clone());
+        (app.tasks.plan_with_vars(&task), script)
+    });
+    let (planned, vars) = match &plan {
+        Ok((plan, vars)) => (plan.outline(), vars),
+        Err(_) => (Vec::new(), &task.vars),
+    };
+    let nodes = if inspection.nodes.is_empty() { &planned } else { &inspection.nodes };
+    let error = inspection.error.clone().or_else(|| plan.as_ref().err().map(ToString::to_string));
+    let latest = latest_error(nodes);
+    // The card with the last error says the same more precisely.
+    let error = error.filter(|error| latest.is_none_or(|(_, text, _)| !error.contains(text)));
+    let alerts = AlertFilter { task: task.id.clone(), ..AlertFilter::default() };
+    let shows_script = caller.has(Needs::Api);
+    let encoded_id: String = form_urlencoded::byte_serialize(id.as_bytes()).collect();
+    let content = html! {
+        div .heading {
+            div {
+                p {
+                    (state_badge(&task, &inspection)) " "
+                    span .meta {
+                        (source(&task))
+                        @if !task.template_id.is_empty() { ", template " (cut(&task.template_id, NAME)) }
+                        @if !task.modified_by.is_empty() { ", changed by " (cut(&task.modified_by, NAME)) }
+                        (runs_on(&inspection))
+                        @if let Some(bytes) = inspection.memory { ", takes " (ByteSize(bytes)) " of memory" }
+                    }
+                }
+                h1 { (cut(id, LINE)) }
+            }
+            a .button href=(alerts.address()) { "Alerts of this task" }
+        }
+        @if let Some(error) = &error { p #error .notice .critical .sentence { (cut(error, PARAGRAPH)) } }
+        div #columns .columns .graph-first {
+            div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
+            div {
+                @if let Some((time, text, node)) = latest {
+                    section #last-error .card .padded {
+                        h2 { "Last error" }
+                        p { code .error { (cut(text, PARAGRAPH)) } }
+                        p .meta { "In " b { (node) } " at " (moment(time)) }
+                    }
+                }
+                @if !vars.is_empty() && shows_script {
+                    (card("Variables", &html! {
+                        dl #vars .pairs {
+                            @for (name, var) in vars.iter().take(MAX_VARS) {
+                                dt { code { (cut(name, NAME)) } } dd { code { (cut(&value(var), LINE)) } }
+                            }
+                        }
+                    }))
+                }
+                @if shows_script {
+                    (card("Script", &html! { pre { code { (highlight(&cut(&script, MAX_SCRIPT))) } } }))
+                } @else {
+                    p .meta { a href={ "script?id=" (encoded_id) } { "Log in to see the script" } }
+                }
+            }
+        }
+    };
+    layout::page(&app, Tab::Tasks, &format!("Task {}", cut(id, NAME)), content).await
+}
+
+/// The time, text and node of the latest error.
+fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &str)> {
+    let errors = nodes.iter().filter_map(|node| {
+        let (time, text) = node.activity.as_ref()?.last_error.as_ref()?;
+        Some((*time, &**text, &*node.name))
+    });
+    errors.max()
+}
+
+/// The value of a var, as a script would write it.
+fn value(var: &Json) -> String {
+    match (var["type"].as_str(), &var["value"]) {
+        (Some("duration"), Json::Number(nanos)) => {
+            Duration(nanos.as_i64().unwrap_or(0)).to_string()
+        }
+        (Some("string"), Json::String(text)) => format!("'{text}'"),
+        (Some("star"), _) => "*".to_owned(),
+        (_, Json::String(text)) => text.clone(),
+        (_, Json::Array(items)) => items.iter().map(value).collect::<Vec<_>>().join(", "),
+        (_, other) => other.to_string(),
+    }
+}
+
+fn highlight(script: &str) -> Markup {
+    let mut end = 0;
+    html! {
+        @for token in TOKENS.captures_iter(script) {
+            @let class = TOKENS.capture_names().flatten().find(|name| token.name(name).is_some());
+            @let whole = token.get_match();
+            (script[std::mem::replace(&mut end, whole.end())..whole.start()])
+            span class=[class] { (whole.as_str()) }
+        }
+        (script[end..])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn highlighting_keeps_and_escapes_all_text() {
+        assert_eq!(
+            highlight("|log('//<b>') < 'open").0,
+            "<span class=\"call\">|log</span>(<span class=\"string\">'//&lt;b&gt;'</span>) &lt; 'open"
+        );
+    }
+}

@@ -1,0 +1,98 @@
+//! `/ui/tasks`: all tasks, failing ones first.
+
+use futures::future::join_all;
+use maud::{Markup, html};
+
+use super::filter::{contains, search_words};
+use super::layout::{self, PAGE_ROWS, Tab, first_row, paged, task_address};
+use super::text::{LINE, NAME, address, count, cut, element_id};
+use super::{PageResult, inspect_task};
+use crate::api::AppState;
+use crate::api::request::Params;
+use crate::app::App;
+use crate::tasks::definition::{TaskDefinition, TaskKind, TaskStatus};
+use crate::tasks::inspect::{InspectionRequest, TaskInspection};
+
+pub(super) async fn show(app: AppState, params: Params) -> PageResult {
+    let words = search_words(&params);
+    let matches = |texts: &[&str]| {
+        words.split_whitespace().all(|word| texts.iter().any(|text| contains(text, word)))
+    };
+    let found = app.tasks.find(usize::MAX, matches);
+    let from = first_row(&params, found.matching);
+    let rows = join_all(found.ids.iter().skip(from).take(PAGE_ROWS).map(|id| row(&app, id))).await;
+    let content = html! {
+        div .heading {
+            h1 { "Tasks" }
+            form #search role="search" action="tasks" {
+                input #q type="search" name="q" value=(words) aria-label="Search tasks"
+                    placeholder="Search" autocapitalize="off" autocomplete="off";
+            }
+        }
+        @if found.total == 0 {
+            p .card .empty { "No tasks yet. Create one with " code { "kapacitor define" } "." }
+        } @else if rows.is_empty() {
+            p .card .empty { "No task matches." }
+        } @else {
+            (paged(rows.into_iter().flatten(), from, found.matching, &address("tasks", [("q", &*words)])))
+        }
+    };
+    layout::page(&app, Tab::Tasks, "Tasks", content).await
+}
+
+/// `None` if the task has just been deleted.
+async fn row(app: &App, id: &str) -> Option<Markup> {
+    let inspection =
+        inspect_task(app, InspectionRequest { task: id.to_owned(), ..<_>::default() }).await;
+    let (task, _) = app.tasks.task(id)?;
+    let activities =
+        || inspection.nodes.iter().filter_map(|it| Some((&*it.kind, it.activity.as_ref()?)));
+    let sources = activities().filter(|(kind, _)| ["stream", "query"].contains(kind));
+    let received: u64 = sources.map(|(_, activity)| activity.emitted).sum();
+    let errors: u64 = activities().map(|(_, activity)| activity.errors).sum();
+    let unit = if task.kind == TaskKind::Stream { "point" } else { "query result" };
+    Some(html! {
+        li .row id=(element_id(id)) {
+            div .line {
+                span .state { (state_badge(&task, &inspection)) }
+                span .what {
+                    a .title href=(task_address(id)) { (cut(id, LINE)) }
+                    span .meta {
+                        @if let Some(error) = &inspection.error { span .sentence { (cut(error, LINE)) } }
+                        @else { (source(&task)) @if app.config.cluster.task_members > 0 { (runs_on(&inspection)) } }
+                    }
+                }
+                span .age {
+                    @if !inspection.nodes.is_empty() { (count(received as usize, unit)) }
+                    @if errors > 0 { ", " (count(errors as usize, "error")) }
+                }
+            }
+        }
+    })
+}
+
+pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) -> Markup {
+    let (tone, state) = match task.status {
+        TaskStatus::Disabled => ("", "DISABLED"),
+        TaskStatus::Enabled if inspection.is_unanswered => ("warning", "UNKNOWN"),
+        TaskStatus::Enabled if inspection.nodes.is_empty() => ("critical", "STOPPED"),
+        TaskStatus::Enabled if inspection.error.is_some() => ("critical", "FAILING"),
+        TaskStatus::Enabled => ("ok", "RUNNING"),
+    };
+    html! { span .badge .(tone) { (state) } }
+}
+
+/// `Stream from telegraf.autogen`
+pub(super) fn source(task: &TaskDefinition) -> String {
+    let kind = if task.kind == TaskKind::Stream { "Stream" } else { "Batch" };
+    let dbrps: Vec<_> = task.dbrps.iter().map(|it| format!("{}.{}", it.db, it.rp)).collect();
+    format!("{kind} from {}", cut(&dbrps.join(", "), NAME))
+}
+
+/// `, runs on host-a:9092, host-b:9092`
+pub(super) fn runs_on(inspection: &TaskInspection) -> String {
+    match inspection.members.join(", ") {
+        members if members.is_empty() => members,
+        members => format!(", runs on {}", cut(&members, LINE)),
+    }
+}
