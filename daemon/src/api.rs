@@ -26,13 +26,14 @@ mod tasks;
 mod topics;
 mod users;
 mod vars;
-pub(crate) mod write;
+mod write;
 
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{Extensions, HeaderMap};
 use axum::middleware::from_fn_with_state;
+use axum::response::Response;
 use axum::{Extension, Router};
 use tower::ServiceBuilder;
 use tower_http::CompressionLevel;
@@ -40,7 +41,7 @@ use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{Predicate as _, SizeAbove};
 
 use self::response::{ApiError, Streamed};
-use self::routes::RouteNeeds;
+use self::routes::{Route, RouteNeeds};
 use crate::access::listener::{BODY_LIMIT, bodies};
 use crate::app::App;
 use crate::status::problems::Problems;
@@ -48,10 +49,20 @@ use crate::status::problems::Problems;
 /// Extracts the running member in a handler.
 pub(crate) type AppState = State<Arc<App>>;
 
-pub(crate) fn router(app: Arc<App>, problems: Arc<Problems>) -> Router {
+/// Renders an error for a path of the status page.
+pub(crate) type ErrorPage = fn(ApiError) -> Response;
+
+/// Serves the API, and the routes of the status page behind the same logins.
+pub(crate) fn router(
+    app: Arc<App>,
+    problems: Arc<Problems>,
+    page_routes: Vec<Route>,
+    error_page: ErrorPage,
+) -> Router {
     let is_buffered = |_, _, _: &HeaderMap, marks: &Extensions| marks.get::<Streamed>().is_none();
     let gzip = CompressionLayer::new().gzip(true).quality(CompressionLevel::Fastest);
-    let all = routes::all();
+    let mut all = routes::all();
+    all.extend(page_routes);
     let needs = Arc::new(RouteNeeds::of(&all));
     let routes = all
         .into_iter()
@@ -62,7 +73,7 @@ pub(crate) fn router(app: Arc<App>, problems: Arc<Problems>) -> Router {
         .layer(DefaultBodyLimit::max(BODY_LIMIT))
         .layer(from_fn_with_state(app.bodies.clone(), bodies::measure))
         .layer(from_fn_with_state((app.clone(), needs), login::authorize))
-        .layer(from_fn_with_state(app.clone(), frame::frame))
+        .layer(from_fn_with_state((app.clone(), error_page), frame::frame))
         .layer(gzip.compress_when(SizeAbove::new(0).and(is_buffered)))
         .with_state(app);
     // This wraps the router because the path must be rewritten before a route is chosen.

@@ -20,12 +20,12 @@ use tokio::time::timeout;
 use crate::access::listener::ConnectionInfo;
 use crate::access::listener::bodies;
 use crate::access::listener::rejections::Rejections;
-use crate::api::write::take;
 use crate::app::App;
 use crate::cluster::ask::HISTORY;
 use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::remote_log::{LOG, RemoteFollowers};
+use crate::input::line_protocol;
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
 use crate::tasks::ending::{END_ALERTS, HAS_TASK};
@@ -124,9 +124,14 @@ impl Port {
         let reply = answer?;
         match for_daemon {
             Some(Request::Write(write)) => {
-                let taken =
-                    take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write).await;
-                taken.map(|_| reply).map_err(|refusal| Refusal::NotNow(refusal.text.into()))
+                let taken = line_protocol::take(
+                    &self.app.bodies,
+                    &self.app.ingest,
+                    WriteKind::Cluster,
+                    write,
+                )
+                .await;
+                taken.map(|_| reply).map_err(|error| Refusal::NotNow(error.to_string().into()))
             }
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),
             Some(Request::Ask(question)) => self.answer_question(header.from, question).await,

@@ -58,9 +58,9 @@ const HEADERS: [(&str, &str); 5] = [
 type PageResult<T = Response> = Result<T, PageError>;
 
 /// An error that is shown as a page.
-pub(super) struct PageError(pub(super) ApiError);
+struct PageError(ApiError);
 
-pub(super) fn routes() -> Vec<Route> {
+pub(crate) fn routes() -> Vec<Route> {
     let file = |kind, content: &'static str| async move || with_headers(kind, content);
     let routes = [
         route("GET /", Read, start),
@@ -96,9 +96,9 @@ pub(super) fn routes() -> Vec<Route> {
     routes.map(protect).into()
 }
 
-/// True for the paths of the status page.
-pub(super) fn is_at(path: &str) -> bool {
-    path == "/" || path.starts_with("/ui/")
+/// Renders an error that a request for the page meets before it reaches a view.
+pub(crate) fn error_page(error: ApiError) -> Response {
+    PageError(error).into_response()
 }
 
 /// `GET /`

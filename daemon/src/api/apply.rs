@@ -18,6 +18,6 @@ pub(super) async fn post(
 ) -> ApiResult {
     let (request, dry_run): (ApplyRequest, _) = (read(&body)?, params.is_dry_run());
     // Spawned, so that a client that hangs up does not leave the folder half applied.
-    let applied = tokio::spawn(async move { apply(&app, &request, &right, dry_run).await });
+    let applied = tokio::spawn(async move { apply(&app.tasks, &request, &right, dry_run).await });
     Ok(ok(&applied.await.map_err(ApiError::failed)??))
 }

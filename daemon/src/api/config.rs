@@ -1,5 +1,7 @@
 //! `/config`: shows and changes the options that the API may override.
 
+use std::time::Duration;
+
 use std::sync::Arc;
 
 use alert::handler::Options;
@@ -14,11 +16,15 @@ use serde_json::{Map, Value as Json, json};
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::app::App;
 use crate::cluster::overrides::OverrideError;
+use crate::config::InfluxDb;
 use crate::config::overrides::Update;
 use crate::config::schema::{self, api_name, is_overridable};
 use crate::config::values::{is_empty, show_duration};
 use crate::system::panics;
 use crate::tasks::link::Link;
+
+/// How long a change waits for the affected subscriptions to be updated.
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl From<OverrideError> for ApiError {
     fn from(error: OverrideError) -> Self {
@@ -71,13 +77,12 @@ pub(crate) async fn update(
     let update = Update::deserialize(Json::Object(update)).map_err(undecoded)?;
     // Spawned, so that the change completes even if the client disconnects.
     let change = tokio::spawn(async move {
-        panics::catch_async(app.overrides.change(
-            &app.member,
-            &app.subscription_syncs,
-            &path,
-            update,
-        ))
-        .await
+        let syncs = &app.subscription_syncs;
+        let prepare = |influxdbs: &[InfluxDb]| {
+            let change = syncs.prepare(influxdbs)?;
+            Ok(async move { syncs.follow(change).await.done(SUBSCRIPTION_TIMEOUT).await })
+        };
+        panics::catch_async(app.overrides.change(&app.member, &path, update, prepare)).await
     });
     change.await.map_err(|e| ApiError::failed(e.to_string()))?.map_err(ApiError::failed)??;
     Ok(no_content())

@@ -1,18 +1,20 @@
 //! The parts that all responses share: headers, CORS, the shape of errors, and the access log.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 
-use super::AppState;
+use super::ErrorPage;
 use super::response::{ApiError, ApiResult, raw};
+use super::routes::is_page;
 use crate::access::listener::BODY_LIMIT;
+use crate::app::App;
 use crate::system::{clock, fault};
-use crate::ui;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 /// The content type of axum's rejections.
@@ -30,7 +32,11 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
 
 /// Checks the origin and the announced size of a request, then completes, counts and logs the
 /// response.
-pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Response {
+pub(super) async fn frame(
+    State((app, error_page)): State<(Arc<App>, ErrorPage)>,
+    request: Request,
+    next: Next,
+) -> Response {
     fault::point("request");
     let started = clock::elapsed();
     let (method, uri) = (request.method().clone(), request.uri().clone());
@@ -39,18 +45,20 @@ pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Respon
     let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = text_of(header::HOST).or(uri.authority().map(Authority::as_str)).unwrap_or("");
     let length = text_of(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
+    let refuse =
+        |error| if is_page(uri.path()) { error_page(error) } else { error_for(&uri, error) };
     let mut response = if method == Method::OPTIONS && origin.is_some() {
         StatusCode::OK.into_response()
     } else if origin.as_ref().is_some_and(|origin| !app.origins.may(origin, &method, host, headers))
     {
         let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
                     allowed-origins in [http] of this member's configuration";
-        error_for(&uri, ApiError::new(StatusCode::FORBIDDEN, text))
+        refuse(ApiError::new(StatusCode::FORBIDDEN, text))
     } else if length > Some(BODY_LIMIT as u64) {
         let text = format!("the body is larger than {BODY_LIMIT} bytes; send less at once");
-        error_for(&uri, ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
+        refuse(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
     } else {
-        reshape_rejection(&uri, next.run(request).await).await
+        without_rejection(next.run(request).await).await.unwrap_or_else(refuse)
     };
     let headers = response.headers_mut();
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
@@ -73,7 +81,7 @@ pub(super) async fn frame(app: AppState, request: Request, next: Next) -> Respon
 /// Writes a line of the access log. Probes and views of the status page are logged at debug level.
 fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
     let is_periodic =
-        PROBED.contains(&uri.path()) || (method == Method::GET && ui::is_at(uri.path()));
+        PROBED.contains(&uri.path()) || (method == Method::GET && is_page(uri.path()));
     let uri = without_password(uri);
     if is_periodic {
         tracing::debug!(service = "http", %method, uri, status, ?duration, "http request");
@@ -83,14 +91,14 @@ fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
 }
 
 /// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
-async fn reshape_rejection(uri: &Uri, response: Response) -> Response {
+async fn without_rejection(response: Response) -> ApiResult {
     let (status, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
     if status < StatusCode::BAD_REQUEST || content_type.is_none_or(|value| value != PLAIN) {
-        return response;
+        return Ok(response);
     }
     let text = axum::body::to_bytes(response.into_body(), REJECTION_BYTES).await;
     let text = text.unwrap_or_default();
-    error_for(uri, ApiError::new(status, String::from_utf8_lossy(&text).trim_end()))
+    Err(ApiError::new(status, String::from_utf8_lossy(&text).trim_end()))
 }
 
 /// Renders an error in the format of the route. Telegraf retries a write forever unless the error
@@ -98,9 +106,6 @@ async fn reshape_rejection(uri: &Uri, response: Response) -> Response {
 pub(super) fn error_for(uri: &Uri, error: ApiError) -> Response {
     if matches!(uri.path(), "/write" | "/kapacitor/v1/write") {
         return raw(error.status, error.text + "\n");
-    }
-    if ui::is_at(uri.path()) {
-        return ui::PageError(error).into_response();
     }
     error.into_response()
 }

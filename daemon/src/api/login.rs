@@ -14,14 +14,13 @@ use influx::subscription::SUBSCRIBER;
 
 use super::request::Params;
 use super::response::{ApiError, ApiResult};
-use super::routes::RouteNeeds;
+use super::routes::{RouteNeeds, is_page};
 use crate::access::auth::Auth;
 use crate::access::auth::jwt::Jwt;
 use crate::access::auth::permissions::{Caller, Identity, Needs};
 use crate::app::App;
 use crate::system::clock;
 use crate::system::logging::{AUDIT, Secret};
-use crate::ui;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Credentials {
@@ -148,7 +147,7 @@ impl Drop for Audit {
 
 /// Makes browsers show a login dialog. The original never does so for its API.
 fn ask_for_login(mut response: Response, uri: &Uri) -> Response {
-    if response.status() == StatusCode::UNAUTHORIZED && ui::is_at(uri.path()) {
+    if response.status() == StatusCode::UNAUTHORIZED && is_page(uri.path()) {
         let basic = HeaderValue::from_static("Basic realm=\"Kapacitor\"");
         response.headers_mut().insert(header::WWW_AUTHENTICATE, basic);
     }

@@ -16,7 +16,6 @@ use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
 };
 use crate::app::App;
-use crate::ui;
 
 pub(crate) struct Route {
     method: Method,
@@ -47,9 +46,13 @@ pub(super) fn all() -> Vec<Route> {
         route("POST /cluster/query", WritePoints, write::query),
         route("GET /metrics", Read, metrics::metrics),
     ];
-    all.extend(ui::routes());
     all.extend(v1().map(|route| Route { path: format!("/kapacitor/v1{}", route.path), ..route }));
     all
+}
+
+/// True for the paths of the status page.
+pub(super) fn is_page(path: &str) -> bool {
+    path == "/" || path.starts_with("/ui/")
 }
 
 /// The routes below `/kapacitor/v1`.
@@ -138,6 +141,7 @@ mod tests {
     #[test]
     fn each_route_has_its_permission() {
         let mut all = all();
+        all.extend(crate::ui::routes());
         all.sort_by_key(|route| (route.needs as u8, route.path.clone()));
         let line = |it: &Route| {
             format!("{:<12}{:<7}{}\n", format!("{:?}", it.needs), it.method.as_str(), it.path)

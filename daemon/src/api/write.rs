@@ -2,9 +2,6 @@
 //! tasks of all members, and `POST /subscription/write` for InfluxDB, which sends the same to each
 //! member. `/api/v2/write` accepts the parameters of InfluxDB 2.
 
-use std::io::Read as _;
-use std::sync::Arc;
-
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
@@ -19,9 +16,8 @@ use super::frame::error_for;
 use super::request::Params;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::access::auth::permissions::Caller;
-use crate::access::listener::BODY_LIMIT;
-use crate::access::listener::bodies::{Bodies, MAX_LINES, OVERLOADED};
-use crate::input::ingest::Ingest;
+use crate::access::listener::bodies::OVERLOADED;
+use crate::input::line_protocol::{WriteError, take};
 use crate::system::clock;
 
 /// Responds with 204 if all lines are valid. Otherwise it accepts none, and lists the invalid ones.
@@ -45,7 +41,8 @@ pub(super) async fn write(
         if !uri.path().starts_with("/cluster/") {
             let is_subscription = uri.path().starts_with("/subscription/");
             let kind = if is_subscription { WriteKind::Subscription } else { WriteKind::Local };
-            return take(&app.bodies, &app.ingest, kind, write).await.map(drop);
+            take(&app.bodies, &app.ingest, kind, write).await?;
+            return Ok(());
         }
         let others = app.forwarder.others().await?;
         // Each call to another member holds a copy of the body.
@@ -68,31 +65,16 @@ pub(super) async fn query(Params(mut params): Params, form: String) -> ApiResult
     Ok(compact(&json!({"results": [{"statement_id": 0}]})))
 }
 
-/// Passes the points of a write to the tasks of this member. Returns the number of points.
-pub(crate) async fn take(
-    bodies: &Arc<Bodies>,
-    ingest: &Ingest,
-    kind: WriteKind,
-    write: Write,
-) -> ApiResult<usize> {
-    let Write { database, retention_policy, precision, time, packed, mut lines } = write;
-    let mut _reserved = None;
-    if packed {
-        lines = decompress(&lines)?.into();
-        _reserved = Some(bodies.reserve(lines.len()).ok_or(ApiError::unavailable(OVERLOADED))?);
+impl From<WriteError> for ApiError {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Overloaded => Self::unavailable(OVERLOADED),
+            WriteError::TooManyLines | WriteError::TooLarge => {
+                Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.to_string())
+            }
+            WriteError::Gzip(_) | WriteError::Lines(_) | WriteError::NoDatabase => Self::bad(error),
+        }
     }
-    let Some(_permit) = bodies.admit_lines(&lines).await else {
-        let text = format!("more than {MAX_LINES} lines; send less at once");
-        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
-    };
-    if database.is_empty() {
-        Ingest::check(&lines).map_err(ApiError::bad)?;
-        return Err(ApiError::bad("database is required"));
-    }
-    ingest
-        .write(kind, &database, &retention_policy, precision, time, lines)
-        .await
-        .map_err(ApiError::bad)
 }
 
 /// Returns the database, retention policy and time precision of a write.
@@ -112,19 +94,6 @@ fn target(uri: &Uri) -> ApiResult<(Str, Str, Precision)> {
         _ => return Err(ApiError::bad("invalid precision: expected ns, us, ms or s")),
     };
     Ok((database.into(), policy.into(), precision))
-}
-
-/// Decompresses gzip up to the body limit, because a small body can expand enormously.
-fn decompress(body: &[u8]) -> ApiResult<Vec<u8>> {
-    let mut lines = Vec::with_capacity(body.len().saturating_mul(4).min(BODY_LIMIT));
-    let mut decoder = flate2::read::MultiGzDecoder::new(body).take(BODY_LIMIT as u64 + 1);
-    decoder.read_to_end(&mut lines).map_err(|e| ApiError::bad(format!("gzip: {e}")))?;
-    if lines.len() > BODY_LIMIT {
-        let text =
-            format!("the unpacked body is larger than {BODY_LIMIT} bytes; send less at once");
-        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
-    }
-    Ok(lines)
 }
 
 #[cfg(test)]

@@ -109,7 +109,7 @@ impl Caller {
         if crate::access::tls::is_no_tls(&error) {
             return Err(CallError::NotRpc("it does not speak TLS".to_owned()));
         }
-        let text = crate::output::deliver::http::causes(error);
+        let text = connect::causes(&error.without_url());
         // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2 keeps only
         // the text of that error.
         if certificate || text.contains("received fatal alert") {

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Arc, PoisonError, RwLock};
-use std::time::Duration;
 
 use alert::handler::Options;
 use connect::Guard;
@@ -17,15 +16,11 @@ use tokio::sync::Notify;
 
 use super::member_handle::MemberHandle;
 use crate::access::tls::UNUSABLE;
-use crate::config::Config;
 use crate::config::overrides::{self as rules, Override, Update};
-use crate::input::subscriptions::SubscriptionSyncs;
+use crate::config::{Config, InfluxDb};
 use crate::store::{Change, Store, StoreError, Table};
 
 const OVERRIDES: Table<Override> = Table::new("overrides");
-
-/// How long a change waits for the affected subscriptions to be updated.
-const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A rejected change. It has had no effect.
 #[derive(Debug)]
@@ -156,12 +151,15 @@ impl Overrides {
     }
 
     /// Changes a section (`SECTION`) or one of its elements (`SECTION/ELEMENT`).
-    pub(crate) async fn change(
+    ///
+    /// `prepare_influxdbs` checks the new `[[influxdb]]` elements, and returns the work that puts them into effect.
+    /// That work runs only if the change is stored.
+    pub(crate) async fn change<Work: Future<Output = ()>>(
         &self,
         member: &MemberHandle,
-        subscription_syncs: &SubscriptionSyncs,
         path: &str,
         update: Update,
+        prepare_influxdbs: impl FnOnce(&[InfluxDb]) -> anyhow::Result<Work>,
     ) -> Result<(), OverrideError> {
         let _change_lock = self.change_lock.lock().await;
         let old = self.applied();
@@ -190,8 +188,8 @@ impl Overrides {
             return Ok(());
         }
         let followed = if self.has_effect() { &new.config } else { &self.base };
-        let change = subscription_syncs.prepare(&followed.influxdb);
-        let change = change.map_err(|_| failed(UNUSABLE.to_owned()))?;
+        let switch_influxdbs =
+            prepare_influxdbs(&followed.influxdb).map_err(|_| failed(UNUSABLE.to_owned()))?;
         let changes = changes.map(|(path, it)| match it {
             Some(it) => Change::put(OVERRIDES, path, it),
             None => Ok(Change::delete(OVERRIDES, path)),
@@ -200,7 +198,7 @@ impl Overrides {
         tokio::task::block_in_place(write).map_err(|e| failed(e.to_string()))?;
         *self.applied.write().unwrap_or_else(PoisonError::into_inner) = new;
         tracing::info!(service = "config", path, "configuration changed over the API");
-        subscription_syncs.follow(change).await.done(SUBSCRIPTION_TIMEOUT).await;
+        switch_influxdbs.await;
         Ok(())
     }
 }

@@ -103,7 +103,7 @@ async fn http(api: &reqwest::Client, address: &str) -> Result<(), String> {
             // 401 comes from a member that requires authentication.
             Ok(answer) if answer.status().is_success() || answer.status() == 401 => return Ok(()),
             Ok(answer) => why = format!("it returned HTTP {}", answer.status().as_u16()),
-            Err(error) if why.is_empty() => why = crate::output::deliver::http::causes(error),
+            Err(error) if why.is_empty() => why = connect::causes(&error.without_url()),
             Err(_) => {}
         }
     }

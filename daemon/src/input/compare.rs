@@ -15,7 +15,6 @@ use crate::cluster::call::Caller;
 use crate::cluster::member_handle::MemberHandle;
 use crate::influxdb::InfluxDbs;
 use crate::system::clock;
-use crate::tasks::workers::{Job, Worker};
 
 pub(crate) struct Comparison {
     pub(crate) log: Arc<SharedLog>,
@@ -23,7 +22,8 @@ pub(crate) struct Comparison {
     pub(crate) caller: Caller,
     pub(crate) subscriptions: Arc<Subscriptions>,
     pub(crate) influxdbs: Arc<InfluxDbs>,
-    pub(crate) workers: Vec<Worker>,
+    /// Makes all tasks check whether they have missed writes.
+    pub(crate) recheck_tasks: Box<dyn Fn() + Send + Sync>,
 }
 
 impl Comparison {
@@ -65,7 +65,7 @@ impl Comparison {
                 self.member.tell(Input::CutOff(is_cut_off));
             }
             if std::mem::replace(&mut was_in_doubt, is_in_doubt) || is_in_doubt {
-                self.workers.iter().for_each(|worker| worker.give(Job::Check));
+                (self.recheck_tasks)();
             }
         }
     }

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 use self::newest::NewestPoints;
 use super::feed::{Admission, Feed, WRITE_TIMEOUT};
 use super::loopback::quota::LoopbackQuota;
+use super::loopback::{LoopbackPoints, POINT_BYTES};
 use super::write_log::SharedLog;
 use crate::system::clock;
-use crate::tasks::workers::{Job, LoopbackPoints, POINT_BYTES, Worker};
 
 /// Size of the interner pool: one for each write that is likely to run concurrently.
 const INTERNERS: usize = 8;
@@ -28,10 +28,18 @@ const INTERNERS: usize = 8;
 /// Maximum number of (database, retention policy, measurement) counters. Further measurements count under `""`.
 const COUNTED: usize = 10_000;
 
+/// Takes the points of tasks: a worker, or a recording. Its methods must not block.
+pub(crate) trait Inbox: Send + Sync {
+    /// Takes points that the feed of the task has admitted.
+    fn take(&self, key: TaskKey, points: Points);
+    /// Notes that the feed of the task has dropped points.
+    fn note_dropped(&self, key: TaskKey);
+}
+
 /// Where the points of a running task go.
 #[derive(Clone)]
 pub(crate) struct Target {
-    pub(crate) worker: Worker,
+    pub(crate) inbox: Arc<dyn Inbox>,
     pub(crate) feed: Arc<Feed>,
 }
 
@@ -257,13 +265,13 @@ impl Ingest {
             let (shares, _order) = (self.shares(&dbrp.0, &dbrp.1, points), self.order.lock());
             let now = clock::elapsed();
             let Some(write) = self.log.write().add(now, dbrp, kind, fingerprint) else { return };
-            for (Target { worker, feed }, key, points) in shares {
+            for (Target { inbox, feed }, key, points) in shares {
                 let bytes = points.len() * each;
                 let admission = feed.admit(bytes, points.len(), now);
-                worker.give(match admission {
-                    Admission::Dropped => Job::Dropped { key },
-                    _ => Job::Points { key, points: Points { write, points, bytes } },
-                });
+                match admission {
+                    Admission::Dropped => inbox.note_dropped(key),
+                    _ => inbox.take(key, Points { write, points, bytes }),
+                }
                 full.extend((admission == Admission::Full).then_some(feed));
             }
         }

@@ -36,7 +36,8 @@ use crate::system::clock;
 use crate::system::logging::Log;
 use crate::tasks::load;
 use crate::tasks::shared;
-use crate::{api as http, cluster as net, rpc_port};
+use crate::tasks::workers::Job;
+use crate::{api, cluster, rpc_port, ui};
 
 use assemble::Base;
 use sockets::Sockets;
@@ -111,13 +112,13 @@ async fn start_parts(
     let (member, seeds) = (&app.member, config.cluster.seeds.clone());
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
-        tokio::spawn(net::datagram::receive(sockets.udp, member.clone())),
-        tokio::spawn(net::stream::serve(sockets.gossip, member.clone(), app.ended.clone())),
+        tokio::spawn(cluster::datagram::receive(sockets.udp, member.clone())),
+        tokio::spawn(cluster::stream::serve(sockets.gossip, member.clone(), app.ended.clone())),
         rpc,
         tokio::spawn(Disk::report_trouble(app.disk.clone(), member.clone())),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
-        tokio::spawn(net::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
+        tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
         tokio::spawn(app.overrides.clone().follow(member.clone())),
         tokio::spawn(comparison(&app).run()),
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
@@ -140,13 +141,14 @@ async fn start_parts(
 }
 
 fn comparison(app: &App) -> Comparison {
+    let workers = app.tasks.runner.workers.clone();
     Comparison {
         log: app.ingest.log.clone(),
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
         subscriptions: app.subscriptions.clone(),
         influxdbs: app.tasks.runner.common.influxdbs.clone(),
-        workers: app.tasks.runner.workers.clone(),
+        recheck_tasks: Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check))),
     }
 }
 
@@ -227,7 +229,7 @@ fn serve_http(
     problems: Arc<Problems>,
     socket: TcpListener,
 ) -> anyhow::Result<Server> {
-    let router = http::router(app.clone(), problems);
+    let router = api::router(app.clone(), problems, ui::routes(), ui::error_page);
     let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
     let tls = tls::http_server(&app.config)?.map(|acceptor| watch::channel(acceptor).1);
     let (refused, grace) = (app.refused_http.clone(), app.config.http.shutdown_timeout / 2);

@@ -17,13 +17,12 @@ use tokio::task::block_in_place;
 use self::handlers::HandlerPlan;
 use super::load::files::{self, Parse};
 use crate::access::auth::host::HostRight;
-use crate::app::App;
 use crate::tasks::apply::report::{Files, Report};
 use crate::tasks::apply::scope::Scope;
-use crate::tasks::{TaskError, TaskResult};
+use crate::tasks::{TaskError, TaskResult, Tasks};
 
 pub(crate) async fn apply(
-    app: &App,
+    tasks: &Tasks,
     request: &ApplyRequest,
     right: &HostRight,
     dry_run: bool,
@@ -37,21 +36,21 @@ pub(crate) async fn apply(
             parse(request, HANDLERS, files::handler, &mut report),
         )
     });
-    let mut task_plan = app.tasks.begin_apply(scope).await?;
+    let mut task_plan = tasks.begin_apply(scope).await?;
     block_in_place(|| task_plan.plan(&template_files, &task_files, &mut report));
-    let handler_plan = HandlerPlan::new(app, &handler_files, scope, &mut report).await?;
+    let handler_plan = HandlerPlan::new(&tasks.runner, &handler_files, scope, &mut report).await?;
     let mut applied = report.finish()?;
     let changed = task_plan.changed_tasks();
     if dry_run {
         drop(task_plan);
     } else {
         // Every task finds its handlers: they come before it, and go after it.
-        handler_plan.put(app).await.map_err(interrupted)?;
+        handler_plan.put(&tasks.runner).await.map_err(interrupted)?;
         task_plan.commit().await.map_err(interrupted)?;
-        handler_plan.delete(app).await.map_err(interrupted)?;
-        app.tasks.wait_until_all_ready(&changed).await;
+        handler_plan.delete(&tasks.runner).await.map_err(interrupted)?;
+        tasks.wait_until_all_ready(&changed).await;
     }
-    applied.notes.extend(app.tasks.notes_about(&changed).await);
+    applied.notes.extend(tasks.notes_about(&changed).await);
     Ok(applied)
 }
 

@@ -13,12 +13,13 @@ use model::{Str, Time};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use super::workers::{CrashedTask, Host, Job, LoopbackPoints, RequestId, RunningTask};
+use super::workers::{CrashedTask, Host, Job, RequestId, RunningTask};
 use crate::cluster::member_handle::{Backlog, MemberHandle};
 use crate::influxdb::InfluxDbs;
 use crate::influxdb::cluster_writer::{ClusterWriter, is_writer_of};
 use crate::influxdb::query::query;
 use crate::input::ingest::Ingest;
+use crate::input::loopback::LoopbackPoints;
 use crate::input::loopback::quota::LoopbackQuota;
 use crate::input::write_log::SharedLog;
 use crate::output::deliver::http::{CAPTURE_LIMIT, build, limit};

@@ -23,7 +23,6 @@ use model::Time;
 use tokio::runtime::Handle;
 
 use self::runs::{BackgroundRun, RunControl, RunResult, RunStatus, Runs};
-use super::workers::Worker;
 use crate::input::feed::Feed;
 use crate::input::ingest::{Ingest, Target};
 use crate::store::{Store, StoreError, Table};
@@ -110,14 +109,15 @@ impl Recordings {
     ) -> TaskResult<Recording> {
         let (task, runner) = (self.task(task, TaskKind::Stream)?, &self.tasks.runner);
         let (dbrps, wanted) = (runner.settings(&task).dbrps, runner.plan(&task)?.measurements());
-        let ((jobs, inbox), feed) = (channel(), Arc::<Feed>::default());
+        let (sender, points) = channel();
+        let feed = Arc::<Feed>::default();
         let tap = Tap { ingest: runner.ingest.clone(), key: runner.new_key() };
         // Connect now, so that points wait in the channel until the thread has started.
-        let target = Target { worker: Worker::of(jobs), feed: feed.clone() };
+        let target = Target { inbox: Arc::new(stream::Channel(sender)), feed: feed.clone() };
         tap.ingest.connect(tap.key, &dbrps, &wanted, target);
         self.begin(id, TaskKind::Stream, move |_, path, control| {
             let _tap = tap;
-            stream::record(path, stop, stream::GRACE, &inbox, &feed, control)
+            stream::record(path, stop, stream::GRACE, &points, &feed, control)
         })
     }
 

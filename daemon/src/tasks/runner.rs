@@ -379,7 +379,7 @@ impl Runner {
             key,
             &spec.settings.dbrps,
             &spec.plan.wanted(),
-            Target { worker, feed },
+            Target { inbox: Arc::new(worker), feed },
         );
         let mut supplier = JoinSet::new();
         supplier.spawn(self.clone().supply(

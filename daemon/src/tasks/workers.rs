@@ -23,13 +23,14 @@ use replica::{Cause, Output, Points, StateOffer, Stop};
 use rpc::{LogPosition, StateReply, StateRequest};
 use tokio::sync::oneshot;
 
-pub(crate) use crate::input::loopback::{LoopbackPoints, POINT_BYTES};
 pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_line;
 pub(crate) use running::{Need, Remains, RunningTask, Supply};
 
 use super::udf::Agent;
 use crate::input::feed::Feed;
+use crate::input::ingest::Inbox;
+use crate::input::loopback::LoopbackPoints;
 use crate::input::write_log::SharedLog;
 use crate::system::clock;
 use crate::system::panics::{self, Panic};
@@ -123,6 +124,16 @@ pub(crate) struct Worker {
     jobs: Sender<Job>,
 }
 
+impl Inbox for Worker {
+    fn take(&self, key: TaskKey, points: Points) {
+        self.give(Job::Points { key, points });
+    }
+
+    fn note_dropped(&self, key: TaskKey) {
+        self.give(Job::Dropped { key });
+    }
+}
+
 impl Worker {
     /// Starts worker number `n`.
     pub(crate) fn start(n: usize, host: Arc<dyn Host>) -> Self {
@@ -132,11 +143,6 @@ impl Worker {
             .name(format!("tasks-{n}"))
             .spawn(move || Loop::new(host, own).run(&inbox))
             .expect("a thread can be started at start-up");
-        Self { jobs }
-    }
-
-    /// A handle that sends its jobs to a custom consumer, such as a recording.
-    pub(crate) fn of(jobs: Sender<Job>) -> Self {
         Self { jobs }
     }
 

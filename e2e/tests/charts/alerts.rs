@@ -11,10 +11,8 @@ use serde_yaml::Value;
 use super::tool::{output, root};
 
 /// Charts with alerts, and the source of the metrics that they are about.
-const SOURCES: [(&str, &str); 2] = [
-    ("kapacitor", "daemon/src/api/metrics.rs"),
-    ("kapacitor-operator", "operator/src/metrics.rs"),
-];
+const SOURCES: [(&str, &str); 2] =
+    [("kapacitor", "daemon/src/api/metrics.rs"), ("kapacitor-operator", "operator/src/metrics.rs")];
 /// Prefix that the operator's source omits.
 const OPERATOR: &str = "kapacitor_operator_";
 /// Suffixes of the series of a histogram.

@@ -110,18 +110,17 @@ fn only_the_operator_knows_kubernetes() {
     }
 }
 
-/// The modules of `daemon/src` in the order of the layer table in ARCHITECTURE.md, lowest first.
+/// The modules of `daemon/src` in the order in which `lib.rs` declares them, lowest first.
 fn module_order() -> Vec<String> {
-    let page = std::fs::read_to_string(root().join("ARCHITECTURE.md")).expect("readable");
-    let (_, section) = page.split_once("## Modules of kapacitord").expect("the section exists");
-    let section = section.split("\n## ").next().unwrap_or_default();
-    let cells = section.lines().filter_map(|row| row.split('|').nth(2));
-    cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
+    let text = std::fs::read_to_string(root().join("daemon/src/lib.rs")).expect("readable");
+    let declared =
+        text.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod "));
+    declared.map(|name| name.trim_end_matches(';').to_owned()).collect()
 }
 
 /// An order that all imports follow rules out import cycles.
 #[test]
-fn modules_of_the_daemon_import_only_those_below_them() {
+fn modules_of_the_daemon_import_only_those_declared_before_them() {
     let order = module_order();
     let rank = |module: &str| order.iter().position(|listed| listed == module);
     let daemon = root().join("daemon/src");
@@ -133,7 +132,7 @@ fn modules_of_the_daemon_import_only_those_below_them() {
             continue;
         }
         let own = rank(module);
-        assert!(own.is_some(), "add `{module}` to the table of modules in ARCHITECTURE.md");
+        assert!(own.is_some(), "declare `{module}` in daemon/src/lib.rs");
         let text = std::fs::read_to_string(&path).expect("readable");
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
@@ -146,7 +145,7 @@ fn modules_of_the_daemon_import_only_those_below_them() {
                 let other = other.unwrap_or_default();
                 assert!(
                     rank(other) <= own,
-                    "daemon/src/{file} imports `{other}`, which ARCHITECTURE.md lists after `{module}`: \
+                    "daemon/src/{file} imports `{other}`, which lib.rs declares after `{module}`: \
                      move the shared code down, or pass it in"
                 );
             }

@@ -46,8 +46,11 @@ const CORE: &[&str] =
     &["model", "tick", "template", "gossip", "dedup", "alert", "engine", "rpc", "member"];
 
 /// Files that may read responses directly, because they stream them or limit each call.
-const READERS: [&str; 3] =
-    ["daemon/connect/src/response.rs", "daemon/client/src/download.rs", "daemon/src/cluster/call.rs"];
+const READERS: [&str; 3] = [
+    "daemon/connect/src/response.rs",
+    "daemon/client/src/download.rs",
+    "daemon/src/cluster/call.rs",
+];
 
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("e2e is in the root").to_owned()

@@ -10,7 +10,7 @@ use member::{Command, Member};
 use rpc::{SpecKey, SpecState};
 use serde_json::Value as Json;
 
-use crate::app::App;
+use crate::tasks::Runner;
 use crate::tasks::apply::report::{Files, Report};
 use crate::tasks::apply::scope::{Origin, Scope, check_size};
 use crate::tasks::findings::missing_section;
@@ -44,13 +44,13 @@ pub(super) struct HandlerPlan {
 
 impl HandlerPlan {
     pub(super) async fn new(
-        app: &App,
+        runner: &Runner,
         files: &Files<HandlerId, (HandlerSpec, u64)>,
         scope: Scope<'_>,
         report: &mut Report,
     ) -> TaskResult<Self> {
-        let (existing, mut plan) = (existing(app).await?, Self::default());
-        let sections = app.services.sections();
+        let (existing, mut plan) = (existing(runner).await?, Self::default());
+        let sections = runner.common.services.sections();
         for (id, (file, (spec, _))) in files {
             let old = existing.get(id);
             let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };
@@ -70,18 +70,18 @@ impl HandlerPlan {
         Ok(plan)
     }
 
-    pub(super) async fn put(&self, app: &App) -> TaskResult {
+    pub(super) async fn put(&self, runner: &Runner) -> TaskResult {
         for spec in self.puts.iter().cloned() {
             let put = Command::PutHandler { spec, create: false, file: None };
-            app.member.command(put).await.map_err(failed)?;
+            runner.member.command(put).await.map_err(failed)?;
         }
         Ok(())
     }
 
-    pub(super) async fn delete(self, app: &App) -> TaskResult {
+    pub(super) async fn delete(self, runner: &Runner) -> TaskResult {
         for (topic, id) in self.deletions {
             let delete = Command::DeleteHandler { topic: topic.into(), id: id.into() };
-            app.member.command(delete).await.map_err(failed)?;
+            runner.member.command(delete).await.map_err(failed)?;
         }
         Ok(())
     }
@@ -91,12 +91,13 @@ fn failed(error: impl ToString) -> TaskError {
     TaskError::Failed(error.to_string())
 }
 
-async fn existing(app: &App) -> TaskResult<BTreeMap<HandlerId, Existing>> {
+async fn existing(runner: &Runner) -> TaskResult<BTreeMap<HandlerId, Existing>> {
     let look = |member: &Member| {
         let all = member.specs().iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
         all.map(|(_, state)| state.clone()).collect::<Vec<_>>()
     };
-    let states = app.member.look(look).await.map_err(|_| failed("this member is shutting down"))?;
+    let states =
+        runner.member.look(look).await.map_err(|_| failed("this member is shutting down"))?;
     let handlers = states.iter().filter_map(Existing::of);
     Ok(handlers.map(|it| ((it.spec.topic.clone(), it.spec.id.clone()), it)).collect())
 }

@@ -1,16 +1,17 @@
 //! Records the points for a task as they arrive.
 
 use std::path::Path;
-use std::sync::mpsc::Receiver;
+use std::sync::mpsc::{Receiver, Sender};
 
+use engine::TaskKey;
 use model::{Duration, Time};
 use replica::Points;
 
 use super::points::PointWriter;
 use super::runs::{POLL, RunControl, RunResult};
 use crate::input::feed::Feed;
+use crate::input::ingest::Inbox;
 use crate::system::clock;
-use crate::tasks::workers::Job;
 
 /// Time that a recording waits past its end for points that are still in transit.
 pub(super) const GRACE: Duration = Duration::from_secs(10);
@@ -18,13 +19,26 @@ pub(super) const GRACE: Duration = Duration::from_secs(10);
 /// A crash loses the points since the last flush.
 const FLUSH_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
+/// Passes points to the thread that records them.
+pub(super) struct Channel(pub(super) Sender<Points>);
+
+impl Inbox for Channel {
+    fn take(&self, _: TaskKey, points: Points) {
+        // The receiver is gone once the recording has ended.
+        let _ = self.0.send(points);
+    }
+
+    // `record` reads the count of the feed.
+    fn note_dropped(&self, _: TaskKey) {}
+}
+
 /// Writes points until one is later than `stop`. If `stop` is in the future, the recording also ends
 /// `grace` after it, because the data may have stopped.
 pub(super) fn record(
     path: &Path,
     stop: Time,
     grace: Duration,
-    jobs: &Receiver<Job>,
+    arrivals: &Receiver<Points>,
     feed: &Feed,
     control: &RunControl,
 ) -> RunResult {
@@ -39,9 +53,7 @@ pub(super) fn record(
         if let missing @ 1.. = feed.dropped() {
             break Err(format!("{missing} points are missing: the disk was too slow").into());
         }
-        if let Ok(Job::Points { points: Points { points, bytes, .. }, .. }) =
-            jobs.recv_timeout(POLL)
-        {
+        if let Ok(Points { points, bytes, .. }) = arrivals.recv_timeout(POLL) {
             for point in points.iter() {
                 if point.time > stop {
                     break 'recording Ok(());
@@ -66,7 +78,6 @@ pub(super) fn record(
 mod tests {
     use std::sync::mpsc::channel;
 
-    use engine::TaskKey;
     use model::line::{self, Interner, Precision};
     use replica::Logged;
 
@@ -74,16 +85,13 @@ mod tests {
     use super::*;
     use crate::input::feed::QUEUE_BYTES;
 
-    fn points(lines: &str) -> Job {
+    fn points(lines: &str) -> Points {
         let name = "x".into();
         let precision = Precision::Nanos;
         let points =
             line::parse(lines.as_bytes(), Time(0), precision, &mut Interner::new(), &name, &name)
                 .expect("valid");
-        Job::Points {
-            key: TaskKey(1),
-            points: Points { write: Logged::default(), points: points.into(), bytes: 0 },
-        }
+        Points { write: Logged::default(), points: points.into(), bytes: 0 }
     }
 
     fn read_all(path: &Path) -> Vec<std::sync::Arc<model::Point>> {

@@ -12,9 +12,10 @@ use replay::Host;
 
 use super::play::Job;
 use crate::cluster::member_handle::Backlog;
+use crate::input::loopback::LoopbackPoints;
 use crate::tasks::host::TaskHost;
 use crate::tasks::udf::Agent;
-use crate::tasks::workers::{LoopbackPoints, log_line};
+use crate::tasks::workers::log_line;
 
 pub(super) struct ReplayHost<'a> {
     pub(super) job: &'a Job<'a>,
