@@ -17,9 +17,8 @@ use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use crate::access::listener::ConnectionInfo;
-use crate::access::listener::bodies;
 use crate::access::listener::rejections::Rejections;
+use crate::access::listener::{ConnectionInfo, bodies};
 use crate::app::App;
 use crate::cluster::ask::HISTORY;
 use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};

@@ -28,7 +28,7 @@ impl Event {
     }
 
     /// Appends only the rows: `{"series":[…]}`.
-    pub(crate) fn write_result(&self, out: &mut String) {
+    pub fn write_result(&self, out: &mut String) {
         out.push_str("{\"series\":[");
         for (i, row) in self.body.rows().iter().enumerate() {
             if i > 0 {
@@ -45,7 +45,7 @@ pub struct AlertData(pub Arc<Event>);
 
 impl AlertData {
     /// Validates a template over alert data.
-    pub(crate) fn check_template(name: &str, text: &str, mode: Mode) -> Result<(), String> {
+    pub fn check_template(name: &str, text: &str, mode: Mode) -> Result<(), String> {
         let template = Template::parse(name, text, mode)?;
         Event::samples().try_for_each(|event| template.check(&Self(event)))
     }
@@ -172,7 +172,7 @@ impl Object for RowData {
     }
 }
 
-pub(crate) fn template_tags(tags: &Tags) -> Value {
+pub fn template_tags(tags: &Tags) -> Value {
     let tags = tags.iter().map(|(key, value)| (key.to_string(), Value::Str(value.clone())));
     Value::Tags(Arc::new(tags.collect()))
 }
@@ -190,44 +190,10 @@ pub fn template_value(value: &model::Value) -> Value {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use model::Time;
-
+mod tests {
     use super::*;
-    use crate::{Data, Details, Position, Series, Source};
-
-    /// A CRITICAL event of the task `al` over a point `kiln,bay=a t=35`.
-    pub(crate) fn body() -> Body {
-        Body {
-            id: "kiln:bay=a".into(),
-            message: "kiln:bay=a is CRITICAL".into(),
-            details: Details::of_text("d &lt;CRITICAL>".into()),
-            time: Time(1_000_000_000),
-            duration: Duration(0),
-            level: Level::Critical,
-            data: Data {
-                name: "kiln".into(),
-                task: "al".into(),
-                category: "".into(),
-                group: "bay=a".into(),
-                tags: [("bay".into(), "a".into())].into_iter().collect(),
-                fields: [("t".into(), 35.0.into())].into_iter().collect(),
-                recoverable: true,
-                series: Series::Point,
-            },
-            quiet: false,
-            source: Source::of_node(None, "al", "alert2"),
-            position: Position::default(),
-        }
-    }
-
-    /// An event of `topic` with id, level and time in seconds.
-    pub(crate) fn event(topic: &str, id: &str, level: Level, at: i64) -> Event {
-        let time = Time(at * 1_000_000_000);
-        let position = Position::at(time);
-        let body = Body { id: id.into(), level, time, position, ..body() };
-        Event::new(topic.into(), Arc::new(body))
-    }
+    use crate::Series;
+    use crate::sample::{body, event};
 
     #[test]
     fn alert_data_is_one_line_with_the_recorded_bytes() {

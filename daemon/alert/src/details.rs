@@ -96,7 +96,7 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data::tests::body;
+    use crate::sample::body;
 
     #[test]
     fn the_default_is_the_json_of_all_fields_escaped_for_html() {

@@ -9,8 +9,8 @@ use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{Details, EventState, Level, Position, Series, SeriesRow};
-pub use cut::MAX_EVENT_BYTES;
-pub(crate) use cut::{head, pair, text_of};
+pub(crate) use cut::pair;
+pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
 /// An event that is republished more often than this is considered a loop and dropped.
 pub const MAX_HOPS: u8 = 16;

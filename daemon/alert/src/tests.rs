@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use crate::{Event, Glob, HandlerSpec, Match};
+use crate::{Event, Glob, HandlerSpec};
 
 proptest! {
     #[test]
@@ -19,16 +19,11 @@ proptest! {
             let _ = glob.matches(&id);
         }
     }
-
-    #[test]
-    fn random_matches_compile_or_are_refused(text in "[a-z\"'()<>=&|! 0-9]{0,40}") {
-        let _ = Match::compile(&text);
-    }
 }
 
 #[test]
 fn an_event_cut_anywhere_is_refused() {
-    let event = crate::data::tests::event("t", "x", crate::Level::Info, 1);
+    let event = crate::sample::event("t", "x", crate::Level::Info, 1);
     let wire = postcard::to_allocvec(&event).expect("wire");
     for cut in 0..wire.len() {
         assert!(postcard::from_bytes::<Event>(&wire[..cut]).is_err(), "{cut}");

@@ -298,7 +298,7 @@ impl Topic {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data::tests::event;
+    use crate::sample::event;
 
     fn collect(topics: &mut Topics, topic: &str, id: &str, level: Level, at: i64) -> Level {
         topics.collect(event(topic, id, level, at)).event.previous

@@ -1,6 +1,6 @@
 //! `/silences`
 
-use alert::Silence;
+use notify::Silence;
 use serde::Deserialize;
 use serde_json::json;
 

@@ -14,6 +14,7 @@
 mod effect;
 mod graph;
 mod group;
+mod inhibit;
 mod lambda;
 mod message;
 mod node;
@@ -35,6 +36,7 @@ pub use effect::{
     Write, WriteCounters,
 };
 pub use graph::Sending;
+pub use inhibit::{Inhibitor, Inhibitors};
 pub use node::Edge;
 pub use node::alert::{AlertOutline, JudgedField, JudgedValues};
 pub use node::deadman::DeadmanTexts;

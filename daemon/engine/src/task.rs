@@ -89,14 +89,14 @@ pub struct Settings {
     /// history to judge them.
     pub has_run: bool,
     /// The handler sections of the configuration, for global handlers and `[[httppost]]` endpoints.
-    pub sections: Arc<alert::handler::Sections>,
+    pub sections: Arc<receiver::Sections>,
     /// Names of the enabled `[[influxdb]]` sections. The default one is also listed as the empty name.
     pub influxdbs: BTreeSet<Str>,
     /// The default templates of `deadman` nodes.
     pub deadman: DeadmanTexts,
     pub sideloads: Arc<dyn Sideloads>,
     /// Shared by all tasks of the member.
-    pub inhibitors: alert::Inhibitors,
+    pub inhibitors: crate::Inhibitors,
     /// The id of the replay that the task runs in; `None` for a live task.
     pub replay: Option<Str>,
     /// Handler kinds disabled with `-disable-handlers`.
@@ -122,7 +122,7 @@ impl Settings {
             influxdbs: BTreeSet::new(),
             deadman: DeadmanTexts::default(),
             sideloads: Arc::new(NoSideloads),
-            inhibitors: alert::Inhibitors::default(),
+            inhibitors: crate::Inhibitors::default(),
             replay: None,
             disabled_handlers: BTreeSet::new(),
             zone: TimeZone::UTC,

@@ -19,9 +19,10 @@ mod unconfirmed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use alert::{Delivery, DeliveryLimits, Event, Level, Silence, Topics};
+use alert::{Event, Level, Topics};
 use dedup::{Cluster as _, Dedup, Message, PendingEvent, QueueId};
 use model::{MemberId, Str, Time};
+use notify::{Delivery, DeliveryLimits, Silence};
 use rpc::RowKey;
 
 use crate::config::Config;
@@ -224,7 +225,7 @@ impl Events {
         let local: Vec<PendingEvent> = old.waiting().filter(|p| is_local(&p.event)).collect();
         self.delivery = new_delivery(config);
         for handler in self.handlers.iter() {
-            self.delivery.set_parallel(&handlers::name_of(handler), handler.action().parallel());
+            self.delivery.set_parallel(&handlers::name_of(handler), handler.parallel());
         }
         self.order.members = [(self.me, true)].into();
         self.set_leaving(false);

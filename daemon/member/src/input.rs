@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{HandlerSpec, Outcome};
+use alert::HandlerSpec;
 use gossip::KeyRing;
 use model::{MemberId, Str, Time};
+use notify::Outcome;
 use rpc::{Answer, Header, Request, SpecKey, TaskProgress};
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +89,7 @@ pub enum Input {
     /// A local task stopped. If it was `deleted`, the states of its topics are deleted, too.
     TaskStopped { id: Str, deleted: bool },
     /// The result of [`crate::Output::Attempt`].
-    Attempted { token: alert::Token, outcome: Outcome },
+    Attempted { token: notify::Token, outcome: Outcome },
     /// All writes up to this one are durable.
     Committed(WriteNumber),
     /// Disk writes are failing for this reason, or work again (`None`). Meanwhile, commands fail with

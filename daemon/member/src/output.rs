@@ -4,9 +4,9 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{AlertUpdate, Attempt, Handler};
 use gossip::{Destination, Key, Service};
 use model::{ClusterId, MemberId, Str};
+use notify::{AlertUpdate, Attempt, Handler};
 use rpc::{Answer, ClusterState, Header, Request, SpecKey};
 
 use crate::error::CommandError;

@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
-use alert::handler::{HandlerKind, KINDS, Work};
-use alert::{Aggregate, Event, EventState, Handler, HandlerError, HandlerSpec, Topics};
+use alert::{Event, EventState, HandlerSpec, Topics};
 use model::{Str, Time, nearest};
+use notify::{Aggregate, Handler, HandlerError};
+use receiver::{HandlerKind, KINDS, Work};
 
 /// Topics with their states and handlers.
 pub struct Receivers {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use alert::Outcome;
+use notify::Outcome;
 use rand::Rng;
 use rand::rngs::StdRng;
 

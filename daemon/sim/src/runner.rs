@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::Attempt;
 use member::Callee;
 use model::{MemberId, Str};
+use notify::Attempt;
 use replica::{Replica, Response, WriteLog};
 use rpc::{LogPage, StateReply};
 

@@ -22,7 +22,6 @@ use tokio_rustls::server::TlsStream;
 
 use self::certificate::Certificate;
 use crate::config::{Config, TlsVersion};
-
 use crate::system::text_file::without_mark;
 pub(crate) use keyed::keyed;
 

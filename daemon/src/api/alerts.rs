@@ -1,8 +1,9 @@
 //! Ends alerts on request, in all of their topics and on all members.
 
-use alert::{CurrentAlert, Silence};
+use alert::CurrentAlert;
 use axum::extract::{Extension, Path};
 use model::Str;
+use notify::Silence;
 use serde_json::json;
 
 use super::AppState;

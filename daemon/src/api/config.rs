@@ -1,15 +1,14 @@
 //! `/config`: shows and changes the options that the API may override.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use std::sync::Arc;
-
-use alert::handler::Options;
-use alert::schema::{ConfigKey, ConfigSection, KeyType};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use receiver::Options;
+use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 

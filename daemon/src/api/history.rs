@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use alert::{History, HistoryQuery};
 use member::Member;
 use model::{Str, Time};
+use notify::{History, HistoryQuery};
 use rpc::Question;
 
 use super::AppState;

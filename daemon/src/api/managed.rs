@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::handler::KindError;
-use alert::{Handler, HandlerError, HandlerSpec, Level};
+use alert::{HandlerSpec, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use client::managed::{DefinitionKey, DefinitionKind, ManagedChange, ManagedState};
 use member::{Command, Member};
+use notify::{Handler, HandlerError};
+use receiver::KindError;
 use rpc::SpecKey;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -16,8 +16,7 @@ use crate::app::App;
 use crate::influxdb::write::WriteStatus;
 use crate::input::udp::UdpCounts;
 use crate::status::problems::Problems;
-use crate::system::clock;
-use crate::system::memory;
+use crate::system::{clock, memory};
 use crate::tasks::workers::RunningTask;
 
 pub(super) async fn metrics(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {

@@ -9,9 +9,10 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
-use super::{alerts, apply, check, cluster, config, history, logs, managed, metrics};
-use super::{problems, recordings, server, service_tests, silences, storage, tasks, topics};
-use super::{users, vars, write};
+use super::{
+    alerts, apply, check, cluster, config, history, logs, managed, metrics, problems, recordings,
+    server, service_tests, silences, storage, tasks, topics, users, vars, write,
+};
 use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
 };

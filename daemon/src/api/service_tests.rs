@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::handler::{HandlerKind, KINDS};
-use alert::{Glob, Outcome};
+use alert::Glob;
 use axum::body::Bytes;
 use axum::extract::{OriginalUri, Path, State};
+use notify::Outcome;
+use receiver::{HandlerKind, KINDS};
 use serde_json::{Map, Value, json};
 
 use super::request::Params;

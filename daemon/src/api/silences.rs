@@ -1,10 +1,10 @@
 //! `/silences`: a silence keeps matching alerts from all handlers for a time. All members share them.
 
-use alert::Silence;
 use axum::body::Bytes;
 use axum::extract::{Extension, Path};
 use member::{Command, Member};
 use model::Time;
+use notify::Silence;
 use rpc::SpecKey;
 use serde_json::json;
 

@@ -3,13 +3,13 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use alert::handler::Action;
 use alert::{EventState, Glob, HandlerSpec, Level, MAX_SPEC_BYTES, ManagedHandler, TopicStatus};
 use axum::body::Bytes;
 use axum::extract::{Extension, OriginalUri, Path};
 use axum::http::StatusCode;
 use member::{Command, CommandError, Member};
 use model::{Duration, Str, Time};
+use receiver::Action;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
@@ -261,7 +261,7 @@ fn check(right: &HostRight, spec: HandlerSpec, context: &str) -> ApiResult<Arc<H
         ..spec
     });
     spec.validate().map_err(|e| ApiError::bad(format!("invalid handler spec: {e}")))?;
-    let handler = alert::Handler::compile(spec.clone());
+    let handler = notify::Handler::compile(spec.clone());
     let handler = handler.map_err(|e| ApiError::failed(format!("{context}: {e}")))?;
     let permitted = right.check(right.needed_by(handler.action()));
     permitted.map_err(|why| ApiError::new(StatusCode::FORBIDDEN, why))?;

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::call::Caller;
 use super::member_handle::MemberHandle;
 
-/// The alert history: the request is an [`alert::HistoryQuery`], the response an [`alert::History`].
+/// The alert history: the request is an [`notify::HistoryQuery`], the response an [`notify::History`].
 pub(crate) const HISTORY: &str = "history";
 
 /// Queries one member. Returns its JSON response.

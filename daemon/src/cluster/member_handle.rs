@@ -21,8 +21,7 @@ use tokio::sync::oneshot;
 
 pub(crate) use disk::{Disk, RECORD_KIND};
 
-use crate::system::clock;
-use crate::system::fault;
+use crate::system::{clock, fault};
 
 /// Maximum number of messages to handle before dispatching outputs.
 const ROUND: usize = 512;

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use alert::handler::Options;
 use connect::Guard;
 use member::{Command, Member};
+use receiver::Options;
 use rpc::SpecKey;
 use tokio::sync::Notify;
 

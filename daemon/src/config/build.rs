@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::handler::{self, Sections};
 use ipnet::IpNet;
+use receiver::{self, Sections};
 use template::{Mode, Template};
 
 use super::Flags;
@@ -18,8 +18,10 @@ use super::error::{ConfigError, Origin};
 use super::influxdb::{build_influxdb, names_cluster_mode};
 use super::keys::{AdminKey, ClusterKey, read_admin_keys, read_cluster_keys};
 use super::kubernetes::build_kubernetes;
-use super::typed::{Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, Load};
-use super::typed::{Replay, Rpc, Stats, Storage, Tls, TlsVersion, Udp};
+use super::typed::{
+    Agent, Alert, Auth, Cluster, Config, Deadman, Function, Http, Https, Load, Replay, Rpc, Stats,
+    Storage, Tls, TlsVersion, Udp,
+};
 use super::user::Permission;
 use super::users_file::read_users;
 use crate::system::logging::{Format, Level, Logging, Target};
@@ -165,7 +167,7 @@ fn build_alert(v: &Element<'_>) -> Alert {
 /// The sections of handlers, with the template files of `[[httppost]]` read in.
 pub(super) fn build_sections(draft: &Draft) -> Arc<Sections> {
     let elements = |name| (name, draft.settings.elements(name).to_vec());
-    let mut sections = Sections(handler::sections().map(|it| elements(it.name)).collect());
+    let mut sections = Sections(receiver::sections().map(|it| elements(it.name)).collect());
     let mut errors = sections.errors();
     if errors.is_empty() {
         for (index, endpoint) in sections.0.entry("httppost").or_default().iter_mut().enumerate() {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::schema::{ConfigKey, KeyType};
+use receiver::schema::{ConfigKey, KeyType};
 use serde_json::{Map, Value as Json, json};
 
 use super::draft::Draft;

@@ -6,8 +6,8 @@ mod secrets;
 
 use std::collections::BTreeMap;
 
-use alert::handler::Options;
-use alert::schema::{ConfigKey, ConfigSection, KeyType};
+use receiver::Options;
+use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use alert::handler::Options;
-use alert::schema::{ConfigKey, ConfigSection, KeyType};
+use receiver::Options;
+use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde_json::{Map, Value as Json};
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};

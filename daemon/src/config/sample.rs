@@ -1,6 +1,6 @@
 //! The file that `kapacitord config` prints: every section and key with its documentation and value.
 
-use alert::schema::{ConfigKey, KeyType};
+use receiver::schema::{ConfigKey, KeyType};
 use serde_json::{Map, Value as Json};
 
 use super::schema::sections;

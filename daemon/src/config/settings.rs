@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use alert::handler::Options;
-use alert::schema::ConfigSection;
+use receiver::Options;
+use receiver::schema::ConfigSection;
 use serde_json::Value as Json;
 
 use super::schema::{is_overridable, sections};

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::handler::Sections;
 use connect::Guard;
+use receiver::Sections;
 
 use super::address::{Advertise, Listen};
 use super::alert_link::AlertLink;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use alert::schema::{ConfigKey, KeyRule, KeyType};
 use model::Duration;
+use receiver::schema::{ConfigKey, KeyRule, KeyType};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json, json};
@@ -38,7 +38,7 @@ pub(super) fn convert(kind: KeyType, given: &Json, wrong_type: &str) -> Result<J
             let unknown = || format!("must be one of {}, got {text:?}", words.join(", "));
             Some(json!(word.ok_or_else(unknown)?))
         }
-        (KeyType::Int(_), _) => alert::handler::whole_number(given).map(Json::from),
+        (KeyType::Int(_), _) => receiver::whole_number(given).map(Json::from),
         (KeyType::Float(_), _) => retype::<f64>(given),
         (KeyType::Duration(default), Json::String(text)) => {
             let text = if text.is_empty() { default } else { text };

@@ -1,5 +1,5 @@
 //! Makes single delivery attempts for alert handlers and `httpPost` nodes, and reports their
-//! outcomes. `alert::Delivery` decides when to attempt and retry.
+//! outcomes. `notify::Delivery` decides when to attempt and retry.
 
 pub(crate) mod crash_guard;
 mod exec;
@@ -19,14 +19,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{AlertUpdate, Attempt, DeliveryRecord, DeliveryState, Handler, Outcome, Position};
+use alert::Position;
 use member::{Input, Member};
+use notify::{AlertUpdate, Attempt, DeliveryRecord, DeliveryState, Handler, Outcome};
 use tokio::runtime::Handle;
 
 use crate::cluster::member_handle::MemberHandle;
-use crate::system::clock;
-use crate::system::fault;
-use crate::system::panics;
+use crate::system::{clock, fault, panics};
 use crash_guard::CrashGuard;
 use services::Services;
 

@@ -13,12 +13,11 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use alert::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
+use notify::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::config::Alert;
-use crate::system::clock;
-use crate::system::panics;
+use crate::system::{clock, panics};
 use files::Files;
 
 /// Maximum number of queued updates. Further ones are dropped and counted.

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use alert::{Attempt, Handler};
 use gossip::Key;
 use member::{Input, LogLine, Output, Severity};
 use model::{ClusterId, Str};
+use notify::{Attempt, Handler};
 use rpc::{ClusterState, SpecKey};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;

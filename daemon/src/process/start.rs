@@ -34,11 +34,9 @@ use crate::store::Store;
 use crate::store::crashes::CrashFile;
 use crate::system::clock;
 use crate::system::logging::Log;
-use crate::tasks::load;
-use crate::tasks::shared;
 use crate::tasks::workers::Job;
+use crate::tasks::{load, shared};
 use crate::{api, cluster, rpc_port, ui};
-
 use assemble::Base;
 use sockets::Sockets;
 

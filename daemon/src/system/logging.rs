@@ -10,14 +10,13 @@ mod line;
 mod pipe;
 mod secret;
 
-use std::fmt;
 use std::fs::{File, OpenOptions};
-use std::io;
 use std::path::Path;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{fmt, io};
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::mpsc;

@@ -1,9 +1,9 @@
 //! Finds reasons why a running task gets no points, or why its alerts cannot be sent. They appear as
 //! notes of `define`, and in the list of problems.
 
-use alert::handler::{Action, Sections};
 use engine::Filter;
 use model::nearest;
+use receiver::{Action, Sections};
 
 use super::definition::{Dbrp, TaskDefinition, TaskStatus};
 use super::{Tasks, script};

@@ -5,11 +5,12 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use alert::{AlertUpdate, DeliveryRecord, DeliveryState, Event, EventState};
+use alert::{Event, EventState};
 use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
 use member::Input;
 use model::{Str, Time};
+use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 

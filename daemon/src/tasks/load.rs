@@ -249,7 +249,7 @@ impl Load<'_> {
         let spec =
             Arc::new(HandlerSpec { privileged: true, modified_by: String::new(), ..spec.clone() });
         spec.validate()?;
-        alert::Handler::compile(spec.clone())?;
+        notify::Handler::compile(spec.clone())?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };
         if self.loader.member.command(put).await? == Done::FileReplaced {
             let (topic, handler) = (&spec.topic, &spec.id);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use alert::{HandlerSpec, Inhibitors, ServerInfo};
-use engine::{DeadmanTexts, Filter, Plan, Settings, Task, TaskKey};
+use alert::{HandlerSpec, ServerInfo};
+use engine::{DeadmanTexts, Filter, Inhibitors, Plan, Settings, Task, TaskKey};
 use jiff::tz::TimeZone;
 use member::{Input, Member, NextSource, TaskStarted};
 use model::{MemberId, Str};
@@ -28,9 +28,8 @@ use self::snapshots::SnapshotFiles;
 use self::takeover::Takeovers;
 use super::definition::{TaskDefinition, TaskKind};
 use super::sideload::Sideloads;
-use super::udf;
 use super::workers::{Job, Remains, RunningTask, Worker};
-use super::{TaskError, TaskResult, managed, script};
+use super::{TaskError, TaskResult, managed, script, udf};
 use crate::cluster::call::Caller;
 use crate::cluster::member_handle::MemberHandle;
 use crate::config::Deadman;
@@ -43,8 +42,7 @@ use crate::input::subscriptions::Subscriptions;
 use crate::output::deliver::services::Services;
 use crate::output::history_recorder::chronograf;
 use crate::output::kubernetes;
-use crate::system::clock;
-use crate::system::panics;
+use crate::system::{clock, panics};
 
 /// Time that a stopping task has to process its queue and finish its requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
-use alert::handler::Action;
 use engine::{Functions, Plan};
 use model::Duration;
+use receiver::Action;
 use serde_json::{Map, Value as Json};
 use tick::TaskType;
 use tick::ast::Program;

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use alert::{
-    AlertRecord, CurrentAlert, DeliveryRecord, DeliveryState, History, HistoryQuery, Level,
-    Silence, Topics,
-};
+use alert::{CurrentAlert, Level, Topics};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
@@ -13,6 +10,7 @@ use engine::JudgedValues;
 use maud::{Markup, html};
 use member::Member;
 use model::Time;
+use notify::{AlertRecord, DeliveryRecord, DeliveryState, History, HistoryQuery, Silence};
 
 use super::filter::AlertFilter;
 use super::layout::{self, Tab, card, task_address};

@@ -2,13 +2,13 @@
 //!
 //! The form that creates the silence has no editable patterns, so they are always those of the preview.
 
-use alert::Silence;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, header};
 use axum::response::Redirect;
 use maud::{Markup, html};
 use model::{Duration, Time};
+use notify::Silence;
 
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::{alert_row, level_counts};

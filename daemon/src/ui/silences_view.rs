@@ -2,11 +2,11 @@
 
 use std::cmp::Reverse;
 
-use alert::Silence;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
 use maud::{Markup, html};
+use notify::Silence;
 
 use super::layout::{self, Tab, first_row, paged};
 use super::new_silence_view::{patterns, preview_address};

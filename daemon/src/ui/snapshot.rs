@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{CurrentAlert, Level, Silence, Topics};
+use alert::{CurrentAlert, Level, Topics};
 use maud::{Markup, html};
 use member::Member;
 use model::{Str, Time};
+use notify::Silence;
 
 use super::PageResult;
 use super::text::count;

@@ -55,9 +55,8 @@ fn spans(changes: &[(Time, Level)], now: Time) -> Vec<(Level, Time, Time)> {
 
 #[cfg(test)]
 mod tests {
-    use Level::{Critical, Ok, Warning};
-
     use super::*;
+    use Level::{Critical, Ok, Warning};
 
     #[test]
     fn levels_last_until_the_next_change_and_are_cut_to_the_day() {

@@ -10,9 +10,9 @@ use gossip::{Addresses, KeyRing, Output, Roster};
 use model::line::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
 use rpc::{
-    Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request, SharedRows,
+    Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request, RunningTask,
+    SharedRows, SharedTable, SpecKey, SpecState, Stamp, TaskList, TopicState, Write,
 };
-use rpc::{RunningTask, SharedTable, SpecKey, SpecState, Stamp, TaskList, TopicState, Write};
 use uuid::Uuid;
 
 use crate::decoders::{KEY, SPEAKER, gossip};

@@ -12,34 +12,48 @@ const TABLE: &[(&str, &[&str])] = &[
     ("tick", &["model"]),
     ("template", &["model"]),
     ("gossip", &["model"]),
-    ("alert", &["model", "tick", "template"]),
+    ("alert", &["model", "template"]),
+    ("receiver", &["model", "tick", "template", "alert"]),
     ("dedup", &["model", "alert"]),
-    ("engine", &["model", "tick", "template", "alert"]),
-    ("replay", &["model", "alert", "engine"]),
+    ("notify", &["model", "tick", "template", "alert", "receiver"]),
+    ("engine", &["model", "tick", "template", "alert", "receiver"]),
+    ("replay", &["model", "alert", "receiver", "notify", "engine"]),
     ("rpc", &["model", "gossip", "dedup", "alert"]),
-    ("member", &["model", "gossip", "dedup", "alert", "rpc"]),
+    ("member", &["model", "gossip", "dedup", "alert", "notify", "rpc"]),
     ("replica", &["model", "tick", "engine", "rpc", "member"]),
     ("connect", &[]),
-    ("client", &["model", "alert", "connect"]),
+    ("client", &["model", "alert", "notify", "connect"]),
     ("influx", &["connect"]),
     // Rule tests run in it.
-    ("cli", &["model", "tick", "alert", "engine", "replay", "client", "influx"]),
-    ("sim", &["model", "tick", "gossip", "dedup", "alert", "engine", "rpc", "member", "replica"]),
+    (
+        "cli",
+        &["model", "tick", "alert", "receiver", "notify", "engine", "replay", "client", "influx"],
+    ),
+    (
+        "sim",
+        &[
+            "model", "tick", "gossip", "dedup", "alert", "notify", "engine", "rpc", "member",
+            "replica",
+        ],
+    ),
     (
         "kapacitord",
         &[
-            "model", "tick", "template", "gossip", "dedup", "alert", "engine", "replay", "rpc",
-            "member", "replica", "connect", "client", "influx",
+            "model", "tick", "template", "gossip", "dedup", "alert", "receiver", "notify",
+            "engine", "replay", "rpc", "member", "replica", "connect", "client", "influx",
         ],
     ),
-    ("kapacitor-operator", &["tick", "alert", "engine", "connect", "client", "influx"]),
+    (
+        "kapacitor-operator",
+        &["tick", "alert", "receiver", "notify", "engine", "connect", "client", "influx"],
+    ),
     ("e2e", &["client"]),
 ];
 
 /// Crates that do no I/O.
 const LAYERS: &[&str] = &[
-    "model", "tick", "template", "gossip", "alert", "dedup", "engine", "replay", "rpc", "member",
-    "replica",
+    "model", "tick", "template", "gossip", "alert", "receiver", "dedup", "notify", "engine",
+    "replay", "rpc", "member", "replica",
 ];
 
 /// Libraries that do I/O, or read the clock or the environment.

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use alert::handler::KindError;
-use alert::{Handler, HandlerError, HandlerSpec};
+use alert::HandlerSpec;
 use engine::Plan;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use kube::api::ApiResource;
+use notify::{Handler, HandlerError};
 use parking_lot::Mutex;
+use receiver::KindError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use tick::{Diagnostic, TaskType};

@@ -62,7 +62,7 @@ fn fits(room: &mut usize, weight: usize) -> bool {
 }
 
 /// Truncates a string to `most` bytes, at a character boundary.
-pub(crate) fn head(text: &Str, most: usize) -> Str {
+pub fn head(text: &Str, most: usize) -> Str {
     if text.len() <= most { text.clone() } else { text[..text.floor_char_boundary(most)].into() }
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn pair(name: &str, text: &str) -> usize {
 }
 
 /// The content of a string value. Other values have a fixed size.
-pub(crate) fn text_of(value: &Value) -> &str {
+pub fn text_of(value: &Value) -> &str {
     if let Value::Str(text) = value { text } else { "" }
 }
 
@@ -81,7 +81,7 @@ mod tests {
     use model::{Fields, Tags, Time};
 
     use super::*;
-    use crate::data::tests::event;
+    use crate::sample::event;
     use crate::{Body, Details, Level, RowValues};
 
     fn long(n: usize) -> Str {

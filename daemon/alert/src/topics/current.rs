@@ -72,7 +72,7 @@ impl Topics {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data::tests::event;
+    use crate::sample::event;
 
     #[test]
     fn the_highest_levels_come_first() {

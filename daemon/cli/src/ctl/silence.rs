@@ -1,6 +1,6 @@
 //! `kapacitorctl silence (add|list|end)`
 
-use alert::Silence;
+use notify::Silence;
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
 use crate::dates::{self, rfc822};

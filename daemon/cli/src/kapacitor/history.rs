@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use alert::{AlertRecord, DeliveryRecord, DeliveryState, History};
 use jiff::tz::TimeZone;
+use notify::{AlertRecord, DeliveryRecord, DeliveryState, History};
 
 use crate::command::{Call, Command, CommandResult, FORMAT, Output};
 use crate::dates::reformat;

@@ -4,8 +4,8 @@
 //! still passed on. `codeField` adds the status, or 0 if there was no response.
 
 use alert::RowTemplate;
-use alert::handler::post::check_header_for_endpoint;
 use model::{Batch, Duration, Group, Str, Value};
+use receiver::post::check_header_for_endpoint;
 use tick::{ArgType, Signature};
 
 use super::{NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};

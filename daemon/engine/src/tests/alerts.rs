@@ -339,10 +339,8 @@ fn handlers_of_the_script_become_specs_of_the_anonymous_topic() {
         ]
     );
     assert!(
-        specs
-            .iter()
-            .all(|spec| spec.topic == **topic
-                && alert::Handler::compile(spec.clone().into()).is_ok())
+        specs.iter().all(|spec| spec.topic == **topic
+            && receiver::Action::parse(&spec.kind, &spec.options).is_ok())
     );
 }
 

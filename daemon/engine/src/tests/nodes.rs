@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use alert::handler::{Options, Sections};
 use expect_test::{Expect, expect};
+use receiver::{Options, Sections};
 
 use super::run;
 

@@ -1,8 +1,9 @@
 //! Connects de-duplication, which decides which member sends, with delivery, which decides when to retry.
 
-use alert::{Attempt, End, Finished, HandlerName, HandlerSpec, Position};
+use alert::{HandlerName, HandlerSpec, Position};
 use dedup::{Message, QueueId};
 use model::MemberId;
+use notify::{Attempt, End, Finished};
 
 use super::{Effect, Events};
 use crate::output::Output;
@@ -66,7 +67,7 @@ impl Events {
         spec: HandlerSpec,
     ) -> Result<(), String> {
         let handler = self.handlers.put(name, spec)?;
-        self.delivery.set_parallel(name, handler.action().parallel());
+        self.delivery.set_parallel(name, handler.parallel());
         self.topics.touch(&name.topic);
         Ok(())
     }

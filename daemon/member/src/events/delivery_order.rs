@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use alert::{Event, Silences, Topics};
+use alert::{Event, Topics};
 use dedup::{Cluster, order};
 use model::{MemberId, Str, Time};
+use notify::Silences;
 use rpc::TaskProgress;
 
 use super::unconfirmed::Unconfirmed;

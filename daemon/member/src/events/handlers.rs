@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{Aggregate, Event, Handler, HandlerName, HandlerSpec};
+use alert::{Event, HandlerName, HandlerSpec};
 use model::{Str, Time};
+use notify::{Aggregate, Handler};
 
 /// Handlers by topic and id.
 type ByTopic = BTreeMap<Str, BTreeMap<Str, Arc<Handler>>>;

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use alert::{AlertUpdate, DeliveryRecord, DeliveryState, End, Event, Finished, Position};
+use alert::{Event, Position};
 use dedup::{PendingEvent, QueueId};
 use model::{MemberId, Str};
+use notify::{AlertUpdate, DeliveryRecord, DeliveryState, End, Finished};
 
 use super::{Effect, Events};
 use crate::output::Output;

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use alert::{DeliveryRecord, DeliveryState, Event, HandlerName, Position};
+use alert::{Event, HandlerName, Position};
 use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
+use notify::{DeliveryRecord, DeliveryState};
 
 use super::handlers::{carried_by, name_of};
 use super::states::{ok_without_texts, row_key};

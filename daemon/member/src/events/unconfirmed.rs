@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{DeliveryRecord, DeliveryState, Event, Position};
+use alert::{Event, Position};
 use dedup::PendingEvent;
 use model::Str;
+use notify::{DeliveryRecord, DeliveryState};
 use rpc::{RowKey, TopicState};
 
 use super::states::row_key;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use alert::{Handler, HandlerName, HandlerSpec};
+use alert::{HandlerName, HandlerSpec};
 use model::{Duration, Str};
+use notify::Handler;
 use rpc::{SharedTable, SpecKey, SpecState, encode};
 
 use super::Member;

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::{CurrentAlert, Event, Handler, HandlerName, HandlerSpec, Topics};
+use alert::{CurrentAlert, Event, HandlerName, HandlerSpec, Topics};
 use dedup::{Cluster as _, PendingEvent};
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str};
+use notify::Handler;
 use rpc::{ClusterState, SpecKey};
 
 use super::Member;
@@ -140,7 +141,7 @@ impl Member {
     }
 
     /// All silences, including expired ones, ordered by id.
-    pub fn silences(&self) -> impl Iterator<Item = &alert::Silence> {
+    pub fn silences(&self) -> impl Iterator<Item = &notify::Silence> {
         self.events.order.silences.iter()
     }
 
@@ -170,7 +171,7 @@ impl Member {
     }
 
     /// The delivery counters of each handler.
-    pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, alert::DeliveryCounters)> {
+    pub fn deliveries(&self) -> impl Iterator<Item = (&HandlerName, notify::DeliveryCounters)> {
         self.events.delivery.counters()
     }
 

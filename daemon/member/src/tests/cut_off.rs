@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Level, Outcome};
+use alert::Level;
+use notify::Outcome;
 
 use super::world::{World, event};
 use crate::{Confirmation, Input};

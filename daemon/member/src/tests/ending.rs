@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, HandlerSpec, Level, Outcome, Source};
+use alert::{Body, Event, HandlerSpec, Level, Source};
 use model::{Str, Time};
+use notify::Outcome;
 
 use super::world::World;
 use crate::{AlertTopics, Input, TaskEdit, TaskStarted};
@@ -83,7 +84,7 @@ fn edit(world: &mut World, n: usize, nodes: Nodes) {
 
 /// Topic, id, level and host of each attempt.
 fn sent(world: &World) -> String {
-    let line = |(event, handler): &(Arc<Event>, Arc<alert::Handler>)| {
+    let line = |(event, handler): &(Arc<Event>, Arc<notify::Handler>)| {
         let url = handler.spec().options["url"].as_str().expect("a URL").replace("http://", "");
         format!("{} {} {} {url}", event.topic, event.body.id, event.body.level)
     };

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled, Waiting};
-use alert::{DeliveryState, Outcome, Silence};
 use model::Time;
+use notify::DeliveryState::{Done, Filtered, Refused, Sent, Silenced, Unhandled, Waiting};
+use notify::{DeliveryState, Outcome, Silence};
 use rpc::SpecKey;
 
 use super::world::{World, member_id, put_handler};

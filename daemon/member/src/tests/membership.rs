@@ -268,14 +268,14 @@ fn a_removed_member_hands_its_pending_events_over_first() {
     let mut world = World::cluster(3);
     world.put_handler(0, "cpu", "h", "post");
     world.run(SECOND);
-    world.outcome = alert::Outcome::Failed { retryable: true, text: "503".into() };
+    world.outcome = notify::Outcome::Failed { retryable: true, text: "503".into() };
     for at in 1..=20 {
         world.raise(&[2], "cpu", &format!("e{at}"), at);
     }
     world.run(2 * SECOND);
     let remove = Command::RemoveMember { id: member_id(2) };
     assert_eq!(world.command(0, remove), Ok(Done::Removed { handed_over: true }));
-    world.outcome = alert::Outcome::Delivered;
+    world.outcome = notify::Outcome::Delivered;
     let sent = world.sent.len();
     world.run(120 * SECOND);
     let delivered = &world.sent[sent..];

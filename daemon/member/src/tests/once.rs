@@ -86,13 +86,13 @@ fn when_the_first_owner_is_killed_the_next_one_sends() {
 #[test]
 fn an_event_that_all_hold_survives_the_kill_of_all() {
     let mut world = three();
-    world.outcome = alert::Outcome::Failed { retryable: true, text: "503".into() };
+    world.outcome = notify::Outcome::Failed { retryable: true, text: "503".into() };
     world.raise(&[0, 1, 2], "cpu", "a", 1);
     world.run(SECOND);
     for n in 0..3 {
         world.kill(n);
     }
-    world.outcome = alert::Outcome::Delivered;
+    world.outcome = notify::Outcome::Delivered;
     let before = world.sent.len();
     for n in 0..3 {
         world.start(n);
@@ -106,7 +106,7 @@ fn an_event_that_all_hold_survives_the_kill_of_all() {
 fn a_member_that_starts_waits_for_one_that_is_sending() {
     for first in 0..3 {
         let mut world = three();
-        world.outcome = alert::Outcome::Failed { retryable: true, text: "503".into() };
+        world.outcome = notify::Outcome::Failed { retryable: true, text: "503".into() };
         world.raise(&[0, 1, 2], "cpu", "a", 1);
         world.run(SECOND);
         for n in 0..3 {

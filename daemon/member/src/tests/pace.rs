@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{HandlerSpec, Outcome};
+use alert::HandlerSpec;
 use gossip::{Addresses, SeededNonces};
 use model::{BootGeneration, Time};
+use notify::Outcome;
 
 use super::world::{event, member_id, new_cluster};
 use crate::*;

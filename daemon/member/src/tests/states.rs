@@ -170,7 +170,7 @@ fn rewritten_journal_brings_back_no_older_state_and_no_deleted_topic() {
     let mut world = World::new(1);
     world.put_handler(0, "cpu", "h", "post");
     world.put_handler(0, "gone", "h", "post");
-    world.outcome = alert::Outcome::Failed { retryable: true, text: "HTTP 503".into() };
+    world.outcome = notify::Outcome::Failed { retryable: true, text: "HTTP 503".into() };
     raise(&mut world, &[0], "cpu", "a", (1, Level::Critical));
     raise(&mut world, &[0], "cpu", "a", (2, Level::Ok));
     raise(&mut world, &[0], "gone", "b", (1, Level::Critical));

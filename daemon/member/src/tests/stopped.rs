@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use alert::{HandlerSpec, Outcome};
+use alert::HandlerSpec;
+use notify::Outcome;
 
 use super::world::World;
 use crate::{Command, Done, Input, TaskStarted};

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{AlertUpdate, Body, Event, HandlerSpec, Outcome};
+use alert::{Body, Event, HandlerSpec};
 use gossip::{Addresses, SeededNonces};
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
+use notify::{AlertUpdate, Outcome};
 use rpc::{SpecKey, decode_answer, decode_request, encode_answer, encode_request};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -29,7 +30,7 @@ pub(super) struct World {
     /// (member, handler, event id, event time) of each attempt.
     pub(super) sent: Vec<(usize, String, String, i64)>,
     /// The event and the handler of each attempt.
-    pub(super) attempts: Vec<(Arc<Event>, Arc<alert::Handler>)>,
+    pub(super) attempts: Vec<(Arc<Event>, Arc<notify::Handler>)>,
     pub(super) results: BTreeMap<u64, Result<Done, CommandError>>,
     pub(super) cut: BTreeSet<(usize, usize)>,
     /// Gossip addresses that refuse connections.

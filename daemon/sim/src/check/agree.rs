@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use alert::Attempt;
+use notify::Attempt;
 use rpc::ClusterState;
 
 use crate::history::EventName;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use alert::{AlertUpdate, DeliveryRecord, DeliveryState};
 use member::{CallError, Input, Member, Output, Ticket, Unanswered};
+use notify::{AlertUpdate, DeliveryRecord, DeliveryState};
 use rand::Rng;
 use rpc::{
     Answer, Call, Header, Refusal, Request, SpecKey, decode_answer, decode_request, encode_answer,

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use alert::{Attempt, Outcome};
 use member::Input;
 use model::Str;
+use notify::{Attempt, Outcome};
 use replica::Clearance;
 
 use super::{Happening, Trap, World};

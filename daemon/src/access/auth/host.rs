@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use alert::handler::Action;
+use receiver::Action;
 
 use super::permissions::Caller;
 use crate::config::Config;

@@ -1,7 +1,7 @@
 //! Tells the addresses in `kapacitor.conf` from those that came over the API. The first are the
 //! admin's, and may lead anywhere. The others are restricted by [`Config::guard`].
 
-use alert::handler::{self, Options, origin};
+use receiver::{self, Options, origin};
 
 use crate::config::kubernetes::Account;
 use crate::config::{Config, InfluxDb};
@@ -71,7 +71,7 @@ pub(crate) fn is_from_file(file: &Config, element: &Options, url: Option<&str>) 
         let mut addresses = ADDRESSES.iter().map(|key| element.text(key));
         addresses.any(|address| !address.is_empty() && origin(address) == origin(url))
     };
-    let mut elements = handler::sections().flat_map(|it| file.settings.elements(it.name));
+    let mut elements = receiver::sections().flat_map(|it| file.settings.elements(it.name));
     elements.any(is_same) && url.is_none_or(has_origin)
 }
 

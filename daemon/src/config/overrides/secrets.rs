@@ -1,9 +1,9 @@
 //! Protects secrets from users who may change the configuration: an existing secret is never sent to
 //! a new address.
 
-use alert::handler::Options;
-use alert::handler::post::check_header_for_endpoint;
-use alert::schema::{ConfigKey, ConfigSection, KeyType};
+use receiver::Options;
+use receiver::post::check_header_for_endpoint;
+use receiver::schema::{ConfigKey, ConfigSection, KeyType};
 use serde_json::{Map, Value as Json};
 
 use super::addresses::ADDRESSES;

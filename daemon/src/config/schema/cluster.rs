@@ -1,7 +1,7 @@
 //! Sections that configure a cluster: `[cluster]`, `[rpc]`, `[alert]`.
 
-use alert::keys;
-use alert::schema::ConfigSection;
+use receiver::keys;
+use receiver::schema::ConfigSection;
 
 pub(super) static SECTIONS: &[ConfigSection] = &[
     ConfigSection::table("cluster", "Membership. A new member is a cluster of one.").with(keys! {

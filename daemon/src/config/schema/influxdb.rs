@@ -1,7 +1,7 @@
 //! Sections of the systems that tasks work with: `[[influxdb]]`, `[[udp]]`, `[[kubernetes]]`.
 
-use alert::keys;
-use alert::schema::ConfigSection;
+use receiver::keys;
+use receiver::schema::ConfigSection;
 
 pub(super) static SECTIONS: &[ConfigSection] = &[
     ConfigSection::list("influxdb", "name", "InfluxDB servers, one section each.").with(keys! {

@@ -1,7 +1,7 @@
 //! Sections of the server itself: top level, HTTP, TLS, users, logging, storage, statistics.
 
-use alert::keys;
-use alert::schema::ConfigSection;
+use receiver::keys;
+use receiver::schema::ConfigSection;
 
 pub(in crate::config) static TOP: ConfigSection = ConfigSection::table("", "").with(keys! {
     /// DNS name or IP address at which InfluxDB and the other members reach this member.

@@ -18,8 +18,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use alert::Outcome;
 use model::Time;
+use notify::Outcome;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;

@@ -4,10 +4,9 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use notify::Outcome;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
-
-use alert::Outcome;
 
 use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, retryable, within};

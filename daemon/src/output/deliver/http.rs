@@ -7,11 +7,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::Outcome;
-use alert::handler::{Http, Options};
 use connect::response::head;
 use connect::{Guard, Tls, TlsError, Trust, http_client_builder};
+use notify::Outcome;
 use parking_lot::Mutex;
+use receiver::{Http, Options};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use tower::BoxError;
 use tower::util::MapFutureLayer;

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use alert::Outcome;
-use alert::handler::{KafkaRecord, Options};
 use connect::Guard;
+use notify::Outcome;
+use receiver::{KafkaRecord, Options};
 use rskafka::BackoffConfig;
 use rskafka::chrono::DateTime;
 use rskafka::client::error::Error;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use alert::Outcome;
+use notify::Outcome;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use tokio::time::timeout;

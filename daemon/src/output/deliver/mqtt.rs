@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use alert::Outcome;
-use alert::handler::{MqttMessage, Options};
 use connect::Guard;
+use notify::Outcome;
+use receiver::{MqttMessage, Options};
 use rumqttc::{
     AsyncClient, Broker, EventLoop, MqttOptions, PublishOptions, QoS, TlsConfiguration, Transport,
 };

@@ -4,7 +4,7 @@
 //! would miss those, so a text that shares a piece with a secret is withheld as a whole.
 
 use alert::REDACTED;
-use alert::handler::{HandlerKind, Options, origin};
+use receiver::{HandlerKind, Options, origin};
 use reqwest::Request;
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use serde_json::Value;
@@ -101,7 +101,7 @@ fn pieces(secret: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use alert::handler::Action;
+    use receiver::Action;
     use reqwest::Method;
     use serde_json::json;
 

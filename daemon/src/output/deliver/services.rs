@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use alert::handler::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Work};
-use alert::{Event, Outcome};
+use alert::Event;
 use connect::Guard;
 use engine::HttpPost;
 use futures::future::select_ok;
+use notify::Outcome;
+use receiver::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Work};
 
 use super::crash_guard::CrashGuard;
 use super::http::Clients;

@@ -1,9 +1,8 @@
 //! Sends data over a new TCP connection.
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-
-use alert::Outcome;
 use connect::Guard;
+use notify::Outcome;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{ATTEMPT_LIMIT, retryable, within};
 

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use alert::Outcome;
 use connect::Guard;
+use notify::Outcome;
 use tokio::net::UdpSocket;
 
 use super::{ATTEMPT_LIMIT, retryable, within};

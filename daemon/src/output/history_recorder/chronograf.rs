@@ -5,10 +5,11 @@
 
 use std::sync::{Arc, LazyLock};
 
-use alert::{AlertRecord, Body};
+use alert::Body;
 use engine::{Destination, Write};
 use model::line::{LineParts, Precision, render_row};
 use model::{Str, Value};
+use notify::AlertRecord;
 
 pub(crate) const DATABASE: &str = "chronograf";
 

@@ -7,8 +7,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use alert::{History, HistoryQuery};
 use model::Time;
+use notify::{History, HistoryQuery};
 
 use crate::store::{FILE_MODE, create_dir};
 

@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::config::Flags;
-
 use super::health::Question;
+use crate::config::Flags;
 
 #[derive(Clone, Debug)]
 pub enum Command {

@@ -7,10 +7,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use alert::HandlerSpec;
-use alert::handler::Action;
 use gossip::Status;
 use member::{Member, MemberView, Readiness};
 use model::{MemberId, Str, Time};
+use receiver::Action;
 use rpc::SpecKey;
 use tokio::time::Instant;
 
@@ -22,8 +22,7 @@ use crate::app::App;
 use crate::cluster::member_handle::Gone;
 use crate::config::check_protocols;
 use crate::output::deliver::ATTEMPT_LIMIT;
-use crate::system::clock;
-use crate::system::fault;
+use crate::system::{clock, fault};
 use crate::tasks::Disagreement;
 use crate::tasks::findings::{Finding, missing_section};
 use crate::tasks::workers::RunningTask;

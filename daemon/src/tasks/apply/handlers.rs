@@ -5,16 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Handler, HandlerSpec, REDACTED};
+use alert::{HandlerSpec, REDACTED};
 use member::{Command, Member};
+use notify::Handler;
 use rpc::{SpecKey, SpecState};
 use serde_json::Value as Json;
 
-use crate::tasks::Runner;
 use crate::tasks::apply::report::{Files, Report};
 use crate::tasks::apply::scope::{Origin, Scope, check_size};
 use crate::tasks::findings::missing_section;
-use crate::tasks::{TaskError, TaskResult};
+use crate::tasks::{Runner, TaskError, TaskResult};
 
 /// A topic, and the id of a handler in it.
 type HandlerId = (String, String);

@@ -12,8 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{Store, StoreError, Table};
-use crate::system::clock;
-use crate::system::panics;
+use crate::system::{clock, panics};
 use crate::tasks::{TaskError, TaskResult};
 
 /// Maximum number of concurrent recordings, and of concurrent replays.

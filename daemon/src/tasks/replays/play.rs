@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration as Elapsed;
 
-use alert::Inhibitors;
-use engine::{Settings, Task};
+use engine::{Inhibitors, Settings, Task};
 use member::{Input, TaskStarted};
 use model::{Batch, BatchPoint, Duration, Point, Time};
 use replay::Player;

@@ -16,8 +16,7 @@ use tokio::time::timeout;
 
 use super::pause::KEPT_FOR;
 use super::{Occasion, Runner, TaskHandle};
-use crate::system::clock;
-use crate::system::panics;
+use crate::system::{clock, panics};
 use crate::tasks::udf::{Agent, Wake};
 use crate::tasks::workers::{Job, Need, RunningTask, Supply};
 

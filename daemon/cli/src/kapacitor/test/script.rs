@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use alert::handler::{Options, Sections};
-use alert::{HandlerSpec, Inhibitors};
+use alert::HandlerSpec;
 use client::task::DbRp;
-use engine::{Definition, Filter, Functions, Plan, Settings};
+use engine::{Definition, Filter, Functions, Inhibitors, Plan, Settings};
 use model::{Duration, Str, Time};
+use receiver::{Options, Sections};
 use replay::{Player, Receivers};
 use serde_yaml::Value as Yaml;
 use tick::ast::{ExprKind, LinkTarget, Program, StatementKind};

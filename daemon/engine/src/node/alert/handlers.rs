@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use alert::HandlerSpec;
-use alert::handler::{Action, HandlerKind, KINDS, post};
 use model::Str;
+use receiver::{Action, HandlerKind, KINDS, post};
 use serde_json::{Map, Value};
 use tick::Signature;
 

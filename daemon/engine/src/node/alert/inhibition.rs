@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use alert::{Inhibitor, Inhibitors};
 use model::{Str, Tags};
 
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder};
+use crate::{Inhibitor, Inhibitors};
 
 #[derive(Clone)]
 pub(super) struct Inhibition {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, EventOrigin, EventState, HandlerSpec, Inhibitors, Level, Position, Positions,
-    Series, SeriesRow, ServerInfo, Source,
+    Body, Data, EventOrigin, EventState, HandlerSpec, Level, Position, Positions, Series,
+    SeriesRow, ServerInfo, Source,
 };
 use model::{Batch, Duration, Group, Str, Tags};
 
@@ -18,6 +18,7 @@ use super::outage::OutageWatch;
 use super::states::{AlertState, Check, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
+use crate::Inhibitors;
 use crate::effect::Effect;
 use crate::graph::{Doubt, Out, Sending};
 use crate::message::{GroupedPoint, PointView, views};

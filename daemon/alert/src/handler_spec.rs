@@ -1,0 +1,219 @@
+//! Handler specs: the definitions of topic handlers.
+
+use std::fmt;
+
+use model::{Str, check_name};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value};
+
+/// A topic handler as the user defined it. The JSON form is `{id, topic, kind, options, match}`;
+/// missing members are empty and unknown ones are ignored.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HandlerSpec {
+    pub id: String,
+    pub topic: String,
+    /// Such as `log` or `post`.
+    pub kind: String,
+    /// Sorted by key.
+    #[serde(deserialize_with = "read_options")]
+    pub options: Map<String, Value>,
+    /// A lambda that selects events. Empty selects all.
+    #[serde(rename = "match")]
+    pub matching: String,
+    /// True if its author had the permission `exec`. The member that accepts the handler sets this,
+    /// and ignores the value that the author sent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub privileged: bool,
+    /// The user or address that changed it last; empty for a handler from a file. The member sets this, too.
+    #[serde(rename = "modified-by", skip_serializing_if = "String::is_empty")]
+    pub modified_by: String,
+    /// Set if a controller manages the handler.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub managed: Option<ManagedHandler>,
+    /// The set of `kapacitor apply` that it belongs to, or empty. The member sets this, too.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub set: String,
+}
+
+/// Identifies a handler. Inline handlers belong to the anonymous topic of their node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct HandlerName {
+    pub topic: Str,
+    /// The handler's id within the topic.
+    pub handler: Str,
+}
+
+impl fmt::Display for HandlerName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.topic, self.handler)
+    }
+}
+
+/// The data that a controller, such as the Kubernetes operator, attaches to a handler.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ManagedHandler {
+    /// Empty after a change by hand.
+    pub revision: String,
+    /// Values among the options that must never be shown.
+    pub secrets: Vec<String>,
+}
+
+/// Shown in place of a secret.
+pub const REDACTED: &str = "[REDACTED]";
+
+/// A malformed spec (HTTP 400, `invalid handler spec: …`).
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidSpec {
+    /// The id or the topic is empty or has invalid characters.
+    #[error("{0}")]
+    Name(String),
+    #[error("handler Kind must not be empty")]
+    Kind,
+    #[error("handler spec is too large, at most {MAX_SPEC_BYTES} bytes are allowed")]
+    TooLarge,
+}
+
+/// Maximum size of a spec as JSON.
+pub const MAX_SPEC_BYTES: usize = 64 * 1024;
+
+impl HandlerSpec {
+    /// The keys of the JSON form, including the `link` of responses.
+    pub const KEYS: [&str; 7] = ["id", "topic", "kind", "options", "match", "link", "modified-by"];
+
+    /// Checks id, topic and kind. Options and match are checked by `notify::Handler::compile`.
+    pub fn validate(&self) -> Result<(), InvalidSpec> {
+        check_name("handler ID", &self.id, "-._")
+            .and_then(|()| check_name("topic ID", &self.topic, "-.:_"))
+            .map_err(InvalidSpec::Name)?;
+        if self.kind.is_empty() {
+            return Err(InvalidSpec::Kind);
+        }
+        if self.to_json().len() > MAX_SPEC_BYTES {
+            return Err(InvalidSpec::TooLarge);
+        }
+        Ok(())
+    }
+
+    /// Callers prefix the error with `invalid handler json: `.
+    pub fn from_json(text: &[u8]) -> Result<Self, String> {
+        serde_json::from_slice(text).map_err(|e| e.to_string())
+    }
+
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a spec is plain JSON")
+    }
+
+    fn secrets(&self) -> Vec<&str> {
+        let all = self.managed.iter().flat_map(|managed| &managed.secrets);
+        all.map(String::as_str).filter(|secret| !secret.is_empty()).collect()
+    }
+
+    pub fn has_secrets(&self) -> bool {
+        !self.secrets().is_empty()
+    }
+
+    /// Returns the options with their secrets hidden.
+    pub fn public_options(&self) -> Value {
+        let mut options = self.options.clone().into();
+        hide(&mut options, &self.secrets());
+        options
+    }
+
+    /// Hides the secrets in an error message, also where it quotes them with escapes.
+    pub fn redact(&self, text: &str) -> String {
+        let mut secrets = self.secrets();
+        // One secret may contain another.
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        // Marked first: a secret that occurs in the replacement would multiply the text in each pass.
+        let marked = secrets.into_iter().fold(text.to_owned(), |text, secret| {
+            let quoted = format!("{secret:?}");
+            text.replace(&quoted, secret).replace(secret, "\0")
+        });
+        marked.replace('\0', REDACTED)
+    }
+}
+
+fn hide(value: &mut Value, secrets: &[&str]) {
+    match value {
+        Value::String(text) if secrets.contains(&&**text) => *value = REDACTED.into(),
+        Value::Array(items) => items.iter_mut().for_each(|item| hide(item, secrets)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| hide(field, secrets)),
+        _ => {}
+    }
+}
+
+/// Options may hold secrets, so they are not shown.
+impl fmt::Debug for HandlerSpec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "HandlerSpec({}/{}, {})", self.topic, self.id, self.kind)
+    }
+}
+
+fn read_options<'de, D: Deserializer<'de>>(d: D) -> Result<Map<String, Value>, D::Error> {
+    let mut options: Map<String, Value> = Option::deserialize(d)?.unwrap_or_default();
+    options.sort_keys();
+    options.values_mut().for_each(Value::sort_all_objects);
+    Ok(options)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spec(json: &str) -> HandlerSpec {
+        HandlerSpec::from_json(json.as_bytes()).expect("valid")
+    }
+
+    #[test]
+    fn a_spec_keeps_its_options_sorted() {
+        let spec = spec(
+            r#"{"id":"h","topic":"t:1","kind":"exec","options":{"prog":"x","args":["b","a"]},"more":1}"#,
+        );
+        let text = r#"{"id":"h","topic":"t:1","kind":"exec","options":{"args":["b","a"],"prog":"x"},"match":""}"#;
+        assert_eq!(spec.to_json(), text);
+        assert_eq!(spec.validate(), Ok(()));
+    }
+
+    #[test]
+    fn ids_are_checked() {
+        for (id, topic, kind, error) in [
+            ("a.B_c-9ü", "t", "log", None),
+            (
+                "..",
+                "t",
+                "log",
+                Some("handler ID must not be \"..\": URLs treat it as a relative path"),
+            ),
+            (
+                "a",
+                "t t",
+                "log",
+                Some("topic ID must contain only letters, numbers, '-', '.', ':' and '_'. \"t t\""),
+            ),
+            ("a", "t:t", "", Some("handler Kind must not be empty")),
+        ] {
+            let spec = HandlerSpec {
+                id: id.into(),
+                topic: topic.into(),
+                kind: kind.into(),
+                ..HandlerSpec::default()
+            };
+            assert_eq!(spec.validate().err().map(|e| e.to_string()).as_deref(), error);
+        }
+    }
+
+    #[test]
+    fn wrong_json_is_an_error_and_null_options_are_none() {
+        assert!(HandlerSpec::from_json(b"{\"id\":5}").is_err());
+        assert!(HandlerSpec::from_json(b"[").is_err());
+        assert!(spec(r#"{"options":null}"#).options.is_empty());
+    }
+
+    #[test]
+    fn debug_output_has_no_option_values() {
+        let spec = spec(r#"{"id":"h","kind":"post","options":{"url":"http://secret"}}"#);
+        assert!(!format!("{spec:?}").contains("secret"));
+    }
+}

@@ -1,0 +1,83 @@
+//! Events that no task raised: for validating templates, for summaries, and for tests.
+
+use std::sync::Arc;
+
+use model::{Duration, Fields, Tags, Time};
+
+use crate::{Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
+
+impl Event {
+    /// One sample event per level, to validate templates.
+    pub fn samples() -> impl Iterator<Item = Arc<Self>> {
+        Level::ALL.into_iter().map(|level| {
+            let body = Body { level, ..Body::sample("test", Time(0)) };
+            Arc::new(Self::new("test".into(), Arc::new(body)))
+        })
+    }
+}
+
+impl Body {
+    /// An event that no task raised. `name` is used as its measurement and task.
+    pub fn of_rows(id: &str, name: &str, time: Time, rows: Vec<SeriesRow>) -> Self {
+        let (body, series) = (Self::sample(id, time), Series::Rows(rows.into()));
+        Self { data: Data { name: name.into(), task: name.into(), series, ..body.data }, ..body }
+    }
+
+    /// A sample event of the node `alert2` of task `t`, for tests and simulations.
+    pub fn sample(id: &str, time: Time) -> Self {
+        Self {
+            id: id.into(),
+            message: format!("{id} is CRITICAL").into(),
+            details: Details::of_text("".into()),
+            time,
+            duration: Duration(0),
+            level: Level::Critical,
+            data: Data {
+                name: "cpu".into(),
+                task: "t".into(),
+                category: "".into(),
+                group: "".into(),
+                tags: Tags::empty(),
+                fields: Fields::empty(),
+                recoverable: true,
+                series: Series::Point,
+            },
+            quiet: false,
+            source: Source::of_node(None, "t", "alert2"),
+            position: Position::at(time),
+        }
+    }
+}
+
+/// A CRITICAL event of the task `al` over a point `kiln,bay=a t=35`.
+pub fn body() -> Body {
+    Body {
+        id: "kiln:bay=a".into(),
+        message: "kiln:bay=a is CRITICAL".into(),
+        details: Details::of_text("d &lt;CRITICAL>".into()),
+        time: Time(1_000_000_000),
+        duration: Duration(0),
+        level: Level::Critical,
+        data: Data {
+            name: "kiln".into(),
+            task: "al".into(),
+            category: "".into(),
+            group: "bay=a".into(),
+            tags: [("bay".into(), "a".into())].into_iter().collect(),
+            fields: [("t".into(), 35.0.into())].into_iter().collect(),
+            recoverable: true,
+            series: Series::Point,
+        },
+        quiet: false,
+        source: Source::of_node(None, "al", "alert2"),
+        position: Position::default(),
+    }
+}
+
+/// An event of `topic` with id, level and time in seconds.
+pub fn event(topic: &str, id: &str, level: Level, at: i64) -> Event {
+    let time = Time(at * 1_000_000_000);
+    let position = Position::at(time);
+    let body = Body { id: id.into(), level, time, position, ..body() };
+    Event::new(topic.into(), Arc::new(body))
+}

@@ -1,0 +1,257 @@
+//! The pending events of one handler.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::Event;
+use model::Str;
+use rustc_hash::FxHashMap;
+
+use super::{
+    Attempt, DeliveryCounters, DeliveryLimits, End, Finished, HandlerName, MIN_PAUSE, Outcome,
+    Shared, Token, backoff,
+};
+
+/// Only the oldest event of each id, its *head*, is attempted. The others wait for it.
+#[derive(Debug)]
+pub(super) struct Queue {
+    name: HandlerName,
+    pub(super) parallel: usize,
+    /// The timer that is registered for this queue.
+    pub(super) timer: Option<Duration>,
+    /// By token, which is the order of the offers.
+    entries: BTreeMap<u64, Entry>,
+    by_key: FxHashMap<u128, u64>,
+    by_id: FxHashMap<Str, VecDeque<u64>>,
+    /// Heads that were never attempted.
+    fresh: BTreeSet<u64>,
+    /// Heads whose backoff is over.
+    due: BTreeSet<u64>,
+    /// Heads in backoff, sorted by its end.
+    pausing: BTreeSet<(Duration, u64)>,
+    pacing: Pacing,
+    retries_running: usize,
+    counters: DeliveryCounters,
+}
+
+/// Decides when a first attempt may start while others are running.
+#[derive(Debug, Default)]
+struct Pacing {
+    running: usize,
+    /// Attempts that may start immediately: one for each that ended while others were running.
+    credits: usize,
+    /// End of the current stagger.
+    staggered_until: Option<Duration>,
+    /// End of the current ordered stagger.
+    ordered_until: Option<Duration>,
+    /// True if the last attempt took longer than the stagger.
+    is_slow: bool,
+}
+
+#[derive(Debug)]
+struct Entry {
+    key: u128,
+    event: Arc<Event>,
+    /// An attempt that fails later than the timeout after this time is the last one.
+    since: Duration,
+    /// At this time the event is given up, even if it was never attempted.
+    deadline: Duration,
+    attempts: u32,
+    /// Start of the running attempt.
+    started: Option<Duration>,
+    cancelled: bool,
+    /// End of the last backoff, and the error that caused it.
+    paused: Option<(Duration, String)>,
+}
+
+impl Queue {
+    pub(super) fn new(name: HandlerName) -> Self {
+        Self {
+            name,
+            parallel: DeliveryLimits::PARALLEL,
+            timer: None,
+            entries: BTreeMap::new(),
+            by_key: FxHashMap::default(),
+            by_id: FxHashMap::default(),
+            fresh: BTreeSet::new(),
+            due: BTreeSet::new(),
+            pausing: BTreeSet::new(),
+            pacing: Pacing::default(),
+            retries_running: 0,
+            counters: DeliveryCounters::default(),
+        }
+    }
+
+    pub(super) fn push(&mut self, key: u128, event: Arc<Event>, since: Duration, s: &mut Shared) {
+        if self.by_key.contains_key(&key) {
+            return;
+        }
+        s.last_token += 1;
+        let token = s.last_token;
+        let same_id = self.by_id.entry(event.body.id.clone()).or_default();
+        if same_id.is_empty() {
+            self.fresh.insert(token);
+        }
+        same_id.push_back(token);
+        self.by_key.insert(key, token);
+        let deadline = s.now + s.limits.timeout;
+        let (attempts, started, cancelled, paused) = (0, None, false, None);
+        let entry = Entry { key, event, since, deadline, attempts, started, cancelled, paused };
+        self.entries.insert(token, entry);
+    }
+
+    /// The oldest head that may start now.
+    pub(super) fn next_token(&self) -> Option<u64> {
+        let Pacing { running, credits, .. } = self.pacing;
+        let is_free = credits > 0 || running == 0 || self.stagger_end().is_none();
+        let fresh = self.fresh.first().filter(|_| is_free && running < self.parallel);
+        let retry = self.due.first().filter(|_| self.retries_running < self.parallel);
+        fresh.into_iter().chain(retry).min().copied()
+    }
+
+    /// When one more first attempt may start in addition to the running ones.
+    fn stagger_end(&self) -> Option<Duration> {
+        let is_short = self.fresh.len() <= DeliveryLimits::SHORT_QUEUE;
+        self.pacing.ordered_until.filter(|_| is_short).max(self.pacing.staggered_until)
+    }
+
+    pub(super) fn start_next(&mut self, s: &Shared) -> Attempt {
+        let token = self.next_token().expect("the queue is runnable");
+        let entry = self.entries.get_mut(&token).expect("heads are pending");
+        entry.started = Some(s.now);
+        entry.attempts += 1;
+        if self.fresh.remove(&token) {
+            let end_of = |stagger: Duration| (!stagger.is_zero()).then(|| s.now + stagger);
+            let pacing = &mut self.pacing;
+            pacing.running += 1;
+            // With a slow receiver, a start that replaces a finished attempt leaves the stagger
+            // running. Otherwise concurrency could never grow.
+            if pacing.credits == 0 || !pacing.is_slow {
+                pacing.staggered_until = end_of(s.limits.stagger);
+            }
+            pacing.ordered_until = end_of(s.limits.ordered_stagger);
+            pacing.credits = pacing.credits.saturating_sub(1);
+        } else {
+            self.due.remove(&token);
+            self.retries_running += 1;
+            self.counters.retries += 1;
+        }
+        let (handler, event) = (self.name.clone(), Arc::clone(&entry.event));
+        let (key, since, number) = (entry.key, entry.since, entry.attempts);
+        Attempt { token: Token(token), handler, key, event, since, number }
+    }
+
+    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
+        let Some(entry) = self.entries.get_mut(&token) else { return };
+        let Some(started) = entry.started.take() else { return };
+        if entry.attempts == 1 {
+            let pacing = &mut self.pacing;
+            pacing.running -= 1;
+            pacing.is_slow = s.now > started + s.limits.stagger;
+            pacing.credits = if pacing.running == 0 { 0 } else { pacing.credits + 1 };
+        } else {
+            self.retries_running -= 1;
+        }
+        self.counters.last_attempt = s.now;
+        let (pause, text) = match outcome {
+            Outcome::Delivered => {
+                self.counters.last_error = None;
+                return self.end(token, End::Delivered, s);
+            }
+            Outcome::Failed { retryable: false, text } => (None, text),
+            Outcome::Failed { text, .. } => (Some(backoff(entry.attempts, s.seed ^ token)), text),
+            Outcome::Busy { after, text } => (Some(after.max(MIN_PAUSE)), text),
+        };
+        self.counters.last_error = Some(text.clone());
+        match pause {
+            // Even if it was cancelled, so that the next member does not repeat the request.
+            None => self.end(token, End::Refused(text), s),
+            Some(_) if entry.cancelled => self.end(token, End::Cancelled, s),
+            Some(_) if s.now >= entry.since + s.limits.timeout => {
+                self.end(token, End::GivenUp(text), s);
+            }
+            Some(pause) => {
+                entry.paused = Some((s.now + pause, text));
+                self.pausing.insert((s.now + pause, token));
+            }
+        }
+    }
+
+    /// Ends staggers and backoffs, and gives up old events.
+    pub(super) fn handle_timeout(&mut self, s: &mut Shared) {
+        let now = s.now;
+        self.pacing.staggered_until.take_if(|until| *until <= now);
+        self.pacing.ordered_until.take_if(|until| *until <= now);
+        while let Some((&token, entry)) = self.oldest_idle().filter(|(_, e)| e.deadline <= now) {
+            let never_tried = "no attempt within the delivery timeout";
+            let text = entry.paused.as_ref().map_or(never_tried, |(_, error)| error).to_owned();
+            self.end(token, End::GivenUp(text), s);
+        }
+        while let Some(&(_, token)) = self.pausing.first().filter(|(until, _)| *until <= now) {
+            self.pausing.pop_first();
+            self.due.insert(token);
+        }
+    }
+
+    /// The entry with the earliest deadline. Running attempts are checked when they end.
+    fn oldest_idle(&self) -> Option<(&u64, &Entry)> {
+        self.entries.iter().find(|(_, entry)| entry.started.is_none())
+    }
+
+    /// When [`Queue::handle_timeout`] has work to do.
+    pub(super) fn next_timer(&self) -> Option<Duration> {
+        let pause = self.pausing.first().map(|(until, _)| *until);
+        let deadline = self.oldest_idle().map(|(_, entry)| entry.deadline);
+        let is_waiting = !self.fresh.is_empty() && self.pacing.running < self.parallel;
+        [pause, deadline, self.stagger_end().filter(|_| is_waiting)].into_iter().flatten().min()
+    }
+
+    pub(super) fn cancel(&mut self, key: u128, s: &mut Shared) -> bool {
+        let Some(&token) = self.by_key.get(&key) else { return false };
+        let entry = self.entries.get_mut(&token).expect("keys belong to entries");
+        entry.cancelled = true;
+        if entry.started.is_none() {
+            self.end(token, End::Cancelled, s);
+        }
+        true
+    }
+
+    pub(super) fn cancel_all(&mut self, s: &mut Shared) {
+        while let Some(&token) = self.entries.keys().next() {
+            self.end(token, End::Cancelled, s);
+        }
+    }
+
+    pub(super) fn counters(&self) -> DeliveryCounters {
+        let (pending, running) = (self.entries.len(), self.pacing.running + self.retries_running);
+        DeliveryCounters { pending, running, ..self.counters.clone() }
+    }
+
+    /// Removes an entry and reports its end. If it was a head, the next event of its id follows.
+    fn end(&mut self, token: u64, end: End, s: &mut Shared) {
+        let Entry { key, event, attempts, paused, .. } =
+            self.entries.remove(&token).expect("an entry ends once");
+        self.by_key.remove(&key);
+        self.fresh.remove(&token);
+        self.due.remove(&token);
+        if let Some((until, _)) = paused {
+            self.pausing.remove(&(until, token));
+        }
+        let same_id = self.by_id.get_mut(&event.body.id).expect("entries are listed by id");
+        match same_id.pop_front_if(|head| *head == token) {
+            Some(_) => self.fresh.extend(same_id.front()),
+            None => same_id.retain(|other| *other != token),
+        }
+        if same_id.is_empty() {
+            self.by_id.remove(&event.body.id);
+        }
+        match &end {
+            End::Delivered => self.counters.delivered += 1,
+            End::Refused(_) => self.counters.refused += 1,
+            End::GivenUp(_) => self.counters.given_up += 1,
+            End::Cancelled => self.counters.cancelled += 1,
+        }
+        s.finished.push_back(Finished { handler: self.name.clone(), key, event, end, attempts });
+    }
+}

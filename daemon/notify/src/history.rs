@@ -1,0 +1,415 @@
+//! The history of alerts: the outcome of each alert at each handler.
+//!
+//! Members write records, each about one alert. Records of the same alert are merged across files
+//! and members.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use alert::{Body, Level, head, text_of};
+use model::{Str, Time, Value};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use crate::silence::{fits, time};
+
+/// Maximum size of a stored message, in bytes.
+const MAX_MESSAGE: usize = 2 << 10;
+
+/// Maximum size of the stored tags, and of the stored fields, in bytes. The first ones are kept.
+const MAX_DATA: usize = 1 << 10;
+
+/// Maximum number of steps to match one record against the patterns of a query.
+const MAX_STEPS: usize = 1 << 14;
+
+/// New information about an alert, to be recorded.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AlertUpdate {
+    pub body: Arc<Body>,
+    /// True if the alert was just raised.
+    pub is_raised: bool,
+    /// True for a recovery that no task raised: see [`alert::Forced`].
+    pub is_forced: bool,
+    /// The changes at handlers; at least one.
+    pub deliveries: Vec<DeliveryRecord>,
+}
+
+/// An alert and its known deliveries.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AlertRecord {
+    /// When a member first recorded it, by that member's clock.
+    #[serde(with = "time")]
+    pub raised: Time,
+    /// The time of the data that raised it.
+    #[serde(with = "time")]
+    pub time: Time,
+    /// For a forced recovery: the time of the event that it ends, in nanoseconds. Its own time differs between members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends: Option<i64>,
+    pub level: Level,
+    pub id: Str,
+    pub task: Str,
+    pub message: Str,
+    pub tags: BTreeMap<Str, Str>,
+    /// Fields of the point that determined the level.
+    pub fields: BTreeMap<Str, Json>,
+    pub deliveries: Vec<DeliveryRecord>,
+}
+
+/// The state of an alert at one handler.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeliveryRecord {
+    pub topic: Str,
+    /// The handler's id in the topic; empty for [`DeliveryState::Unhandled`] and [`DeliveryState::Inhibited`].
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub handler: Str,
+    pub state: DeliveryState,
+    /// When it reached this state.
+    #[serde(with = "time")]
+    pub at: Time,
+    /// The member that acted. Empty: the member that wrote the record.
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub member: Str,
+    /// The number of attempts by this member.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub attempts: u32,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+fn is_zero(n: &u32) -> bool {
+    *n == 0
+}
+
+/// The progress of a delivery. When records are merged, the greater state wins. The last three
+/// states are final, and all of them are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DeliveryState {
+    /// The topic has no handler that sends anything.
+    Unhandled,
+    /// Waiting to be sent.
+    Waiting,
+    /// An attempt failed and will be retried.
+    Failing,
+    /// Another member has finished it and knows the outcome.
+    Done,
+    /// The handler's `match` rejected it.
+    Filtered,
+    Silenced,
+    /// Suppressed by another alert.
+    Inhibited,
+    /// Not sent within `delivery-timeout`.
+    GivenUp,
+    Refused,
+    Sent,
+}
+
+impl DeliveryRecord {
+    /// The reason of a filtered delivery whose alert may have been false.
+    pub const WITHDRAWN: &str =
+        "withdrawn, because its member had missed points while it was cut off";
+
+    pub fn is_withdrawn(&self) -> bool {
+        self.reason == Self::WITHDRAWN
+    }
+
+    /// A record of this member, without attempts or a reason.
+    pub fn new(topic: &Str, handler: Str, state: DeliveryState, at: Time) -> Self {
+        let topic = topic.clone();
+        Self { topic, handler, state, at, member: "".into(), attempts: 0, reason: String::new() }
+    }
+
+    fn is_end(&self) -> bool {
+        self.state >= DeliveryState::GivenUp
+    }
+}
+
+impl AlertUpdate {
+    pub fn record(&self) -> AlertRecord {
+        let ends = self.is_forced.then_some(self.body.position.time.0);
+        AlertRecord { ends, ..AlertRecord::new(&self.body, self.deliveries.clone()) }
+    }
+}
+
+impl AlertRecord {
+    /// The stored part of an alert.
+    pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
+        let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);
+        let (mut tags, mut fields) = (MAX_DATA, MAX_DATA);
+        let data = &body.data;
+        Self {
+            raised,
+            time: body.time,
+            ends: None,
+            level: body.level,
+            id: head(&body.id, MAX_MESSAGE),
+            task: data.task.clone(),
+            message: head(&body.message, MAX_MESSAGE),
+            tags: data
+                .tags
+                .iter()
+                .take_while(|(name, value)| fit_in(&mut tags, name, value))
+                .cloned()
+                .collect(),
+            fields: data
+                .fields
+                .iter()
+                .take_while(|(name, value)| fit_in(&mut fields, name, text_of(value)))
+                .map(|(name, value)| (name.clone(), json_of(value)))
+                .collect(),
+            deliveries,
+        }
+    }
+
+    /// Equal for records of the same alert.
+    pub fn key(&self) -> (Time, Level, Str, Str) {
+        let time = self.ends.map_or(self.time, |ends| Time(ends.saturating_add(1)));
+        (time, self.level, self.task.clone(), self.id.clone())
+    }
+
+    /// Merges another record of the same alert into this one.
+    pub fn merge(&mut self, other: Self) {
+        self.raised = self.raised.min(other.raised);
+        self.update(other.deliveries);
+    }
+
+    /// Adds news of deliveries, which replaces the states that it makes obsolete.
+    pub fn update(&mut self, deliveries: Vec<DeliveryRecord>) {
+        for new in deliveries {
+            let is_same =
+                |old: &DeliveryRecord| old.topic == new.topic && old.handler == new.handler;
+            if new.is_end() {
+                self.deliveries.retain(|old| old.is_end() || !is_same(old));
+                self.deliveries.push(new);
+                continue;
+            }
+            match self.deliveries.iter_mut().find(|old| is_same(old)) {
+                Some(old) if (old.state, old.at) < (new.state, new.at) => *old = new,
+                Some(_) => {}
+                None => self.deliveries.push(new),
+            }
+        }
+    }
+}
+
+/// Deducts the size of name and value from `room`. Returns false if they do not fit.
+fn fit_in(room: &mut usize, name: &str, value: &str) -> bool {
+    let rest = room.checked_sub(name.len() + value.len());
+    *room = rest.unwrap_or(0);
+    rest.is_some()
+}
+
+fn json_of(value: &Value) -> Json {
+    match value {
+        Value::Float(x) => (*x).into(),
+        Value::Int(n) => (*n).into(),
+        Value::Str(text) => (&**text).into(),
+        Value::Bool(is) => (*is).into(),
+        Value::Nil => Json::Null,
+        Value::Duration(duration) => duration.0.into(),
+    }
+}
+
+/// Selects alerts. Patterns have the syntax of silences.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HistoryQuery {
+    /// Raised at or after this time.
+    #[serde(with = "time")]
+    pub since: Time,
+    /// Raised at or before this time.
+    #[serde(with = "time")]
+    pub until: Time,
+    /// Pattern of topics.
+    pub topic: String,
+    /// Pattern of tasks.
+    pub task: String,
+    /// Pattern of ids.
+    pub alert: String,
+    /// Patterns of tags.
+    pub tags: BTreeMap<String, String>,
+    /// Only alerts of this level.
+    pub level: Option<Level>,
+    /// Leaves out alerts that repeat the previous level of their id.
+    pub changes_only: bool,
+    /// The maximum number of alerts; the newest are kept.
+    pub limit: usize,
+}
+
+impl HistoryQuery {
+    /// True if the record matches, ignoring the time range.
+    pub fn matches(&self, record: &AlertRecord) -> bool {
+        let mut steps = MAX_STEPS;
+        let mut fits = |pattern: &str, text: &str| fits(pattern, text, &mut steps);
+        self.level.is_none_or(|level| level == record.level)
+            && fits(&self.task, &record.task)
+            && fits(&self.alert, &record.id)
+            && record.deliveries.iter().any(|delivery| fits(&self.topic, &delivery.topic))
+            && self.tags.iter().all(|(name, pattern)| {
+                record.tags.get(name.as_str()).is_some_and(|text| fits(pattern, text))
+            })
+    }
+}
+
+/// The result of a query.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct History {
+    /// Oldest first.
+    pub history: Vec<AlertRecord>,
+    /// True if older alerts were omitted because of the limit.
+    pub more: bool,
+    /// Members that did not respond. The outcomes of their deliveries may be missing.
+    pub unanswered: Vec<String>,
+}
+
+impl History {
+    /// Merges records of the same alert. The records of each member must be in the order they were
+    /// written.
+    pub fn collect(query: &HistoryQuery, records: impl IntoIterator<Item = AlertRecord>) -> Self {
+        let (mut found, mut more) = (BTreeMap::new(), false);
+        let asked = query.since..=query.until;
+        let mut latest = BTreeMap::new();
+        let mut is_change = |record: &AlertRecord| {
+            let (id, new) =
+                ((record.task.clone(), record.id.clone()), (record.key().0, record.level));
+            // An older record only reports a delivery of an alert that was left out.
+            let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= new.0);
+            is_news && latest.insert(id, new).is_none_or(|(_, level)| level != record.level)
+        };
+        for record in records.into_iter().filter(|record| query.matches(record)) {
+            match found.entry(record.key()) {
+                Entry::Occupied(mut known) => AlertRecord::merge(known.get_mut(), record),
+                Entry::Vacant(new) => {
+                    if asked.contains(&record.raised) && (!query.changes_only || is_change(&record))
+                    {
+                        new.insert(record);
+                    }
+                }
+            }
+            if found.len() > query.limit {
+                found.pop_first();
+                more = true;
+            }
+        }
+        let mut history: Vec<AlertRecord> = found.into_values().collect();
+        history.sort_by_key(|record| record.raised);
+        Self { history, more, unanswered: Vec::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::sample::body;
+
+    use super::DeliveryState::{Done, Failing, Filtered, Sent, Silenced, Unhandled, Waiting};
+    use super::*;
+
+    /// An alert raised at second `time`. Deliveries are given as handler, state and second.
+    fn record(time: i64, deliveries: &[(&str, DeliveryState, i64)]) -> AlertRecord {
+        let delivery = |(handler, state, at): &(&str, DeliveryState, i64)| {
+            DeliveryRecord::new(&"cpu".into(), (*handler).into(), *state, Time(*at * 1_000_000_000))
+        };
+        let body = Body { time: Time(time * 1_000_000_000), ..body() };
+        AlertRecord::new(&body, deliveries.iter().map(delivery).collect())
+    }
+
+    fn query() -> HistoryQuery {
+        HistoryQuery { until: Time(100_000_000_000), limit: 10, ..HistoryQuery::default() }
+    }
+
+    /// The matching alerts: their time in seconds, and the state of each delivery.
+    fn found(query: &HistoryQuery, records: &[AlertRecord]) -> Vec<(i64, Vec<DeliveryState>)> {
+        let history = History::collect(query, records.iter().cloned()).history.into_iter();
+        let states = |r: AlertRecord| r.deliveries.iter().map(|d| d.state).collect();
+        history.map(|r| (r.time.0 / 1_000_000_000, states(r))).collect()
+    }
+
+    #[test]
+    fn records_of_an_alert_are_merged_and_the_last_word_on_each_delivery_stays() {
+        for (of_one, of_another, expect) in [
+            // Raised on two members, sent by one of them.
+            (
+                vec![("a", Waiting, 1), ("a", Sent, 2)],
+                vec![("a", Waiting, 1), ("a", Done, 3)],
+                vec![Sent],
+            ),
+            // The sender is gone.
+            (vec![], vec![("a", Waiting, 1), ("a", Done, 3)], vec![Done]),
+            // Both sent it.
+            (vec![("a", Sent, 2)], vec![("a", Sent, 3)], vec![Sent, Sent]),
+            (
+                vec![("a", Failing, 1)],
+                vec![("a", Waiting, 2), ("b", Filtered, 1)],
+                vec![Failing, Filtered],
+            ),
+            (vec![("a", Silenced, 1)], vec![("a", Silenced, 2), ("a", Sent, 9)], vec![Sent]),
+            (vec![("", Unhandled, 1)], vec![("", Unhandled, 1)], vec![Unhandled]),
+        ] {
+            let each = |all: &[(&'static str, DeliveryState, i64)]| -> Vec<AlertRecord> {
+                all.iter().map(|delivery| record(1, &[*delivery])).collect()
+            };
+            let (one, another) = (each(&of_one), each(&of_another));
+            for all in [[&*one, &another].concat(), [&*another, &one].concat()] {
+                assert_eq!(
+                    found(&query(), &all),
+                    [(1, expect.clone())],
+                    "{of_one:?} {of_another:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_query_selects_by_what_it_names_and_keeps_the_newest() {
+        let tag = |name: &str, pattern: &str| [(name.to_owned(), pattern.to_owned())].into();
+        let at = |second: i64| Time(second * 1_000_000_000);
+        for (query, expect) in [
+            (query(), vec![1, 2, 3]),
+            (HistoryQuery { since: at(2), ..query() }, vec![2, 3]),
+            (HistoryQuery { until: at(2), ..query() }, vec![1, 2]),
+            (HistoryQuery { limit: 1, ..query() }, vec![3]),
+            (HistoryQuery { topic: "c*".into(), task: "al".into(), ..query() }, vec![1, 2, 3]),
+            (HistoryQuery { topic: "mem".into(), ..query() }, vec![]),
+            (HistoryQuery { alert: "kiln:*".into(), ..query() }, vec![1, 2, 3]),
+            (HistoryQuery { tags: tag("bay", "?"), ..query() }, vec![1, 2, 3]),
+            (HistoryQuery { tags: tag("host", "*"), ..query() }, vec![]),
+            (HistoryQuery { level: Some(Level::Warning), ..query() }, vec![]),
+        ] {
+            let records: Vec<_> = (1..=3).map(|n| record(n, &[("a", Waiting, n)])).collect();
+            let times: Vec<i64> = found(&query, &records).into_iter().map(|(at, _)| at).collect();
+            assert_eq!(times, expect, "{query:?}");
+            assert_eq!(History::collect(&query, records).more, query.limit == 1);
+        }
+    }
+
+    #[test]
+    fn repeated_levels_can_be_left_out() {
+        let alert =
+            |time, level, state| AlertRecord { level, ..record(time, &[("a", state, time)]) };
+        let records = [
+            alert(1, Level::Critical, Waiting),
+            alert(2, Level::Critical, Waiting),
+            alert(3, Level::Ok, Waiting),
+            alert(1, Level::Critical, Sent),
+            alert(2, Level::Critical, Sent),
+            alert(4, Level::Critical, Waiting),
+        ];
+        let changes = found(&HistoryQuery { changes_only: true, ..query() }, &records);
+        assert_eq!(changes, [(1, vec![Sent]), (3, vec![Waiting]), (4, vec![Waiting])]);
+    }
+
+    #[test]
+    fn a_record_survives_json_and_long_texts_are_cut() {
+        let long = "ü".repeat(MAX_DATA);
+        let mut body = Body { message: long.as_str().into(), ..body() };
+        body.data.tags =
+            [("a".into(), "b".into()), ("long".into(), long.into())].into_iter().collect();
+        let deliveries = record(1, &[("a", Sent, 2)]).deliveries;
+        let record = AlertRecord::new(&body, deliveries);
+        assert_eq!((record.message.len(), record.tags.len()), (MAX_MESSAGE, 1));
+        let json = serde_json::to_string(&record).expect("plain data");
+        assert_eq!(serde_json::from_str::<AlertRecord>(&json).expect("read"), record);
+    }
+}

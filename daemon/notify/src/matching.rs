@@ -1,0 +1,165 @@
+//! `match`: the lambda that selects the events of a handler.
+//!
+//! References are tags of the event, and the levels are constants. In addition to the usual
+//! functions there are `changed()`, `level()`, `name()`, `taskName()` and `alertDuration()`.
+//! `now()` is the event's time, so that all members get the same result.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use alert::Event;
+use model::Time;
+use tick::lambda::{Compiled, Env, Expected, Extra, Found, FunctionState, LKind, LValue, Scope};
+use tick::limit::Work;
+
+/// Bytes of text that a match may process per event. This is less than for other lambdas because
+/// one thread evaluates all matches.
+const MAX_WORK: usize = 1 << 20;
+
+/// A compiled match expression. Clones share the state of stateful functions.
+#[derive(Clone)]
+pub struct Match {
+    text: Arc<str>,
+    code: Compiled,
+    state: Arc<Mutex<FunctionState>>,
+}
+
+/// The additional functions and constants of a match.
+const EXTRA: Extra = Extra {
+    functions: &[
+        ("changed", LKind::Bool),
+        ("level", LKind::Int),
+        ("name", LKind::Str),
+        ("taskName", LKind::Str),
+        ("alertDuration", LKind::Duration),
+    ],
+    constants: &[("OK", 0), ("INFO", 1), ("WARNING", 2), ("CRITICAL", 3)],
+};
+
+impl Match {
+    /// The error is a complete message.
+    pub fn compile(text: &str) -> Result<Self, String> {
+        let lambda =
+            tick::parse_lambda(text).map_err(|e| format!("invalid match expression: {e}"))?;
+        let code =
+            Compiled::with_extra(&lambda, Expected::Bool, EXTRA).map_err(|e| e.to_string())?;
+        Ok(Self { text: text.into(), code, state: Arc::default() })
+    }
+
+    /// True if the handler gets the event. Callers treat an error, such as a missing tag, as false.
+    pub fn matches(&self, event: &Event) -> Result<bool, String> {
+        let zone = jiff::tz::TimeZone::UTC;
+        let env = Env { now: event.body.time, zone: &zone, seed: 0, work: &Work::new(MAX_WORK) };
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        self.code.test(&mut state, &EventScope(event), &env).map_err(|e| e.to_string())
+    }
+}
+
+impl fmt::Debug for Match {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Match").field(&self.text).finish()
+    }
+}
+
+struct EventScope<'a>(&'a Event);
+
+impl Scope for EventScope<'_> {
+    fn lookup(&self, name: &str) -> Found<'_> {
+        self.0.body.data.tags.get(name).map_or(Found::Missing, Found::Tag)
+    }
+
+    fn time(&self) -> Option<Time> {
+        Some(self.0.body.time)
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.0.body.data.tags.iter().map(|(key, _)| key.to_string()).collect()
+    }
+
+    fn call(&self, function: &str) -> Option<LValue> {
+        let body = &self.0.body;
+        Some(match function {
+            "changed" => LValue::Bool(self.0.changed()),
+            "level" => LValue::Int(i64::from(body.level.number())),
+            "name" => LValue::Str(body.data.name.clone()),
+            "taskName" => LValue::Str(body.data.task.clone()),
+            "alertDuration" => LValue::Duration(body.duration),
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use alert::sample::event;
+
+    use super::*;
+
+    #[test]
+    fn matches_judge_tags_levels_and_changes() {
+        // A CRITICAL event of task `al` over `kiln,bay=a`, new to the topic.
+        let event = event("t", "x", Level::Critical, 5);
+        for (text, wanted) in [
+            ("changed() == TRUE", Ok(true)),
+            ("changed() == TRUE AND level() >= WARNING", Ok(true)),
+            ("level() == INFO", Ok(false)),
+            ("\"bay\" == 'a'", Ok(true)),
+            ("\"bay\" =~ /^b/", Ok(false)),
+            ("name() == 'kiln' AND taskName() == 'al'", Ok(true)),
+            ("alertDuration() >= 2s", Ok(false)),
+            ("strHasPrefix(\"bay\", 'a')", Ok(true)),
+        ] {
+            let matching = Match::compile(text).expect(text);
+            assert_eq!(matching.matches(&event), wanted, "{text}");
+        }
+        for text in ["level()", "\"gone\" == 'a'"] {
+            let matching = Match::compile(text).expect(text);
+            assert!(matching.matches(&event).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn wrong_expressions_are_refused_at_creation() {
+        let error = |text: &str| Match::compile(text).expect_err(text);
+        assert!(error("level( ==").starts_with("invalid match expression: "));
+        assert_eq!(error("level() == HIGH"), "unknown identifier \"HIGH\"");
+        for (text, expect) in [
+            ("levl() >= WARNING", "undefined function: \"levl\", did you mean \"level\"?"),
+            ("level(1) >= WARNING", "function \"level\" takes no arguments"),
+        ] {
+            assert_eq!(error(text), expect, "{text}");
+        }
+    }
+
+    /// The event is replayed after a restart, so it must not crash the member.
+    #[test]
+    fn a_match_that_takes_any_memory_or_time_is_an_error_of_the_event() {
+        let by = "x".repeat(1_000);
+        let long = |text: &str| format!("strReplace({text}, '', '{by}', -1)");
+        let event = event("t", "x", Level::Critical, 5);
+        for (text, expect) in [
+            (format!("{} == ''", long(&long("\"bay\""))), "the resulting string exceeds 1 MiB"),
+            (format!("{} =~ /(?:x?){{1000}}y/", long("\"bay\"")), "processes too much text"),
+        ] {
+            let matching = Match::compile(&text).expect("valid");
+            let error = matching.matches(&event).expect_err("too long");
+            assert!(error.ends_with(expect), "{error}");
+        }
+    }
+
+    #[test]
+    fn stateful_functions_keep_their_state() {
+        let matching = Match::compile("count() > 1").expect("valid");
+        let event = event("t", "x", Level::Info, 1);
+        assert_eq!(matching.matches(&event), Ok(false));
+        assert_eq!(matching.clone().matches(&event), Ok(true));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn random_matches_compile_or_are_refused(text in "[a-z\"'()<>=&|! 0-9]{0,40}") {
+            let _ = Match::compile(&text);
+        }
+    }
+}

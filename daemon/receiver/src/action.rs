@@ -1,0 +1,39 @@
+//! What a handler does with an event: its kind, and its validated options.
+
+use serde_json::{Map, Value};
+
+use crate::{HandlerKind, KINDS, KindError, Options, Work};
+
+/// A kind of handler with validated options.
+#[derive(Clone, Debug)]
+pub struct Action {
+    pub kind: &'static HandlerKind,
+    pub options: Options,
+}
+
+impl Action {
+    pub fn parse(kind: &str, options: &Map<String, Value>) -> Result<Self, KindError> {
+        let found = KINDS.iter().copied().find(|known| known.name == kind);
+        let kind = found.ok_or_else(|| KindError::Unknown(kind.to_owned()))?;
+        let options = Options::of_handler(kind, options)?;
+        (kind.check)(&options).map_err(KindError::Value)?;
+        Ok(Self { kind, options })
+    }
+
+    /// True if it only moves events between topics. Such handlers run on every member and bypass
+    /// delivery.
+    pub fn is_internal(&self) -> bool {
+        matches!(self.kind.work, Work::Collect)
+    }
+
+    /// The topics that it publishes to.
+    pub fn targets(&self) -> Vec<&str> {
+        match self.kind.work {
+            Work::Collect => {
+                let one = Some(self.options.text("topic")).filter(|topic| !topic.is_empty());
+                self.options.texts("topics").into_iter().chain(one).collect()
+            }
+            Work::Send(_) => Vec::new(),
+        }
+    }
+}

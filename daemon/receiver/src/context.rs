@@ -1,0 +1,166 @@
+//! The input from which a handler builds its request: the event, its options and its section.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use alert::{AlertData, Body, Event, template_tags, template_value};
+use serde_json::{Map, Value as Json};
+use template::{Mode, Object, Template, Value};
+
+use crate::Options;
+
+/// Accessors return the handler's option or, if that is not set, the key with the same name in its
+/// section of `kapacitor.conf`.
+pub struct Context<'a> {
+    pub event: &'a Arc<Event>,
+    /// The handler's options.
+    pub options: &'a Options,
+    /// The selected element of its section; empty if it has none.
+    pub section: &'a Options,
+    /// Base URL of this member's HTTP API, for links.
+    pub api: &'a str,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn body(&self) -> &'a Body {
+        &self.event.body
+    }
+
+    pub(crate) fn text(&self, name: &str) -> &'a str {
+        match self.options.text(name) {
+            "" => self.section.text(name),
+            text => text,
+        }
+    }
+
+    /// The URL to send `secret` to. A secret from the section may only go to the section's host:
+    /// the author of a handler can choose another URL, and may not be allowed to know the secret.
+    pub(crate) fn url_for(&self, secret: &str) -> Result<&'a str, String> {
+        let (url, own) = (self.text("url"), self.section.text("url"));
+        let is_configured =
+            self.options.text(secret).is_empty() && !self.section.text(secret).is_empty();
+        if is_configured && origin(url) != origin(own) {
+            let own = origin(own);
+            return Err(format!("the configured {secret} is for {own} and is not sent to {url}"));
+        }
+        Ok(url)
+    }
+
+    pub(crate) fn texts(&self, name: &str) -> Vec<&'a str> {
+        self.texts_or(name, name)
+    }
+
+    /// Like `texts`, but the key in the section has a different name.
+    pub(crate) fn texts_or(&self, name: &str, key: &str) -> Vec<&'a str> {
+        let texts = self.options.texts(name);
+        if texts.is_empty() { self.section.texts(key) } else { texts }
+    }
+
+    /// True if the handler or the section sets it.
+    pub(crate) fn flag(&self, name: &str) -> bool {
+        self.options.flag(name) || self.section.flag(name)
+    }
+
+    /// Renders the template in the option `name`.
+    pub(crate) fn rendered(&self, name: &str) -> Result<String, String> {
+        self.render(name, self.text(name))
+    }
+
+    /// Renders a template over the event.
+    pub(crate) fn render(&self, name: &str, template: &str) -> Result<String, String> {
+        if !template.contains("{{") {
+            return Ok(template.to_owned());
+        }
+        Template::parse(name, template, Mode::Text)?.render(&HandlerData(self.event))
+    }
+
+    /// The entries of a map, with strings rendered as templates.
+    pub(crate) fn values(&self, name: &str) -> Result<Map<String, Json>, String> {
+        let value = |(key, value): (&String, &Json)| {
+            let value = match value.as_str() {
+                Some(text) => self.render(key, text)?.into(),
+                None => value.clone(),
+            };
+            Ok((key.clone(), value))
+        };
+        self.options.map(name).map(value).collect()
+    }
+
+    /// Picks the value for the event's level from those for OK, INFO, WARNING and CRITICAL.
+    pub(crate) fn by_level<T: Copy>(&self, values: [T; 4]) -> T {
+        values[self.body().level as usize]
+    }
+
+    /// The event time as a Unix timestamp.
+    pub(crate) fn seconds(&self) -> i64 {
+        self.body().time.0.div_euclid(1_000_000_000)
+    }
+
+    /// The event's rows as JSON text.
+    pub(crate) fn result_text(&self) -> String {
+        let mut out = String::new();
+        self.event.write_result(&mut out);
+        out
+    }
+
+    /// The event's rows.
+    pub(crate) fn result(&self) -> Json {
+        serde_json::from_str(&self.result_text()).unwrap_or_default()
+    }
+}
+
+/// Scheme, host and port of a URL, as written.
+pub fn origin(url: &str) -> &str {
+    let host = url.find("://").map_or(0, |at| at + 3);
+    let end = url[host..].find(['/', '?', '#']).unwrap_or(url.len() - host);
+    &url[..host + end]
+}
+
+/// Validates a template in a handler option.
+pub(crate) fn check_template(name: &str, text: &str) -> Result<(), String> {
+    let template = Template::parse(name, text, Mode::Text)?;
+    Event::samples().try_for_each(|event| template.check(&HandlerData(&event)))
+}
+
+/// The data of templates in handler options.
+struct HandlerData<'a>(&'a Arc<Event>);
+
+impl Object for HandlerData<'_> {
+    fn fields(&self) -> &'static [&'static str] {
+        &[
+            "ID",
+            "Message",
+            "Level",
+            "Time",
+            "Duration",
+            "Details",
+            "Name",
+            "TaskName",
+            "Category",
+            "Group",
+            "Tags",
+            "Fields",
+            "Recoverable",
+            "Result",
+        ]
+    }
+
+    fn field(&self, name: &str) -> Option<Value> {
+        let data = &self.0.body.data;
+        Some(match name {
+            "Name" => Value::Str(data.name.clone()),
+            "TaskName" => Value::Str(data.task.clone()),
+            "Category" => Value::Str(data.category.clone()),
+            // Empty for ungrouped data, although the message has `nil`. Receivers rely on that.
+            "Group" => Value::Str(data.group.clone()),
+            "Tags" => template_tags(&data.tags),
+            "Fields" => {
+                let fields = data.fields.iter().map(|(k, v)| (k.to_string(), template_value(v)));
+                Value::Map(Arc::new(fields.collect::<BTreeMap<_, _>>()))
+            }
+            "Result" => return AlertData(Arc::clone(self.0)).field("Data"),
+            "Data" | "PreviousLevel" => return None,
+            _ => return AlertData(Arc::clone(self.0)).field(name),
+        })
+    }
+}

@@ -1,0 +1,71 @@
+//! `discord`: an embed in a Discord channel, sent by webhook.
+
+use serde_json::json;
+
+use crate::parameter::{template, text};
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+
+pub(super) static DISCORD: HandlerKind = HandlerKind {
+    script: Some(Script::plain("discord", "DiscordHandler")),
+    options: &[
+        text("workspace", "workspace"),
+        text("username", "username"),
+        text("avatar-url", "avatarURL"),
+        template("embed-title", "embedTitle"),
+    ],
+    section: Some(ConfigSection {
+        may_be_table: true,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(true);
+            /// Name of this element, used in scripts and handlers.
+            "workspace" = Text("");
+            /// Webhook URL.
+            "url" = Secret(""), Required("Must specify the Discord channel webhook URL");
+            /// Add the event time to the message.
+            "timestamp" = Bool(false);
+            /// Sender name.
+            "username" = Text("");
+            /// URL of the sender's picture.
+            "avatar-url" = Text("");
+            /// Default title of the embed.
+            "embed-title" = Text("");
+        },
+        ..ConfigSection::list("discord", "workspace", "Alerts to Discord.")
+    }),
+    test: &[
+        empty("workspace", "workspace"),
+        sample("message", "test discord message", Sets::Message),
+        sample("level", "INFO", Sets::Level),
+        sample("username", "Kapacitor", Sets::Option("username")),
+        sample("avatar-url", AVATAR, Sets::Option("avatar-url")),
+        sample("embed-title", "Kapacitor Alert", Sets::Option("embed-title")),
+        sample("time-val", "1970-01-01T00:00:01Z", Sets::Nothing),
+    ],
+    ..HandlerKind::sender("discord", render)
+};
+
+/// The original's avatar for service tests.
+const AVATAR: &str =
+    "https://influxdata.github.io/branding/img/downloads/influxdata-logo--symbol--pool-alpha.png";
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let color = c.by_level([0x7A_65F2, 0x7A_65F2, 0xF4_8D38, 0xF9_5F53]);
+    let time = if c.section.flag("timestamp") { c.body().time.to_string() } else { String::new() };
+    // discord.com/developers/docs/resources/message#embed-object-embed-limits
+    let embed = json!({
+        "color": color,
+        "title": fit(&c.rendered("embed-title")?, 256),
+        "description": fit(&c.body().message, 4096),
+        "timestamp": time,
+    });
+    let body = json!({
+        "username": c.text("username"),
+        "avatar_url": c.text("avatar-url"),
+        "embeds": [embed],
+    });
+    Ok(Http::json("Discord", c.section.text("url"), &body).into())
+}

@@ -1,0 +1,190 @@
+//! `kafka`: a Kafka record with the event's id as its key, and the alert data or a rendered
+//! template as its value.
+
+use alert::AlertData;
+use crc32fast::hash as crc32;
+use template::{Mode, Template};
+
+use crate::parameter::{flag, text};
+use crate::sample::{Sets, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, KafkaRecord, Options, Script};
+
+pub(super) static KAFKA: HandlerKind = HandlerKind {
+    script: Some(Script::plain("kafka", "KafkaHandler")),
+    options: &[
+        text("cluster", "cluster"),
+        text("topic", "kafkaTopic"),
+        text("template", "template"),
+        flag("disablePartitionById", "disablePartitionById"),
+        text("partitionAlgorithm", "partitionHashAlgorithm"),
+    ],
+    check: |options| AlertData::check_template("template", options.text("template"), Mode::Text),
+    section: Some(ConfigSection {
+        selector: "cluster",
+        check: check_cluster,
+        keys: keys! {
+            [ENABLED, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Name of this cluster, used in scripts and handlers.
+            "id" = Text("default"), Required("id must not be empty");
+            /// Broker addresses, host:port.
+            "brokers" = List(&[]);
+            /// Timeout of one attempt, at most 30s. 0s means 10s.
+            "timeout" = Duration("0s");
+            /// Has no effect: alerts are sent immediately.
+            "batch-size" = Int(0);
+            /// Has no effect: alerts are sent immediately.
+            "batch-timeout" = Duration("0s");
+            /// Connect with TLS.
+            "use-ssl" = Bool(false);
+            /// SASL user name.
+            "sasl-username" = Text("");
+            /// SASL password.
+            "sasl-password" = Secret("");
+            /// SASL extensions for OAUTHBEARER.
+            "sasl_extensions" = Map;
+            /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Empty: PLAIN if sasl-username is
+            /// set.
+            "sasl-mechanism" = Text("");
+            /// Access token for OAUTHBEARER.
+            "sasl-access-token" = Secret("");
+        },
+        ..ConfigSection::list("kafka", "id", "Alerts to Kafka.")
+    }),
+    test: &[
+        sample("cluster", "example", Sets::Option("cluster")),
+        sample("topic", "test", Sets::Option("topic")),
+        sample("key", "key", Sets::Id),
+        sample("message", "test kafka message", Sets::Option("template")),
+    ],
+    ..HandlerKind::sender("kafka", render)
+};
+
+/// Supported SASL mechanisms.
+const MECHANISMS: &[&str] = &["", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+
+fn check_cluster(element: &Options) -> Result<(), String> {
+    if element.texts("brokers").is_empty() {
+        return Err("no brokers specified, must provide at least one broker URL".to_owned());
+    }
+    let mechanism = element.text("sasl-mechanism");
+    if !MECHANISMS.contains(&mechanism) {
+        let known = MECHANISMS[1..].join(", ");
+        return Err(format!("unsupported sasl-mechanism {mechanism:?}: expected one of {known}"));
+    }
+    if mechanism == "OAUTHBEARER" {
+        let text = "OAUTHBEARER requires sasl-access-token: fetching tokens is not supported";
+        element.need("sasl-access-token", text)?;
+    }
+    Ok(())
+}
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    c.options.need("topic", "topic must not be empty")?;
+    let value = match c.options.text("template") {
+        "" => c.event.alert_data(),
+        text => {
+            let data = AlertData(c.event.clone());
+            Template::parse("template", text, Mode::Text)?.render(&data)?
+        }
+    };
+    let key = c.body().id.to_string();
+    let is_by_id = !c.options.flag("disablePartitionById");
+    let hash = is_by_id.then(|| hash(c.options.text("partitionAlgorithm"), key.as_bytes()));
+    Ok(HandlerRequest::Kafka(KafkaRecord {
+        topic: c.options.text("topic").to_owned(),
+        key,
+        value,
+        hash,
+    }))
+}
+
+/// The partition of a key is this hash modulo the number of partitions.
+fn hash(algorithm: &str, key: &[u8]) -> u32 {
+    match algorithm {
+        "murmur2" => murmur2(key) & 0x7fff_ffff,
+        "murmur3" => (murmur3(key) as i32).unsigned_abs(),
+        "fnv-1a" => (fnv_1a(key) as i32).unsigned_abs(),
+        _ => crc32(key),
+    }
+}
+
+fn fnv_1a(bytes: &[u8]) -> u32 {
+    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    bytes.iter().fold(0x811c_9dc5, step)
+}
+
+/// The hash that Kafka's own clients use.
+fn murmur2(bytes: &[u8]) -> u32 {
+    const M: u32 = 0x5bd1_e995;
+    let (words, rest) = bytes.as_chunks::<4>();
+    let mut hash = words.iter().fold(0x9747_b28c ^ bytes.len() as u32, |hash, word| {
+        let k = u32::from_le_bytes(*word).wrapping_mul(M);
+        hash.wrapping_mul(M) ^ (k ^ k >> 24).wrapping_mul(M)
+    });
+    if !rest.is_empty() {
+        hash = (hash ^ little_endian(rest)).wrapping_mul(M);
+    }
+    hash = (hash ^ hash >> 13).wrapping_mul(M);
+    hash ^ hash >> 15
+}
+
+/// The 32-bit variant.
+fn murmur3(bytes: &[u8]) -> u32 {
+    let mix = |k: u32| k.wrapping_mul(0xcc9e_2d51).rotate_left(15).wrapping_mul(0x1b87_3593);
+    let (words, rest) = bytes.as_chunks::<4>();
+    let hash = words.iter().fold(0_u32, |hash, word| {
+        let hash = hash ^ mix(u32::from_le_bytes(*word));
+        hash.rotate_left(13).wrapping_mul(5).wrapping_add(0xe654_6b64)
+    });
+    let hash = hash ^ mix(little_endian(rest)) ^ bytes.len() as u32;
+    let hash = (hash ^ hash >> 16).wrapping_mul(0x85eb_ca6b);
+    let hash = (hash ^ hash >> 13).wrapping_mul(0xc2b2_ae35);
+    hash ^ hash >> 16
+}
+
+fn little_endian(bytes: &[u8]) -> u32 {
+    bytes.iter().rev().fold(0, |number, byte| number << 8 | u32::from(*byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use super::*;
+    use crate::tests::sent;
+
+    #[test]
+    fn hashes_are_those_of_other_clients() {
+        for (hash, text, expected) in [
+            (crc32 as fn(&[u8]) -> u32, "123456789", 0xcbf4_3926),
+            (fnv_1a, "foobar", 0xbf9c_f968),
+            (murmur2, "21", -973_932_308_i32 as u32),
+            (murmur2, "foobar", -790_332_482_i32 as u32),
+            (murmur2, "a-little-bit-long-string", -985_981_536_i32 as u32),
+            (murmur3, "test", 0xba6b_d213),
+            (murmur3, "Hello, world!", 0xc036_3e43),
+        ] {
+            assert_eq!(hash(text.as_bytes()), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn murmur3_chooses_the_partitions_of_the_original() {
+        let partition = |host| hash("murmur3", format!("m:h={host}").as_bytes()) % 5;
+        assert_eq!(["host1", "host2", "host3"].map(partition), [3, 3, 2]);
+    }
+
+    #[test]
+    fn a_record_has_the_id_as_key() {
+        let section = json!({"enabled": true, "id": "yard", "brokers": ["k:9092"]});
+        let sent = |options| sent("kafka", options, &section, Level::Ok);
+        let template = "{{ .ID }} {{ .Level }}";
+        let options = json!({"cluster": "yard", "topic": "a", "template": template});
+        assert_eq!(sent(options), format!("a {}\nkiln:bay=a\nkiln:bay=a OK", crc32(b"kiln:bay=a")));
+        let round =
+            json!({"cluster": "yard", "topic": "a", "template": "x", "disablePartitionById": true});
+        assert_eq!(sent(round), "a\nkiln:bay=a\nx");
+        assert_eq!(sent(json!({"cluster": "yard"})), "error: topic must not be empty");
+    }
+}

@@ -1,0 +1,123 @@
+//! `mqtt`: publishes the message to an MQTT topic.
+
+use tick::{ArgType, Signature};
+
+use crate::parameter::{option, template, text};
+use crate::sample::{Sets, empty, sample};
+use crate::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, MqttMessage, Options, Script,
+};
+
+/// The names of the QoS levels, by number. The last is the original's spelling of the third.
+const QUALITIES: &[&str] = &["at-most-once", "at-least-once", "exactly-once", "exactly-one"];
+
+pub(super) static MQTT: HandlerKind = HandlerKind {
+    script: Some(Script {
+        method: Signature::method("mqtt", &[ArgType::String]),
+        arguments: &["topic"],
+        go_type: "MQTTHandler",
+    }),
+    options: &[
+        text("broker-name", "brokerName"),
+        template("topic", "topic"),
+        option("qos", Form::Choice(QUALITIES)).called(Signature::field("qos", ArgType::Int)),
+        option("retained", Form::Bool).called(Signature::field("retained", ArgType::Bool)),
+    ],
+    check: |options| options.need("topic", "missing MQTT topic"),
+    section: Some(ConfigSection {
+        selector: "broker-name",
+        may_be_table: true,
+        check: |element| address(element).map(drop),
+        keys: keys! {
+            [ENABLED, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Name of this broker, used in scripts and handlers.
+            "name" = Text("default");
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(false);
+            /// Broker URL: tcp://host:1883 or ssl://host:8883.
+            "url" = Text(""), Required("must specify url");
+            /// MQTT client ID. Empty: the name. Use a different ID on each member of a cluster, because
+            /// a broker closes a connection when another one uses the same ID.
+            "client-id" = Text("");
+            /// User name.
+            "username" = Text("");
+            /// Password.
+            "password" = Secret("");
+        },
+        ..ConfigSection::list("mqtt", "name", "Alerts to MQTT brokers.")
+    }),
+    test: &[
+        // Empty selects the default broker.
+        empty("broker-name", "broker-name"),
+        sample("topic", "test", Sets::Option("topic")),
+        sample("message", "test MQTT message", Sets::Message),
+        sample("qos", "at-most-once", Sets::Option("qos")),
+        sample("retained", "false", Sets::Option("retained")),
+    ],
+    ..HandlerKind::sender("mqtt", render)
+};
+
+/// Default ports without and with TLS.
+const PORTS: [u16; 2] = [1883, 8883];
+
+/// Returns host, port, and true for TLS.
+fn address(section: &Options) -> Result<(String, u16, bool), String> {
+    let url = section.text("url");
+    // The message omits the URL, which may contain a password.
+    if url.contains('@') {
+        return Err("url must not contain credentials: use username and password".to_owned());
+    }
+    let wrong = || format!("invalid url {url:?}: expected tcp://host:1883 or ssl://host:8883");
+    let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
+    let is_encrypted = match scheme {
+        "tcp" | "mqtt" => false,
+        "ssl" | "tls" | "mqtts" | "tcps" => true,
+        _ => return Err(wrong()),
+    };
+    let place = rest.trim_end_matches('/');
+    let (host, port) = match place.rsplit_once(':') {
+        Some((host, port)) if !port.ends_with(']') => (host, port.parse().map_err(|_| wrong())?),
+        _ => (place, PORTS[usize::from(is_encrypted)]),
+    };
+    let host = host.trim_matches(['[', ']']);
+    if host.is_empty() { Err(wrong()) } else { Ok((host.to_owned(), port, is_encrypted)) }
+}
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let (host, port, is_encrypted) = address(c.section)?;
+    let [client, name, user, password] =
+        ["client-id", "name", "username", "password"].map(|key| c.section.text(key));
+    Ok(HandlerRequest::Mqtt(MqttMessage {
+        host,
+        port,
+        is_encrypted,
+        client: if client.is_empty() { name } else { client }.to_owned(),
+        login: (!user.is_empty()).then(|| (user.to_owned(), password.to_owned())),
+        topic: c.rendered("topic")?,
+        quality: c.options.int("qos").min(2) as u8,
+        is_retained: c.options.flag("retained"),
+        payload: c.body().message.to_string(),
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn the_message_goes_to_the_broker_under_the_rendered_topic() {
+        let section = json!({"enabled": true, "default": true, "name": "yard", "url": "ssl://[::1]", "username": "u", "password": "p"});
+        let sent = |options| sent("mqtt", options, &section, Level::Ok);
+        let options = json!({"topic": "a/{{ .Level }}", "qos": "exactly-one", "retained": true});
+        assert_eq!(
+            sent(options),
+            "u:p@::1:8883 encrypted as yard\na/OK 2 retained\nkiln:bay=a is OK"
+        );
+        let plain = sent(json!({"topic": "a", "qos": 1}));
+        assert_eq!(plain, "u:p@::1:8883 encrypted as yard\na 1\nkiln:bay=a is OK");
+    }
+}

@@ -1,0 +1,99 @@
+//! `pagerduty2`: an incident through version 2 of PagerDuty's Events API.
+
+use serde_json::{Value, json};
+use tick::{ArgType, Signature};
+
+use crate::parameter::{option, text};
+use crate::sample::{Sets, sample};
+use crate::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit, fit_key, request,
+};
+
+const S: ArgType = ArgType::String;
+const LINKS: Form = Form::Records(&["href", "text"]);
+
+pub(super) static PAGERDUTY2: HandlerKind = HandlerKind {
+    script: Some(Script::plain("pagerDuty2", "PagerDuty2Handler")),
+    options: &[
+        text("routing-key", "routingKey"),
+        option("routing-key", Form::Text).called(Signature::method("serviceKey", &[S])),
+        option("links", LINKS).called(Signature::variadic("link", &[S], S)),
+    ],
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API endpoint.
+            "url" = Text("https://events.pagerduty.com/v2/enqueue"), RequiredUrl("url cannot be empty");
+            /// Default routing key.
+            "routing-key" = Secret("");
+        },
+        ..ConfigSection::table("pagerduty2", "Alerts to PagerDuty (API v2).")
+    }),
+    test: &[
+        sample("alert_id", "testAlertID", Sets::Id),
+        sample("description", "test pagerduty2 message", Sets::Message),
+        sample("level", "CRITICAL", Sets::Level),
+        sample(
+            "event_data",
+            r#"{"Name":"testPagerDuty2","TaskName":"","Category":"","Group":"","Tags":{},"Fields":{},"Recoverable":false,"Result":{"series":null}}"#,
+            Sets::Nothing,
+        ),
+        sample("timestamp", "2014-11-12T11:45:26.371Z", Sets::Nothing),
+        sample(
+            "links",
+            r#"[{"href":"https://example.com/a","text":"a"},{"href":"https://example.com/b","text":"b"}]"#,
+            Sets::Option("links"),
+        ),
+    ],
+    ..HandlerKind::sender("pagerduty2", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let data = &c.body().data;
+    let action = c.by_level(["resolve", "trigger", "trigger", "trigger"]);
+    let severity = c.by_level(["info", "info", "warning", "critical"]);
+    let nanos = i128::from(c.body().time.0);
+    let links = c.options.get("links").and_then(Value::as_array).into_iter().flatten();
+    let links = links.map(|link| {
+        let text = |member: &str| c.render("link", link[member].as_str().unwrap_or_default());
+        let (href, text) = (text("href")?, text("text")?);
+        Ok(json!({"href": &href, "text": if text.is_empty() { &href } else { &text }}))
+    });
+    let links = links.collect::<Result<Vec<Value>, String>>()?;
+    // An event is limited to 512 KB, so the rows of a very long window are omitted.
+    let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
+    // Limits: developer.pagerduty.com/docs/events-api-v2/trigger-events
+    let body = json!({
+        "routing_key": c.text("routing-key"),
+        "event_action": action,
+        "dedup_key": fit_key(&c.body().id, 255),
+        "payload": {
+            "summary": fit(&c.body().message, 1024),
+            "source": data.tags.get("host").map_or("unknown", |host| &**host),
+            "severity": severity,
+            "timestamp": format!("{:.9}", jiff::Timestamp::from_nanosecond(nanos).unwrap_or_default()),
+            "class": &*data.task,
+            "component": "",
+            "group": "",
+            "custom_details": {"result": rows},
+        },
+        "images": null,
+        "links": if links.is_empty() { Value::Null } else { links.into() },
+        "client": "kapacitor",
+        "client_url": c.api,
+    });
+    let http = Http::json("PagerDuty2", c.section.text("url"), &body)
+        .header("Accept", "application/vnd.pagerduty+json;version=2");
+    Ok(Http { refusal, ..http }.into())
+}
+
+fn refusal(service: &str, status: u16, body: &str) -> String {
+    let answer: Value = serde_json::from_str(body).unwrap_or_default();
+    let (state, message) = (answer["status"].as_str(), answer["message"].as_str());
+    let (Some(state), Some(message)) = (state, message) else {
+        return request::refusal(service, status, body);
+    };
+    let errors = answer["errors"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let errors: Vec<&str> = errors.collect();
+    format!("Status: {state}, Message: {message} Errors: [{}]", errors.join(" "))
+}

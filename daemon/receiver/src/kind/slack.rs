@@ -1,0 +1,108 @@
+//! `slack`: a message in a Slack channel, sent by incoming webhook.
+
+use serde_json::json;
+
+use crate::parameter::{option, text};
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
+
+pub(super) static SLACK: HandlerKind = HandlerKind {
+    script: Some(Script::plain("slack", "SlackHandler")),
+    options: &[
+        text("workspace", "workspace"),
+        text("channel", "channel"),
+        text("username", "username"),
+        text("icon-emoji", "iconEmoji"),
+        option("url", Form::Text),
+        option("token", Form::Text),
+    ],
+    replaces_section: Some("url"),
+    section: Some(ConfigSection {
+        may_be_table: true,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY, SSL_CA, SSL_CERT, SSL_KEY, INSECURE_SKIP_VERIFY]
+            /// Use this element when a handler does not select one. At most one enabled element may set
+            /// this.
+            "default" = Bool(true);
+            /// Name of this element, used in scripts and handlers.
+            "workspace" = Text("");
+            /// Webhook URL.
+            "url" = Secret(""), Required("must specify url");
+            /// Authentication token.
+            "token" = Secret("");
+            /// Default channel.
+            "channel" = Text("");
+            /// Sender name.
+            "username" = Text("kapacitor");
+            /// Emoji to use as the sender's picture.
+            "icon-emoji" = Text("");
+        },
+        ..ConfigSection::list("slack", "workspace", "Alerts to Slack.")
+    }),
+    test: &[
+        empty("workspace", "workspace"),
+        empty("channel", "channel"),
+        sample("message", "test slack message", Sets::Message),
+        sample("level", "CRITICAL", Sets::Level),
+        empty("username", "username"),
+        empty("icon-emoji", "icon-emoji"),
+    ],
+    ..HandlerKind::sender("slack", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    // api.slack.com/changelog/2018-04-truncating-really-long-messages
+    let message = fit(&c.body().message, 40_000);
+    let color = c.by_level(["good", "good", "warning", "danger"]);
+    let attachment =
+        json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]});
+    let body = json!({
+        "channel": c.text("channel"),
+        "username": c.text("username"),
+        "icon_emoji": c.text("icon-emoji"),
+        "text": "",
+        "attachments": [attachment],
+    });
+    Ok(Http::json("Slack", c.text("url"), &body).bearer(c.text("token")).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn a_handler_with_a_url_never_gets_the_token_of_the_section() {
+        for enabled in [true, false] {
+            let section =
+                json!({"enabled": enabled, "default": true, "url": "http://s", "token": "t"});
+            let request = sent("slack", json!({"url": "http://team"}), &section, Level::Ok);
+            assert!(
+                request.starts_with("http://team\n") && !request.contains("Bearer"),
+                "{request}"
+            );
+        }
+    }
+
+    #[test]
+    fn unset_options_come_from_the_section() {
+        let section = json!({"enabled": true, "default": true, "url": "http://s", "token": "t", "channel": "#all", "username": "kap"});
+        let body = |channel: &str, level: &str, color: &str| {
+            format!(
+                "http://s\nContent-Type: application/json\nAuthorization: Bearer t\n\
+                 {{\"channel\":\"{channel}\",\"username\":\"kap\",\"icon_emoji\":\"\",\"text\":\"\",\
+                 \"attachments\":[{{\"fallback\":\"kiln:bay=a is {level}\",\"color\":\"{color}\",\
+                 \"text\":\"kiln:bay=a is {level}\",\"mrkdwn_in\":[\"text\"]}}]}}"
+            )
+        };
+        for (options, level, expected) in [
+            (json!({}), Level::Critical, body("#all", "CRITICAL", "danger")),
+            (json!({"channel": "#one"}), Level::Warning, body("#one", "WARNING", "warning")),
+            (json!({}), Level::Ok, body("#all", "OK", "good")),
+        ] {
+            assert_eq!(sent("slack", options, &section, level), expected);
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! `smtp` (`.email()` in scripts): an email with the message as its subject and the details as its
+//! HTML body.
+
+use template::{Mode, Template};
+use tick::{ArgType, Signature};
+
+use crate::parameter::{option, templates, texts};
+use crate::sample::{Sets, sample};
+use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Mail, Options, Script};
+
+pub(super) static SMTP: HandlerKind = HandlerKind {
+    script: Some(Script {
+        method: Signature::variadic("email", &[], ArgType::String),
+        arguments: &["to"],
+        go_type: "EmailHandler",
+    }),
+    options: &[
+        texts("to", "to"),
+        templates("to-templates", "toTemplates"),
+        // The original's name for `to-templates`.
+        option("to-field", Form::Templates),
+    ],
+    section: Some(ConfigSection {
+        check: check_server,
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+            /// Host of the SMTP server.
+            "host" = Text("localhost"), Required("host cannot be empty");
+            /// Port of the SMTP server.
+            "port" = Int(25);
+            /// User name.
+            "username" = Text("");
+            /// Password.
+            "password" = Secret("");
+            /// Do not verify the server's certificate.
+            "no-verify" = Bool(false);
+            /// Sender address.
+            "from" = Text(""), Required("must provide a 'from' address");
+            /// Default recipients.
+            "to" = List(&[]);
+            /// Default recipients, as templates.
+            "toTemplates" = List(&[]);
+            /// Has no effect: each email uses a new connection.
+            "idle-timeout" = Duration("30s");
+        },
+        ..ConfigSection::table("smtp", "Alerts by email.")
+    }),
+    test: &[
+        sample("to", "null", Sets::Option("to")),
+        sample("subject", "test subject", Sets::Message),
+        sample("body", "test body", Sets::Details),
+    ],
+    check: check_recipients,
+    ..HandlerKind::sender("smtp", render)
+};
+
+/// Splits a list of addresses at commas outside of quotes.
+fn addresses(text: &str) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    let parts = text.split(move |c| {
+        is_quoted ^= c == '"';
+        c == ',' && !is_quoted
+    });
+    parts.map(str::trim).filter(|address| !address.is_empty())
+}
+
+fn check_recipients(options: &Options) -> Result<(), String> {
+    let is_wrong = |address: &&str| {
+        let parts = address.split_once('@');
+        parts.is_none_or(|(user, host)| user.is_empty() || host.is_empty())
+    };
+    match options.texts("to").into_iter().flat_map(addresses).find(is_wrong) {
+        Some(address) => Err(format!("invalid to email address: {address:?}")),
+        None => Ok(()),
+    }
+}
+
+fn check_server(element: &Options) -> Result<(), String> {
+    if !(1..=65535).contains(&element.int("port")) {
+        return Err(format!("invalid port {}", element.int("port")));
+    }
+    if element.duration("idle-timeout").0 <= 0 {
+        return Err("idle timeout must be positive".to_owned());
+    }
+    if !element.text("from").contains('@') {
+        return Err(format!("invalid from email address: {:?}", element.text("from")));
+    }
+    check_recipients(element)?;
+    let parse = |text| Template::parse("toTemplates", text, Mode::Text).map(drop);
+    element.texts("toTemplates").into_iter().try_for_each(parse)
+}
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let mut to = recipients(c, c.options, &["to-templates", "to-field"])?;
+    if to.is_empty() {
+        to = recipients(c, c.section, &["toTemplates"])?;
+    }
+    if to.is_empty() {
+        return Err("not sending email, no recipients defined".to_owned());
+    }
+    let server = c.section;
+    let (user, password) = (server.text("username"), server.text("password"));
+    Ok(HandlerRequest::Mail(Mail {
+        host: server.text("host").to_owned(),
+        port: u16::try_from(server.int("port")).unwrap_or_default(),
+        login: (!user.is_empty()).then(|| (user.to_owned(), password.to_owned())),
+        any_certificate: server.flag("no-verify"),
+        from: server.text("from").to_owned(),
+        to,
+        subject: c.body().message.to_string(),
+        html: c.body().details().to_string(),
+    }))
+}
+
+/// The literal addresses, followed by the rendered ones.
+fn recipients(c: &Context<'_>, from: &Options, templates: &[&str]) -> Result<Vec<String>, String> {
+    let given = from.texts("to").into_iter().map(|address| Ok(address.to_owned()));
+    let templates = templates.iter().flat_map(|name| from.texts(name));
+    let made = templates.map(|text| c.render("to", text));
+    let texts = given.chain(made).collect::<Result<Vec<String>, String>>()?;
+    Ok(texts.iter().flat_map(|text| addresses(text)).map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::Action;
+    use crate::tests::sent;
+
+    #[test]
+    fn receivers_come_from_the_handler_or_else_from_the_section() {
+        let section = json!({
+            "enabled": true, "host": "mx", "port": 25, "from": "k@x", "to": ["all@x"],
+            "toTemplates": ["{{ .TaskName }}@x"], "username": "u", "password": "p",
+        });
+        let sent = |options| sent("smtp", options, &section, Level::Ok);
+        let mail = |to: &str| format!("u:p@mx:25\nk@x -> {to}\nkiln:bay=a is OK\nd &lt;CRITICAL>");
+        assert_eq!(sent(json!({})), mail("all@x, al@x"));
+        let options = json!({"to": ["a@x"], "to-templates": ["{{ index .Tags \"bay\" }}2@x", ""]});
+        assert_eq!(sent(options), mail("a@x, a2@x"));
+        let options = json!({"to": ["\"Doe, Ann\" <a@x>, b@x"], "to-templates": ["c@x,d@x"]});
+        assert_eq!(sent(options), mail("\"Doe, Ann\" <a@x>, b@x, c@x, d@x"));
+    }
+
+    #[test]
+    fn invalid_addresses_are_refused_when_the_handler_is_defined() {
+        for (to, wrong) in [("bob", "bob"), ("a@x, bob@", "bob@"), ("a@x,b@x", ""), ("", "")] {
+            let options = json!({"to": ["c@x", to]});
+            let parsed = Action::parse("smtp", options.as_object().expect("a map"));
+            let error = parsed.err().map(|error| error.to_string()).unwrap_or_default();
+            assert!(error.ends_with(&format!("{wrong:?}")) || wrong.is_empty(), "{to}: {error}");
+            assert_eq!(error.is_empty(), wrong.is_empty(), "{to}: {error}");
+        }
+    }
+}

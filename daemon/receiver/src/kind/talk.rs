@@ -1,0 +1,31 @@
+//! `talk`: a message in Talk, sent by webhook.
+
+use serde_json::json;
+
+use crate::sample::{Sets, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script};
+
+pub(super) static TALK: HandlerKind = HandlerKind {
+    script: Some(Script::plain("talk", "TalkHandler")),
+    section: Some(ConfigSection::table("talk", "Alerts to Talk.").with(keys! {
+        [ENABLED]
+        /// Webhook URL.
+        "url" = Secret(""), Required("must specify url");
+        /// Sender name.
+        "author_name" = Text("");
+    })),
+    test: &[
+        sample("title", "testTitle", Sets::Id),
+        sample("text", "test talk text", Sets::Message),
+    ],
+    ..HandlerKind::sender("talk", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let body = json!({
+        "title": &*c.body().id,
+        "text": &*c.body().message,
+        "authorName": c.section.text("author_name"),
+    });
+    Ok(Http::json("Talk", c.section.text("url"), &body).into())
+}

@@ -1,0 +1,100 @@
+//! `teams`: a card in a Microsoft Teams channel. Workflows URLs accept only adaptive cards; the
+//! older connectors accept message cards.
+
+use serde_json::{Value, json};
+
+use crate::parameter::text;
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, head};
+
+pub(super) static TEAMS: HandlerKind = HandlerKind {
+    script: Some(Script::plain("teams", "TeamsHandler")),
+    options: &[text("channel-url", "channelURL")],
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+            /// Webhook URL of the default channel.
+            "channel-url" = Secret(""), Required("must specify Teams channel webhook URL");
+        },
+        ..ConfigSection::table("teams", "Alerts to Microsoft Teams.")
+    }),
+    test: &[
+        empty("channel_url", "channel-url"),
+        sample("alert_topic", "test kapacitor alert topic", Sets::Nothing),
+        sample("alert_id", "foo/bar/bat", Sets::Id),
+        sample("message", "test teams message", Sets::Message),
+        sample("level", "CRITICAL", Sets::Level),
+    ],
+    ..HandlerKind::sender("teams", render)
+};
+
+/// Host suffixes of Workflows URLs.
+const WORKFLOWS: [&str; 3] = [".logic.azure.com", ".powerplatform.com", ".powerautomate.com"];
+
+/// Maximum length of the text. This keeps the whole message below 28 KB in any encoding:
+/// learn.microsoft.com/microsoftteams/limits-specifications-teams.
+const TEXT: usize = 6000;
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let url = c.text("channel-url");
+    let title = format!("{}: [{}]", c.body().level, fit(&c.body().id, 500));
+    let body =
+        if takes_adaptive_cards(url) { adaptive(c, &title) } else { message_card(c, &title) };
+    Ok(Http::json("Teams", url, &body).into())
+}
+
+fn takes_adaptive_cards(url: &str) -> bool {
+    let host = url.split("://").nth(1).and_then(|rest| rest.split(['/', ':', '?']).next());
+    WORKFLOWS.iter().any(|end| host.is_some_and(|host| host.ends_with(end)))
+}
+
+fn message_card(c: &Context<'_>, title: &str) -> Value {
+    let message = fit(&c.body().message, TEXT);
+    let color = c.by_level(["34CC25", "34CC25", "FFA533", "CC4A31"]);
+    let summary = format!("{title} - {message}");
+    json!({
+        "@type": "MessageCard",
+        "@context": "http://schema.org/extensions",
+        "title": title,
+        "text": message,
+        "summary": format!("{}...", head(&summary, 70)),
+        "themeColor": color,
+    })
+}
+
+fn adaptive(c: &Context<'_>, title: &str) -> Value {
+    let color = c.by_level(["good", "good", "warning", "attention"]);
+    let heading = json!({"type": "TextBlock", "text": title, "weight": "bolder", "color": color, "wrap": true});
+    let text = json!({"type": "TextBlock", "text": fit(&c.body().message, TEXT), "wrap": true});
+    let card = json!({
+        "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+        "type": "AdaptiveCard",
+        "version": "1.4",
+        "body": [heading, text],
+    });
+    let attachment =
+        json!({"contentType": "application/vnd.microsoft.card.adaptive", "content": card});
+    json!({"type": "message", "attachments": [attachment]})
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::{Value, json};
+
+    use crate::tests::sent;
+
+    #[test]
+    fn the_address_decides_which_card_is_sent() {
+        let section = json!({"enabled": true, "channel-url": "http://old.example/x"});
+        for (options, kind) in [
+            (json!({}), "MessageCard"),
+            (json!({"channel-url": "https://p.westus.logic.azure.com:443/workflows/1"}), "message"),
+        ] {
+            let sent = sent("teams", options, &section, Level::Critical);
+            let body: Value =
+                serde_json::from_str(sent.lines().last().expect("a body")).expect("JSON");
+            assert!([&body["type"], &body["@type"]].contains(&&json!(kind)), "{body}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! `telegram`: a bot message in a Telegram chat.
+
+use serde_json::{Value, json};
+
+use crate::parameter::{flag, text};
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, request};
+
+pub(super) static TELEGRAM: HandlerKind = HandlerKind {
+    script: Some(Script::plain("telegram", "TelegramHandler")),
+    options: &[
+        text("chat-id", "chatId"),
+        text("parse-mode", "parseMode"),
+        flag("disable-web-page-preview", "disableWebPagePreview"),
+        flag("disable-notification", "disableNotification"),
+    ],
+    section: Some(ConfigSection::table("telegram", "Alerts to Telegram.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+        /// API endpoint.
+        "url" = Text("https://api.telegram.org/bot"), RequiredUrl("must specify url");
+        /// Bot token.
+        "token" = Secret(""), Required("must specify token");
+        /// Default chat.
+        "chat-id" = Text("");
+        /// Message format: Markdown, MarkdownV2 or HTML. Empty: plain text.
+        "parse-mode" = Text("");
+        /// Do not show previews of links.
+        "disable-web-page-preview" = Bool(false);
+        /// Send messages silently.
+        "disable-notification" = Bool(false);
+    })),
+    test: &[
+        empty("chat-id", "chat-id"),
+        empty("parse-mode", "parse-mode"),
+        sample("message", "test telegram message", Sets::Message),
+        sample("disable-web-page-preview", "false", Sets::Option("disable-web-page-preview")),
+        sample("disable-notification", "false", Sets::Option("disable-notification")),
+    ],
+    ..HandlerKind::sender("telegram", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    // core.telegram.org/bots/api#sendmessage
+    let mut body = json!({"chat_id": c.text("chat-id"), "text": fit(&c.body().message, 4096)});
+    for (option, member) in [
+        ("disable-web-page-preview", "disable_web_page_preview"),
+        ("disable-notification", "disable_notification"),
+    ] {
+        if c.flag(option) {
+            body[member] = true.into();
+        }
+    }
+    let url = format!("{}{}/sendMessage", c.section.text("url"), c.section.text("token"));
+    let plain = Http { refusal, ..Http::json("Telegram", &url, &body) };
+    let mode = c.text("parse-mode");
+    match mode {
+        "" => return Ok(plain.into()),
+        "Markdown" | "MarkdownV2" | "HTML" => body["parse_mode"] = mode.into(),
+        _ => return Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
+    }
+    // A name such as `web_1` is invalid Markdown. Fall back to plain text rather than lose the
+    // alert.
+    let instead = Some(("can't parse entities", Box::new(plain)));
+    Ok(Http { refusal, instead, ..Http::json("Telegram", &url, &body) }.into())
+}
+
+fn refusal(service: &str, status: u16, body: &str) -> String {
+    let answer: Value = serde_json::from_str(body).unwrap_or_default();
+    match (&answer["error_code"], answer["description"].as_str()) {
+        (code, Some(text)) => format!("sendMessage error ({code}) description: {text}"),
+        _ => request::refusal(service, status, body),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level;
+    use serde_json::json;
+
+    use crate::tests::sent;
+
+    #[test]
+    fn chat_and_mode_come_from_the_handler_or_the_section() {
+        let section =
+            json!({"enabled": true, "url": "http://t/bot", "token": "1:a", "chat-id": "-7"});
+        let sent = |options| sent("telegram", options, &section, Level::Ok);
+        let head = "http://t/bot1:a/sendMessage\nContent-Type: application/json\n";
+        assert_eq!(
+            sent(json!({})),
+            format!("{head}{{\"chat_id\":\"-7\",\"text\":\"kiln:bay=a is OK\"}}")
+        );
+        assert_eq!(
+            sent(json!({"chat-id": "@x", "parse-mode": "HTML", "disable-notification": true})),
+            format!(
+                "{head}{{\"chat_id\":\"@x\",\"text\":\"kiln:bay=a is OK\",\"disable_notification\":true,\
+                 \"parse_mode\":\"HTML\"}}\n\
+                 can't parse entities: {{\"chat_id\":\"@x\",\"text\":\"kiln:bay=a is OK\",\"disable_notification\":true}}"
+            )
+        );
+        assert!(sent(json!({"parse-mode": "Wiki"})).starts_with("error: parseMode Wiki is not"));
+    }
+}

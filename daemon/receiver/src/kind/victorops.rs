@@ -1,0 +1,55 @@
+//! `victorops`: an alert in Splunk On-Call, formerly VictorOps.
+
+use alert::Level;
+use serde_json::json;
+
+use crate::parameter::text;
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+
+pub(super) static VICTOROPS: HandlerKind = HandlerKind {
+    script: Some(Script::plain("victorOps", "VictorOpsHandler")),
+    options: &[text("routing-key", "routingKey")],
+    section: Some(ConfigSection {
+        keys: keys! {
+            [ENABLED, GLOBAL]
+            /// API key.
+            "api-key" = Secret("");
+            /// Default routing key.
+            "routing-key" = Text("");
+            /// API endpoint.
+            "url" = Text("https://alert.victorops.com/integrations/generic/20131114/alert"),
+                RequiredUrl("url cannot be empty");
+            /// Send the alert's data as JSON instead of a string.
+            "json-data" = Bool(false);
+        },
+        ..ConfigSection::table("victorops", "Alerts to Splunk On-Call.")
+    }),
+    test: &[
+        empty("routingKey", "routing-key"),
+        sample("messageType", "CRITICAL", Sets::Level),
+        sample("message", "test victorops message", Sets::Message),
+        sample("entityID", "testEntityID", Sets::Id),
+    ],
+    ..HandlerKind::sender("victorops", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let level = match c.body().level {
+        Level::Ok => "RECOVERY",
+        level => level.name(),
+    };
+    let data = if c.section.flag("json-data") { c.result() } else { c.result_text().into() };
+    let body = json!({
+        "message_type": level,
+        "entity_id": &*c.body().id,
+        // help.victorops.com/knowledge-base/incident-fields-glossary
+        "state_message": fit(&c.body().message, 20_480),
+        "timestamp": c.seconds(),
+        "monitoring_tool": "kapacitor",
+        "data": data,
+    });
+    let [url, key] = ["url", "api-key"].map(|name| c.section.text(name));
+    let url = format!("{}/{key}/{}", url.trim_end_matches('/'), c.text("routing-key"));
+    Ok(Http::json("VictorOps", &url, &body).into())
+}

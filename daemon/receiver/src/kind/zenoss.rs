@@ -1,0 +1,117 @@
+//! `zenoss`: an event for Zenoss.
+
+use serde_json::{Value, json};
+
+use crate::parameter::{int, template, text, values};
+use crate::sample::{Sets, empty, sample};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+
+pub(super) static ZENOSS: HandlerKind = HandlerKind {
+    script: Some(Script::plain("zenoss", "ZenossHandler")),
+    options: &[
+        text("action", "action"),
+        text("method", "method"),
+        text("type", "type"),
+        int("tid", "tid"),
+        template("summary", "summary"),
+        template("device", "device"),
+        template("component", "component"),
+        template("eventClassKey", "eventClassKey"),
+        template("eventClass", "eventClass"),
+        template("collector", "collector"),
+        template("message", "message"),
+        values("customField", "customField"),
+    ],
+    section: Some(ConfigSection::table("zenoss", "Alerts to Zenoss.").with(keys! {
+        [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
+        /// API endpoint.
+        "url" = Text("https://tenant.zenoss.io:8080/zport/dmd/evconsole_router"),
+            RequiredUrl("must specify events URL");
+        /// User name.
+        "username" = Text("");
+        /// Password.
+        "password" = Secret("");
+        /// Router to call.
+        "action" = Text("EventsRouter");
+        /// Router method to call.
+        "method" = Text("add_event");
+        /// HandlerRequest type.
+        "type" = Text("rpc");
+        /// Transaction ID.
+        "tid" = Int(1);
+        /// Default collector of events.
+        "collector" = Text("Kapacitor");
+        /// Zenoss severity for each alert level.
+        "severity-map" = Table(keys! {
+            /// Severity of OK.
+            "ok" = Loose("Clear");
+            /// Severity of INFO.
+            "info" = Loose("Info");
+            /// Severity of WARNING.
+            "warning" = Loose("Warning");
+            /// Severity of CRITICAL.
+            "critical" = Loose("Critical");
+        });
+    })),
+    test: &[
+        sample("alert_id", "\"1001\"", Sets::Id),
+        sample("level", "CRITICAL", Sets::Level),
+        sample("message", "test zenoss message", Sets::Message),
+        sample("action", "EventsRouter", Sets::Option("action")),
+        sample("method", "add_event", Sets::Option("method")),
+        sample("type", "rpc", Sets::Option("type")),
+        sample("tid", "1", Sets::Option("tid")),
+        empty("summary", "summary"),
+        empty("device", "device"),
+        empty("component", "component"),
+        empty("eventclasskey", "eventClassKey"),
+        empty("eventclass", "eventClass"),
+        sample("collector", "Kapacitor", Sets::Option("collector")),
+        sample("custom_fields", "{}", Sets::Option("customField")),
+    ],
+    ..HandlerKind::sender("zenoss", render)
+};
+
+fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
+    let level = c.by_level(["ok", "info", "warning", "critical"]);
+    let severity = c.section.get("severity-map").and_then(|map| map.get(level));
+    let summary = c.rendered("summary")?;
+    let summary = if summary.is_empty() { &*c.body().message } else { &summary };
+    let mut event = json!({
+        "summary": fit(summary, 256),
+        "severity": severity.cloned().unwrap_or_else(|| level.into()),
+    });
+    // Zenoss requires the first four, even if they are empty.
+    for (option, name, is_needed) in [
+        ("device", "device", true),
+        ("component", "component", true),
+        ("eventClassKey", "evclasskey", true),
+        ("eventClass", "evclass", true),
+        ("collector", "collector", false),
+        ("message", "message", false),
+    ] {
+        let text = c.rendered(option)?;
+        if is_needed || !text.is_empty() {
+            event[name] = fit(&text, 4096).into();
+        }
+    }
+    for (name, value) in c.values("customField")? {
+        event[name] = value.as_str().map(field).unwrap_or(value);
+    }
+    let tid = [c.options, c.section].map(|from| from.int("tid")).into_iter().find(|tid| *tid != 0);
+    let body = json!({
+        "action": c.text("action"),
+        "method": c.text("method"),
+        "data": [event],
+        "type": c.text("type"),
+        "tid": tid.unwrap_or(1),
+    });
+    let http = Http::json("Zenoss", c.section.text("url"), &body);
+    Ok(http.login(c.section.text("username"), c.section.text("password")).into())
+}
+
+/// Parses a string that contains a JSON list or object.
+fn field(text: &str) -> Value {
+    let structured = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok());
+    structured.flatten().unwrap_or_else(|| text.into())
+}

@@ -1,0 +1,34 @@
+//! The receivers of alerts, such as Slack, PagerDuty or a log file: their options, their sections of
+//! `kapacitor.conf`, and the request that each makes of an event.
+//!
+//! Layer 3; imports `model`, `tick`, `template` and `alert`. Each kind is one file in [`kind`]. This crate sends
+//! nothing, and does not decide whether an event is sent: `notify` does.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+#[macro_use]
+pub mod schema;
+
+mod action;
+pub mod kind;
+
+mod context;
+mod fit;
+mod options;
+mod parameter;
+mod request;
+mod sample;
+mod sections;
+
+#[cfg(test)]
+mod tests;
+
+pub use action::Action;
+pub use context::{Context, origin};
+use fit::{fit, fit_key, head};
+pub use kind::{HandlerKind, KINDS, KindError, Script, Work, post, sections};
+pub use options::Options;
+pub use parameter::{Form, Parameter, whole_number};
+pub use request::{HandlerRequest, Http, KafkaRecord, Mail, MqttMessage};
+use sample::Sample;
+use schema::ConfigSection;
+pub use sections::Sections;

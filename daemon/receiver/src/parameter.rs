@@ -1,0 +1,227 @@
+//! The parameters of handlers. One table describes both the options of topic handlers and the
+//! properties in scripts.
+
+use serde_json::{Map, Value};
+use tick::{ArgType, Signature};
+
+use crate::context::check_template;
+
+/// Create one with the functions below.
+#[derive(Debug)]
+pub struct Parameter {
+    /// The option name in topic handlers. A section key with the same name provides its default.
+    pub name: &'static str,
+    pub form: Form,
+    /// The property in scripts. Two parameters with the same name are aliases.
+    pub script: Option<Signature>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    Text,
+    /// A template over the event.
+    Template,
+    /// A list of strings. A script may call the property repeatedly.
+    Texts,
+    /// A list of templates over the event.
+    Templates,
+    Int,
+    /// One of these words or its index. It is stored as the index.
+    Choice(&'static [&'static str]),
+    /// In scripts, a method without arguments sets it.
+    Bool,
+    /// Nanoseconds.
+    Duration,
+    /// Strings by name.
+    TextMap,
+    /// Values of any type by name. Strings are templates over the event.
+    Values,
+    /// Values of any type by name, not rendered.
+    Data,
+    /// A list of objects with these members, which are templates over the event.
+    Records(&'static [&'static str]),
+}
+
+const S: ArgType = ArgType::String;
+
+/// `.property('text')`
+pub(crate) const fn text(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Text, script: Some(Signature::field(property, S)) }
+}
+
+/// `.property('template')`
+pub(crate) const fn template(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Template, script: Some(Signature::field(property, S)) }
+}
+
+/// `.property('text', …)`
+pub(crate) const fn texts(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Texts, script: Some(Signature::variadic(property, &[], S)) }
+}
+
+/// `.property('template', …)`
+pub(crate) const fn templates(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Templates, script: Some(Signature::variadic(property, &[], S)) }
+}
+
+/// `.property(5)`
+pub(crate) const fn int(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Int, script: Some(Signature::field(property, ArgType::Int)) }
+}
+
+/// `.property(10s)`
+pub(crate) const fn duration(name: &'static str, property: &'static str) -> Parameter {
+    let script = Some(Signature::field(property, ArgType::Duration));
+    Parameter { name, form: Form::Duration, script }
+}
+
+/// `.property()`
+pub(crate) const fn flag(name: &'static str, property: &'static str) -> Parameter {
+    Parameter { name, form: Form::Bool, script: Some(Signature::method(property, &[])) }
+}
+
+/// `.property('name', value)`
+pub(crate) const fn values(name: &'static str, property: &'static str) -> Parameter {
+    let script = Some(Signature::method(property, &[S, ArgType::Any]));
+    Parameter { name, form: Form::Values, script }
+}
+
+/// An option that scripts cannot set.
+pub(crate) const fn option(name: &'static str, form: Form) -> Parameter {
+    Parameter { name, form, script: None }
+}
+
+impl Parameter {
+    /// Sets the signature of the script property.
+    pub(crate) const fn called(self, script: Signature) -> Self {
+        Self { name: self.name, form: self.form, script: Some(script) }
+    }
+
+    /// Stores the arguments of a script property in `options`.
+    pub fn set(&self, options: &mut Map<String, Value>, args: &[tick::Value]) {
+        let old = options.remove(self.name);
+        let new = match (self.form, args) {
+            (Form::Bool, []) => Value::Bool(true),
+            (Form::Texts | Form::Templates, args) => {
+                let old = old.and_then(|old| old.as_array().cloned()).unwrap_or_default();
+                Value::Array(old.into_iter().chain(args.iter().map(json)).collect())
+            }
+            (Form::TextMap | Form::Values | Form::Data, [name, value]) => {
+                let mut map = old.and_then(|old| old.as_object().cloned()).unwrap_or_default();
+                map.insert(json(name).as_str().unwrap_or_default().to_owned(), json(value));
+                Value::Object(map)
+            }
+            (Form::Records(members), args) => {
+                let mut list = old.and_then(|old| old.as_array().cloned()).unwrap_or_default();
+                let record = members.iter().zip(args).map(|(m, arg)| ((*m).to_owned(), json(arg)));
+                list.push(Value::Object(record.collect()));
+                Value::Array(list)
+            }
+            (_, [value, ..]) => json(value),
+            (_, []) => return,
+        };
+        options.insert(self.name.to_owned(), new);
+    }
+
+    /// Checks the type of a value, and converts whole numbers to integers.
+    pub(crate) fn read(&self, value: &Value) -> Result<Value, String> {
+        if let Form::Choice(words) = self.form {
+            let number = whole_number(value).and_then(|n| usize::try_from(n).ok());
+            let number = number.or_else(|| words.iter().position(|word| value == word));
+            return match number.filter(|number| *number < words.len()) {
+                Some(number) => Ok(number.into()),
+                None => Err(format!("{:?} must be one of {}", self.name, words.join(", "))),
+            };
+        }
+        let fits = match self.form {
+            Form::Text | Form::Template => value.is_string(),
+            Form::Texts | Form::Templates => is_list(value, Value::is_string),
+            Form::Bool => value.is_boolean(),
+            Form::Int | Form::Duration | Form::Choice(_) => whole_number(value).is_some(),
+            Form::TextMap => is_map(value, |_, value| value.is_string()),
+            Form::Values | Form::Data => value.is_object(),
+            Form::Records(members) => {
+                let known =
+                    |name: &str, value: &Value| members.contains(&name) && value.is_string();
+                is_list(value, |record| is_map(record, known))
+            }
+        };
+        if !fits {
+            let (name, expected, got) = (self.name, self.form.expected(), shape(value));
+            return Err(format!("{name:?} expected type {expected}, got {got}"));
+        }
+        Ok(whole_number(value).map_or_else(|| value.clone(), Value::from))
+    }
+
+    /// Validates the templates in a value of the right type.
+    pub(crate) fn check_templates(&self, value: &Value) -> Result<(), String> {
+        let holds_templates =
+            matches!(self.form, Form::Template | Form::Templates | Form::Values | Form::Records(_));
+        if holds_templates { check_texts(self.name, value) } else { Ok(()) }
+    }
+}
+
+impl Form {
+    fn expected(self) -> String {
+        let text = match self {
+            Self::Text | Self::Template => "string",
+            Self::Texts | Self::Templates => "list of strings",
+            Self::Bool => "bool",
+            Self::Int | Self::Choice(_) => "integer",
+            Self::Duration => "integer (nanoseconds)",
+            Self::TextMap => "map of strings",
+            Self::Values | Self::Data => "map",
+            Self::Records(members) => return format!("list of {{{}}}", members.join(", ")),
+        };
+        text.to_owned()
+    }
+}
+
+/// Validates all strings in a value as templates.
+fn check_texts(name: &str, value: &Value) -> Result<(), String> {
+    match value {
+        Value::String(text) => check_template(name, text),
+        Value::Array(items) => items.iter().try_for_each(|item| check_texts(name, item)),
+        Value::Object(members) => members.iter().try_for_each(|(name, it)| check_texts(name, it)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns an integer, even if it is written as `5.0`.
+pub fn whole_number(value: &Value) -> Option<i64> {
+    let whole = |f: f64| (f.trunc() == f && f.abs() < 9e18).then_some(f as i64);
+    value.as_i64().or_else(|| value.as_f64().and_then(whole))
+}
+
+fn is_map(value: &Value, fits: impl Fn(&str, &Value) -> bool) -> bool {
+    value.as_object().is_some_and(|map| map.iter().all(|(name, value)| fits(name, value)))
+}
+
+fn is_list(value: &Value, fits: impl Fn(&Value) -> bool) -> bool {
+    value.as_array().is_some_and(|list| list.iter().all(fits))
+}
+
+/// Converts a script value.
+fn json(value: &tick::Value) -> Value {
+    match value {
+        tick::Value::Bool(b) => Value::Bool(*b),
+        tick::Value::Int(n) => Value::from(*n),
+        tick::Value::Float(f) => Value::from(*f),
+        tick::Value::String(text) => Value::from(&**text),
+        tick::Value::Duration(d) => Value::from(d.0),
+        tick::Value::List(items) => items.iter().map(json).collect(),
+        _ => Value::Null,
+    }
+}
+
+/// The name of a value's type, for messages.
+fn shape(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "bool",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "list",
+        Value::Object(_) => "object",
+    }
+}

@@ -1,0 +1,129 @@
+//! The handlers' sections of `kapacitor.conf`: selecting an element, and the rules that they all
+//! share.
+
+use std::collections::BTreeMap;
+
+use crate::schema::{ConfigSection, KeyRule};
+use crate::{HandlerKind, KINDS, Options};
+
+/// The elements of all handler sections, by section name.
+#[derive(Clone, Debug, Default)]
+pub struct Sections(pub BTreeMap<&'static str, Vec<Options>>);
+
+const ENABLED: &str = "enabled";
+const DEFAULT: &str = "default";
+const GLOBAL: &str = "global";
+const CHANGES: &str = "state-changes-only";
+
+impl Sections {
+    fn elements(&self, section: &ConfigSection) -> &[Options] {
+        self.0.get(section.name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The element that a handler with these options uses.
+    pub fn element(&self, kind: &HandlerKind, options: &Options) -> Result<&Options, String> {
+        let Some(section) = &kind.section else { return Ok(Options::none()) };
+        if kind.replaces_section.is_some_and(|option| !options.text(option).is_empty()) {
+            return Ok(Options::none());
+        }
+        let elements = self.elements(section);
+        let found = match section.id_key {
+            None => elements.first(),
+            Some(key) => match options.text(section.selector) {
+                "" => default_of(elements),
+                name => {
+                    let found = elements.iter().find(|element| element.text(key) == name);
+                    let unknown = || format!("no {section} has {key} = {name:?}");
+                    Some(found.ok_or_else(unknown)?)
+                }
+            },
+        };
+        match found {
+            Some(element) if is_on(element) => Ok(element),
+            None if elements.iter().all(|element| element.get(ENABLED).is_none()) => {
+                Ok(Options::none())
+            }
+            None if elements.iter().any(is_on) => {
+                Err(format!("no {section} is marked as the default"))
+            }
+            _ => Err("service is not enabled".to_owned()),
+        }
+    }
+
+    /// The `[[httppost]]` element with this name.
+    pub fn endpoint(&self, name: &str) -> Option<&Options> {
+        self.0.get("httppost")?.iter().find(|element| element.text("endpoint") == name)
+    }
+
+    /// The kinds that are added to every alert node that does not already use them.
+    pub fn global(&self) -> impl Iterator<Item = &'static HandlerKind> {
+        let is_global = |kind: &&HandlerKind| self.any(kind, |element| element.flag(GLOBAL));
+        KINDS.iter().copied().filter(is_global)
+    }
+
+    /// True if all alert nodes send only changes of level.
+    pub fn state_changes_only(&self) -> bool {
+        let asked = |element: &Options| element.flag(GLOBAL) && element.flag(CHANGES);
+        KINDS.iter().any(|kind| self.any(kind, asked))
+    }
+
+    fn any(&self, kind: &HandlerKind, asked: impl Fn(&Options) -> bool) -> bool {
+        let Some(section) = &kind.section else { return false };
+        self.elements(section).iter().any(|element| is_on(element) && asked(element))
+    }
+
+    /// Validates all enabled elements. Returns section name, element index and message of each error.
+    pub fn errors(&self) -> Vec<(&'static str, usize, String)> {
+        let mut errors = Vec::new();
+        for section in super::sections() {
+            let elements = self.elements(section);
+            for at in (0..elements.len()).filter(|at| is_on(&elements[*at])) {
+                errors.extend(check(section, elements, at).err().map(|e| (section.name, at, e)));
+            }
+        }
+        errors
+    }
+}
+
+fn is_on(element: &Options) -> bool {
+    element.get(ENABLED).is_none_or(|on| on == true)
+}
+
+/// The enabled element that is marked as the default, or the only enabled one.
+fn default_of(elements: &[Options]) -> Option<&Options> {
+    let on = |element: &&Options| is_on(element) && element.get(DEFAULT).is_some();
+    let named = elements.iter().filter(on).find(|element| element.flag(DEFAULT));
+    let mut all = elements.iter().filter(on);
+    named.or_else(|| all.next().filter(|_| all.next().is_none()))
+}
+
+/// Validates one element, by itself and against the others of its list.
+fn check(section: &ConfigSection, elements: &[Options], at: usize) -> Result<(), String> {
+    let element = &elements[at];
+    for key in section.keys {
+        match key.rule {
+            Some(KeyRule::Required(error)) => element.need(key.name, error)?,
+            Some(KeyRule::RequiredUrl(error)) => element.need_url(key.name, error)?,
+            _ => {}
+        }
+    }
+    (section.check)(element)?;
+    let Some(key) = section.id_key else { return Ok(()) };
+    if elements[..at].iter().any(|other| other.text(key) == element.text(key)) {
+        return Err(format!("duplicate {key} {:?}", element.text(key)));
+    }
+    let defaults = elements.iter().filter(|element| is_on(element) && element.flag(DEFAULT));
+    if defaults.count() > 1 {
+        return Err("more than one configuration is marked as the default".to_owned());
+    }
+    let is_default = default_of(elements).is_some_and(|default| std::ptr::eq(default, element));
+    if element.flag(GLOBAL) && !is_default {
+        return Err("only the default config may be assigned as global".to_owned());
+    }
+    if element.flag(CHANGES) && !element.flag(GLOBAL) {
+        let text =
+            "stateChangesOnly may only be assigned when the config is both default and global";
+        return Err(text.to_owned());
+    }
+    Ok(())
+}
