@@ -82,6 +82,10 @@ impl HandlerSpec {
     /// The keys of the JSON form, including the `link` of responses.
     pub const KEYS: [&str; 7] = ["id", "topic", "kind", "options", "match", "link", "modified-by"];
 
+    pub fn name(&self) -> HandlerName {
+        HandlerName { topic: self.topic.as_str().into(), handler: self.id.as_str().into() }
+    }
+
     /// Checks id, topic and kind. Options and match are checked by `notify::Handler::compile`.
     pub fn validate(&self) -> Result<(), InvalidSpec> {
         check_name("handler ID", &self.id, "-._")

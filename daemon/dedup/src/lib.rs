@@ -16,6 +16,6 @@ mod tests;
 
 pub use done::MAX_DONE;
 pub use message::{Message, Offer, Offerer, Progress};
-pub use queue::QueueId;
+pub use queue::{Next, QueueId, Waiting};
 pub use topic_hash::order;
 pub use turns::{Cluster, Config, Counters, Dedup, MAX_WAITING, OFFER_AFTER, Output, PendingEvent};

@@ -47,20 +47,24 @@ pub(crate) struct Queue {
     pub(crate) timer: Option<Duration>,
 }
 
+/// An event in a queue.
 #[derive(Clone, Debug)]
-pub(crate) struct Waiting {
-    pub(crate) event: Arc<Event>,
-    pub(crate) since: Duration,
+pub struct Waiting {
+    pub event: Arc<Event>,
+    pub since: Duration,
 }
 
-/// The event to send next.
+/// The event of a queue that is due next. When it is done, so are all earlier ones.
 #[derive(Debug)]
-pub(crate) struct Next {
-    pub(crate) waiting: Waiting,
+pub struct Next {
+    /// One of the waiting events. Only its position must be unchanged.
+    pub event: Arc<Event>,
     /// The wait for this member's turn starts no earlier than this.
-    pub(crate) not_before: Duration,
-    /// True if a silence held the event back, and the receiver already has its level.
-    pub(crate) is_redundant: bool,
+    pub not_before: Duration,
+    /// True if the event counts as done at `not_before`, without being sent.
+    pub is_skipped: bool,
+    /// Other events that need not be kept.
+    pub superseded: Vec<Position>,
 }
 
 /// The delivery that this member has in progress.
@@ -89,42 +93,6 @@ impl Queue {
             handed_over: Position::FIRST,
             timer: None,
         }
-    }
-
-    /// The leading events that are or were silenced, each with the end of its silence.
-    fn silenced(&self, cluster: &impl Cluster) -> Vec<(&Waiting, Duration)> {
-        let end = |waiting: &Waiting| cluster.silence_end(&waiting.event, waiting.since);
-        self.events.values().map_while(|waiting| Some((waiting, end(waiting)?))).collect()
-    }
-
-    /// Returns the oldest event. Silenced events collapse into the newest of them, which then changes the level that the
-    /// receiver saw last. An event that is not silenced overtakes those that still are.
-    pub(crate) fn next(&self, now: Duration, cluster: &impl Cluster) -> Option<Next> {
-        let silenced = self.silenced(cluster);
-        let unsilenced = self.events.values().nth(silenced.len());
-        let newest = silenced.last().filter(|(_, end)| *end <= now || unsilenced.is_none());
-        let Some(&(newest, end)) = newest else {
-            let waiting = unsilenced?.clone();
-            let not_before = cluster.not_before(&waiting.event);
-            return Some(Next { waiting, not_before, is_redundant: false });
-        };
-        let (mut waiting, last_sent) = (newest.clone(), silenced[0].0.event.previous);
-        if waiting.event.previous != last_sent {
-            Arc::make_mut(&mut waiting.event).previous = last_sent;
-        }
-        let not_before = cluster.not_before(&waiting.event).max(end);
-        Some(Next { is_redundant: waiting.event.body.level == last_sent, waiting, not_before })
-    }
-
-    /// Removes and returns the currently silenced events, except for the first and the last.
-    pub(crate) fn drop_silenced(&mut self, now: Duration, cluster: &impl Cluster) -> Vec<Waiting> {
-        if self.sending.is_some() {
-            return Vec::new();
-        }
-        let held = self.silenced(cluster).into_iter().take_while(|(_, end)| *end > now);
-        let held: Vec<Position> = held.map(|(held, _)| held.event.body.position).collect();
-        let [_, between @ .., _] = &*held else { return Vec::new() };
-        between.iter().filter_map(|at| self.events.remove(at)).collect()
     }
 
     /// The core rule: a member's turn comes after the queue has been quiet for one delay per member ahead of it.

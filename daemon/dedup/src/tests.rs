@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, HandlerName, Level};
+use alert::{Body, Event, HandlerName};
 use model::{MemberId, Str, Time};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -27,8 +27,14 @@ fn event(id: &str, at: i64) -> Arc<Event> {
 #[derive(Clone, Default)]
 struct Up {
     members: BTreeSet<usize>,
-    /// Until this time, all alerts are silenced except for published ones.
-    silence: Duration,
+    hold: Option<Hold>,
+}
+
+/// Only the newest event of a queue is due, and not before `until`.
+#[derive(Clone, Copy)]
+struct Hold {
+    until: Duration,
+    is_skipped: bool,
 }
 
 impl Cluster for Up {
@@ -36,12 +42,20 @@ impl Cluster for Up {
         self.members.iter().map(|n| member(*n)).collect()
     }
 
-    fn not_before(&self, _: &Event) -> Duration {
-        Duration::ZERO
-    }
-
-    fn silence_end(&self, event: &Event, since: Duration) -> Option<Duration> {
-        (self.silence > since && event.hops == 0).then_some(self.silence)
+    fn next<'a>(&self, mut waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
+        let Some(Hold { until, is_skipped }) = self.hold else {
+            let event = Arc::clone(&waiting.next()?.event);
+            return Some(Next {
+                event,
+                not_before: Duration::ZERO,
+                is_skipped: false,
+                superseded: Vec::new(),
+            });
+        };
+        let mut earlier: Vec<&Waiting> = waiting.collect();
+        let event = Arc::clone(&earlier.pop()?.event);
+        let superseded = earlier.iter().map(|it| it.event.body.position).collect();
+        Some(Next { event, not_before: until, is_skipped, superseded })
     }
 }
 
@@ -305,47 +319,21 @@ fn an_event_that_a_newer_one_has_overtaken_is_not_sent() {
 }
 
 #[test]
-fn the_newest_silenced_event_is_sent_unless_the_receiver_has_its_level() {
-    use Level::{Critical, Ok, Warning};
-    for (levels, expect) in [
-        (vec![Ok, Critical, Warning, Critical], vec![3]),
-        (vec![Ok, Critical, Ok], vec![]),
-        (vec![Critical, Ok, Critical], vec![]),
-        (vec![Critical, Critical, Ok], vec![2]),
-    ] {
+fn an_event_is_sent_or_skipped_when_it_is_due_and_superseded_ones_are_not_kept() {
+    for (is_skipped, expect) in [(false, vec![3]), (true, vec![])] {
         let mut world = World::new(3);
-        world.up.silence = world.now + 5 * DELAY;
-        // The receiver already has the first level.
-        for (at, levels) in levels.windows(2).enumerate() {
-            let mut event = Event::clone(&event("a", at as i64 + 1));
-            (event.previous, Arc::make_mut(&mut event.body).level) = (levels[0], levels[1]);
-            for n in 0..3 {
-                let (event, handler) = (Arc::new(event.clone()), HANDLER.into());
-                world.members[n].add(world.now, &event, &handler, None, &world.up);
-                world.carry_out(n);
-            }
+        world.up.hold = Some(Hold { until: world.now + 5 * DELAY, is_skipped });
+        for at in 1..=3 {
+            world.raise(&[0, 1, 2], "a", at);
             world.run(Duration::from_secs(1));
         }
         world.run(4 * DELAY);
-        assert!(world.arrived.is_empty(), "{levels:?}: nothing while it is silenced");
+        assert!(world.arrived.is_empty(), "nothing before it is due");
+        assert!(world.members.iter().all(|member| member.waiting_count() == 1));
         world.run(5 * DELAY);
-        assert_eq!(world.times(), expect, "{levels:?}");
-        assert!(world.is_calm(), "{levels:?}");
+        assert_eq!(world.times(), expect);
+        assert!(world.is_calm());
     }
-}
-
-/// Events with the same id may have different tags.
-#[test]
-fn an_unsilenced_event_does_not_wait_for_silenced_ones() {
-    let mut world = World::new(1);
-    world.up.silence = world.now + 5 * DELAY;
-    for (at, hops) in [(1, 0), (2, 1), (3, 0), (4, 1), (5, 0)] {
-        let event = Event { hops, ..Event::clone(&event("a", at)) };
-        world.members[0].add(world.now, &Arc::new(event), &HANDLER.into(), None, &world.up);
-        world.carry_out(0);
-        world.run(Duration::from_secs(1));
-    }
-    assert_eq!(world.times(), [2, 4]);
 }
 
 #[test]

@@ -37,11 +37,8 @@ pub trait Cluster {
     /// The members that may deliver this event, in the order of their turns.
     fn order(&self, event: &Event) -> Vec<MemberId>;
 
-    /// The earliest start of this member's wait for its turn. By then, all members agree on the order.
-    fn not_before(&self, event: &Event) -> Duration;
-
-    /// The end of the silence, possibly in the past, for an event that has been waiting since `since`.
-    fn silence_end(&self, event: &Event, since: Duration) -> Option<Duration>;
+    /// Chooses among the events of a queue, which are oldest first. Returns `None` if there are none.
+    fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next>;
 }
 
 /// An effect for the caller to carry out.
@@ -371,14 +368,16 @@ impl Dedup {
     fn decide(&mut self, id: QueueId, cluster: &impl Cluster) {
         let (now, delay, me) = (self.now, self.config.delay_per_member, self.config.me);
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        self.backlog.subtract(queue.drop_silenced(now, cluster));
-        let Some(next) = queue.next(now, cluster) else {
+        let Some(next) = cluster.next(queue.events.values()) else {
             if queue.sending.is_none() {
                 self.remove_queue(id);
             }
             return;
         };
-        let order = cluster.order(&next.waiting.event);
+        if queue.sending.is_none() {
+            self.backlog.subtract(next.superseded.iter().filter_map(|at| queue.events.remove(at)));
+        }
+        let order = cluster.order(&next.event);
         let is_alone = order.iter().all(|member| *member == me);
         let wake_at = if queue.sending.is_some() {
             // Without another member to pass the queue to, keep retrying.
@@ -388,8 +387,8 @@ impl Dedup {
             None
         } else {
             let turn = queue.turn(me, &order, delay, next.not_before);
-            if turn.is_some() && next.is_redundant && next.not_before <= now {
-                self.advance(id, next.waiting.event.body.position);
+            if turn.is_some() && next.is_skipped && next.not_before <= now {
+                self.advance(id, next.event.body.position);
                 self.report(id, &order);
                 return self.decide(id, cluster);
             }
@@ -423,14 +422,19 @@ impl Dedup {
 
     fn start(&mut self, id: QueueId, next: Next) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        let Waiting { event, since } = next.waiting;
-        let (position, report_at) = (event.body.position, self.now + REPORT_AFTER);
-        let (is_stopping, keeps_turn) = (false, false);
-        queue.sending =
-            Some(Sending { position, since: self.now, report_at, is_stopping, keeps_turn });
+        let Next { event, not_before, .. } = next;
+        let position = event.body.position;
+        queue.sending = Some(Sending {
+            position,
+            since: self.now,
+            report_at: self.now + REPORT_AFTER,
+            is_stopping: false,
+            keeps_turn: false,
+        });
         queue.worker = Some(self.config.me);
-        // Time spent in a silence does not count towards the delivery timeout.
-        let (handler, since) = (handler_name(queue), since.max(next.not_before));
+        // The time before the event was due does not count towards the delivery timeout.
+        let since = queue.events[&position].since.max(not_before);
+        let handler = handler_name(queue);
         self.outputs.push_back(Output::Start { queue: id, handler, event, since });
     }
 

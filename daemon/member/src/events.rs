@@ -7,7 +7,6 @@ mod deliver;
 mod delivery_order;
 mod edit;
 mod ending;
-mod handlers;
 mod history;
 mod journal;
 mod late;
@@ -19,10 +18,10 @@ mod unconfirmed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use alert::{Event, Level, Topics};
-use dedup::{Cluster as _, Dedup, Message, PendingEvent, QueueId};
-use model::{MemberId, Str, Time};
-use notify::{Delivery, DeliveryLimits, Silence};
+use alert::{Event, Topics};
+use dedup::{Cluster as _, Dedup, Message, PendingEvent};
+use model::{MemberId, Str};
+use notify::{Delivery, DeliveryLimits, Handlers, Publisher, Silence};
 use rpc::RowKey;
 
 use crate::config::Config;
@@ -31,7 +30,6 @@ use crate::input::Now;
 use crate::output::Output;
 use crate::persist::Record;
 use delivery_order::DeliveryOrder;
-use handlers::Handlers;
 use late::LateDeliveries;
 use states::States;
 use tasks::LocalTask;
@@ -73,11 +71,7 @@ pub(crate) struct Events {
     pub(crate) dedup: Dedup,
     pub(crate) delivery: Delivery,
     late: LateDeliveries,
-    /// Events that `publish` and `aggregate` produced, waiting to be raised.
-    derived: VecDeque<Event>,
-    /// The topics that those events have visited. Without this, events would multiply wherever several paths lead from
-    /// one topic to another.
-    published: BTreeSet<(QueueId, Time, Level)>,
+    publisher: Publisher,
     /// Set if this is the only member. From that time on, no other member can have sent an event that is raised here.
     alone_from: Option<Duration>,
     effects: VecDeque<Effect>,
@@ -103,8 +97,7 @@ impl Events {
             dedup: new_dedup(me, config),
             delivery: new_delivery(config),
             late: LateDeliveries::default(),
-            derived: VecDeque::new(),
-            published: BTreeSet::new(),
+            publisher: Publisher::default(),
             alone_from: Some(Duration::ZERO),
             effects: VecDeque::new(),
             counters: EventCounters::default(),
@@ -121,7 +114,7 @@ impl Events {
         loop {
             if let Some(output) = self.dedup.poll_output() {
                 self.handle_dedup_output(output);
-            } else if let Some(event) = self.derived.pop_front() {
+            } else if let Some(event) = self.publisher.poll_event() {
                 self.accept(event);
             } else if let Some(finished) = self.delivery.poll_finished() {
                 self.delivery_finished(&finished);
@@ -130,7 +123,6 @@ impl Events {
             }
             was_busy = true;
         }
-        self.published.clear();
         while self.order.not_before <= self.now.elapsed
             && let Some(attempt) = self.delivery.poll_attempt()
         {
@@ -145,7 +137,8 @@ impl Events {
 
     /// The time at which [`Events::tick`] is due.
     pub(crate) fn timeout(&self) -> Option<Duration> {
-        let window = self.handlers.next_window().map(|at| self.now.at(at).max(self.now.elapsed));
+        let window = Publisher::poll_timeout(&self.handlers);
+        let window = window.map(|at| self.now.at(at).max(self.now.elapsed));
         // Retries wait for this time, too.
         let held =
             Some(self.order.not_before).filter(|at| self.now.elapsed < *at && *at < Duration::MAX);
@@ -159,7 +152,7 @@ impl Events {
             self.delivery.handle_timeout(now);
         }
         self.dedup.handle_timeout(now, &self.order);
-        self.derived.extend(self.handlers.close_windows(self.now.wall));
+        self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
     }
 
     /// Sets or removes a silence.
@@ -225,7 +218,7 @@ impl Events {
         let local: Vec<PendingEvent> = old.waiting().filter(|p| is_local(&p.event)).collect();
         self.delivery = new_delivery(config);
         for handler in self.handlers.iter() {
-            self.delivery.set_parallel(&handlers::name_of(handler), handler.parallel());
+            self.delivery.set_parallel(&handler.name(), handler.parallel());
         }
         self.order.members = [(self.me, true)].into();
         self.set_leaving(false);

@@ -23,7 +23,7 @@ const MAX_SUMMARY_DETAILS: usize = 1 << 20;
 ///
 /// Inputs: [`Aggregate::collect`] and [`Aggregate::handle_timeout`]. Call
 /// [`Aggregate::poll_timeout`] after each.
-pub struct Aggregate {
+pub(crate) struct Aggregate {
     /// Event id of the summaries.
     id: Str,
     /// Topic of the summaries.
@@ -50,7 +50,7 @@ struct Window {
 
 impl Aggregate {
     /// Returns `None` if the handler is of another kind.
-    pub fn of(handler: &Handler) -> Option<Self> {
+    pub(crate) fn of(handler: &Handler) -> Option<Self> {
         let (spec, action) = (handler.spec(), handler.action());
         let options = (action.kind.name == "aggregate").then_some(&action.options)?;
         let message = Some(options.text("message")).filter(|message| !message.is_empty());
@@ -68,7 +68,7 @@ impl Aggregate {
 
     /// Adds an event to the window of `now` (wall clock). Returns the summary of the previous
     /// window if that is over.
-    pub fn collect(&mut self, now: Time, event: &Event) -> Option<Event> {
+    pub(crate) fn collect(&mut self, now: Time, event: &Event) -> Option<Event> {
         let closed = self.handle_timeout(now);
         let start = now.0 - now.0.rem_euclid(self.interval.0);
         let window = self.window.get_or_insert_with(|| Window {
@@ -104,7 +104,7 @@ impl Aggregate {
 
     /// Closes the window if it is over and returns its summary, unless that would exceed the hop
     /// limit. A window is also over if the clock was set back to before its start.
-    pub fn handle_timeout(&mut self, now: Time) -> Option<Event> {
+    pub(crate) fn handle_timeout(&mut self, now: Time) -> Option<Event> {
         let is_open = |end: Time| (end.minus(self.interval)..end).contains(&now);
         let window = self.window.take_if(|window| !is_open(window.end))?;
         if window.hops >= alert::MAX_HOPS {
@@ -126,12 +126,12 @@ impl Aggregate {
     }
 
     /// Wall-clock time at which to call [`Aggregate::handle_timeout`].
-    pub fn poll_timeout(&self) -> Option<Time> {
+    pub(crate) fn poll_timeout(&self) -> Option<Time> {
         self.window.as_ref().map(|window| window.end)
     }
 
     /// The number of events whose messages and rows were omitted from summaries.
-    pub fn omitted(&self) -> u64 {
+    pub(crate) fn omitted(&self) -> u64 {
         self.omitted
     }
 }

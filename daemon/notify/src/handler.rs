@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerSpec};
+use alert::{Event, HandlerName, HandlerSpec};
 use receiver::{Action, KindError};
 
-use crate::Match;
+use crate::matching::Match;
+use crate::route::Verdict;
 
 #[derive(Clone, Debug)]
 pub struct Handler {
@@ -54,9 +55,17 @@ impl Handler {
         if self.action.kind.name == "log" { 1 } else { crate::DeliveryLimits::PARALLEL }
     }
 
-    /// True if the event passes the match. Callers log an error and treat it as false.
-    pub fn wants(&self, event: &Event) -> Result<bool, String> {
-        self.matching.as_ref().map_or(Ok(true), |matching| matching.matches(event))
+    pub fn name(&self) -> HandlerName {
+        self.spec.name()
+    }
+
+    /// Evaluates the handler's `match`. Without one, every event matches.
+    pub fn judge(&self, event: &Event) -> Verdict {
+        match self.matching.as_ref().map_or(Ok(true), |matching| matching.matches(event)) {
+            Ok(true) => Verdict::Matched,
+            Ok(false) => Verdict::Filtered,
+            Err(why) => Verdict::MatchFailed(why),
+        }
     }
 }
 

@@ -1,18 +1,49 @@
 //! Decides which events are sent to which receivers, and when.
+//!
+//! Layer 4; imports `model`, `tick`, `template`, `alert` and `receiver`. It does no I/O, and knows nothing about other
+//! members. An event arrives here once its alert node has raised it and its topic has stored it. It then passes these
+//! stages in order, and each of them names the reason for what it does:
+//!
+//! | | stage | decides | reason |
+//! |---|---|---|---|
+//! | 1 | [`route`] | which handlers of the topic match | [`Verdict`] |
+//! | 2 | [`Publisher`] | which other topics get the event, or a summary | [`Unpublished`] |
+//! | 3 | [`release`] | whether a [`Silence`] holds it back, and what is sent when that ends | [`ReleaseReason`] |
+//! | | the crate `dedup` | which member sends it | |
+//! | 4 | [`Delivery`] | when it is attempted, retried or given up | [`End`] |
+//! | 5 | [`AlertRecord`] | what the history says about all of this | [`DeliveryState`] |
+//!
+//! `member::events` runs the stages in a member, and `replay::Receivers` the first two in a rule test.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod aggregate;
-mod delivery;
+// The handlers that the stages work for.
 mod handler;
-mod history;
+mod handlers;
 mod matching;
+
+// Stage 1
+mod route;
+
+// Stage 2
+mod aggregate;
+mod publish;
+
+// Stage 3
 mod silence;
 
-pub use aggregate::Aggregate;
+// Stage 4
+mod delivery;
+
+// Stage 5
+mod history;
+
 pub use delivery::{
     Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Token,
 };
 pub use handler::{Handler, HandlerError};
+pub use handlers::Handlers;
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
-pub use matching::Match;
+pub use publish::{Publisher, Unpublished};
+pub use route::{Route, Verdict, route};
+pub use silence::release::{Release, ReleaseReason, release};
 pub use silence::{InvalidSilence, Silence, Silences};

@@ -18,7 +18,7 @@ const MAX_WORK: usize = 1 << 20;
 
 /// A compiled match expression. Clones share the state of stateful functions.
 #[derive(Clone)]
-pub struct Match {
+pub(crate) struct Match {
     text: Arc<str>,
     code: Compiled,
     state: Arc<Mutex<FunctionState>>,
@@ -38,7 +38,7 @@ const EXTRA: Extra = Extra {
 
 impl Match {
     /// The error is a complete message.
-    pub fn compile(text: &str) -> Result<Self, String> {
+    pub(crate) fn compile(text: &str) -> Result<Self, String> {
         let lambda =
             tick::parse_lambda(text).map_err(|e| format!("invalid match expression: {e}"))?;
         let code =
@@ -47,7 +47,7 @@ impl Match {
     }
 
     /// True if the handler gets the event. Callers treat an error, such as a missing tag, as false.
-    pub fn matches(&self, event: &Event) -> Result<bool, String> {
+    pub(crate) fn matches(&self, event: &Event) -> Result<bool, String> {
         let zone = jiff::tz::TimeZone::UTC;
         let env = Env { now: event.body.time, zone: &zone, seed: 0, work: &Work::new(MAX_WORK) };
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,5 +1,7 @@
 //! Silences: matching alerts are not sent to handlers for a period of time. Topics still show them.
 
+pub(crate) mod release;
+
 use std::collections::BTreeMap;
 use std::fmt;
 

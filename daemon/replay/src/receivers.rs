@@ -4,25 +4,20 @@
 //! `aggregate` are evaluated by the same code as in a member. The events that a member would send
 //! are returned instead.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{Event, EventState, HandlerSpec, Topics};
+use alert::{Event, EventState, HandlerName, HandlerSpec, Topics};
 use model::{Str, Time, nearest};
-use notify::{Aggregate, Handler, HandlerError};
+use notify::{Handler, HandlerError, Handlers, Publisher, Route, Unpublished, Verdict};
 use receiver::{HandlerKind, KINDS, Work};
 
 /// Topics with their states and handlers.
 pub struct Receivers {
     topics: Topics,
-    listeners: BTreeMap<Str, Vec<Listener>>,
+    handlers: Handlers,
+    publisher: Publisher,
     mistakes: Vec<String>,
-}
-
-struct Listener {
-    handler: Arc<Handler>,
-    aggregate: Option<Aggregate>,
 }
 
 /// An event sent to one receiver.
@@ -44,15 +39,12 @@ pub enum Receiver {
 impl Receivers {
     /// `specs` holds both topic handlers and inline handlers (see [`engine::Task::handlers`]).
     pub fn new(specs: impl IntoIterator<Item = HandlerSpec>) -> Result<Self, HandlerError> {
-        let mut listeners: BTreeMap<Str, Vec<Listener>> = BTreeMap::new();
+        let mut handlers = Handlers::default();
         for spec in specs {
-            let handler = Arc::new(Handler::compile(Arc::new(spec))?);
-            let spec = handler.spec();
-            let aggregate = Aggregate::of(&handler);
-            let topic = spec.topic.as_str().into();
-            listeners.entry(topic).or_default().push(Listener { handler, aggregate });
+            handlers.put(&spec.name(), spec)?;
         }
-        Ok(Self { topics: Topics::new(true), listeners, mistakes: Vec::new() })
+        let publisher = Publisher::default();
+        Ok(Self { topics: Topics::new(true), handlers, publisher, mistakes: Vec::new() })
     }
 
     /// The state of an event in a topic, for [`engine::World::topic_state`].
@@ -69,21 +61,18 @@ impl Receivers {
     pub fn raise(&mut self, now: Time, event: Event) -> Vec<Notification> {
         let mut sent = self.advance(now);
         self.collect(now, event, &mut sent);
+        self.collect_published(now, &mut sent);
         sent
     }
 
     /// Advances the time. Returns the notifications for the `aggregate` summaries that are due.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
         let mut sent = Vec::new();
-        loop {
-            let all = self.listeners.values_mut().flatten();
-            let windows = all.filter_map(|listener| listener.aggregate.as_mut());
-            let first = windows.filter_map(|a| Some((a.poll_timeout()?, a))).min_by_key(|w| w.0);
-            let Some((due, aggregate)) = first.filter(|(due, _)| *due <= now) else { return sent };
-            if let Some(summary) = aggregate.handle_timeout(due) {
-                self.collect(due, summary, &mut sent);
-            }
+        while let Some(due) = Publisher::poll_timeout(&self.handlers).filter(|due| *due <= now) {
+            self.publisher.handle_timeout(&mut self.handlers, due);
+            self.collect_published(due, &mut sent);
         }
+        sent
     }
 
     /// Returns the errors of `match` expressions since the last call.
@@ -91,39 +80,37 @@ impl Receivers {
         std::mem::take(&mut self.mistakes)
     }
 
+    fn collect_published(&mut self, now: Time, sent: &mut Vec<Notification>) {
+        while let Some(event) = self.publisher.poll_event() {
+            self.collect(now, event, sent);
+        }
+    }
+
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
-        let mut events = VecDeque::from([event]);
-        while let Some(event) = events.pop_front() {
-            let event = self.topics.collect(event).event;
-            if event.body.quiet {
-                continue;
-            }
-            let notify = |receiver| Notification { at: now, event: Arc::clone(&event), receiver };
-            let Some(listeners) = self.listeners.get_mut(&event.topic) else {
-                sent.push(notify(Receiver::Topic(event.topic.clone())));
-                continue;
-            };
-            for Listener { handler, aggregate } in listeners {
-                match handler.wants(&event) {
-                    Ok(true) => {}
-                    Ok(false) => continue,
-                    Err(why) => {
-                        let spec = handler.spec();
-                        let text = format!("match of {} on topic {}: {why}", spec.id, spec.topic);
-                        self.mistakes.push(text);
-                        continue;
-                    }
-                }
-                if let Some(aggregate) = aggregate {
-                    events.extend(aggregate.collect(now, &event));
-                } else if handler.action().is_internal() {
-                    let targets = handler.action().targets();
-                    events.extend(targets.iter().filter_map(|t| event.published_to((*t).into())));
-                } else {
-                    sent.push(notify(Receiver::Handler(Arc::clone(handler))));
-                }
+        let event = self.topics.collect(event).event;
+        if event.body.quiet {
+            return;
+        }
+        let notification = |receiver| Notification { at: now, event: Arc::clone(&event), receiver };
+        if self.handlers.of_topic(&event.topic).next().is_none() {
+            sent.push(notification(Receiver::Topic(event.topic.clone())));
+        }
+        for Route { handler, verdict, .. } in notify::route(&self.handlers, &event) {
+            match verdict {
+                Verdict::Matched => sent.push(notification(Receiver::Handler(handler))),
+                Verdict::Filtered => {}
+                Verdict::MatchFailed(why) => self.note_mistake(&handler.name(), &why),
             }
         }
+        for reason in self.publisher.publish(&mut self.handlers, now, &event) {
+            if let Unpublished::MatchFailed(handler, why) = reason {
+                self.note_mistake(&handler, &why);
+            }
+        }
+    }
+
+    fn note_mistake(&mut self, HandlerName { topic, handler }: &HandlerName, why: &str) {
+        self.mistakes.push(format!("match of {handler} on topic {topic}: {why}"));
     }
 }
 

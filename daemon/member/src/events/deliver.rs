@@ -66,7 +66,7 @@ impl Events {
         name: &HandlerName,
         spec: HandlerSpec,
     ) -> Result<(), String> {
-        let handler = self.handlers.put(name, spec)?;
+        let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.topics.touch(&name.topic);
         Ok(())

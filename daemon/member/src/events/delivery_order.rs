@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use alert::{Event, Topics};
-use dedup::{Cluster, order};
+use dedup::{Cluster, Next, Waiting, order};
 use model::{MemberId, Str, Time};
-use notify::Silences;
+use notify::{Release, ReleaseReason, Silences};
 use rpc::TaskProgress;
 
 use super::unconfirmed::Unconfirmed;
@@ -90,6 +90,22 @@ impl DeliveryOrder {
         self.silences.end_for(event, now, now).filter(|end| *end > now)
     }
 
+    /// The end of the silence that holds or has held a waiting event back.
+    fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
+        let waited = self.now.elapsed.saturating_sub(*since);
+        let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
+        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+    }
+
+    /// The earliest start of this member's wait for its turn. By then, all members agree on the order.
+    fn may_send_from(&self, event: &Event) -> Duration {
+        if self.unconfirmed.holds(event) {
+            return Duration::MAX;
+        }
+        let task = self.task(self.me, &event.body.data.task);
+        task.map_or(Duration::ZERO, |task| task.not_before).max(self.not_before)
+    }
+
     /// The member that writes a task's output points, which are the same on all members that run it.
     pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
         let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(*id));
@@ -131,18 +147,20 @@ impl Cluster for DeliveryOrder {
         order
     }
 
-    fn not_before(&self, event: &Event) -> Duration {
-        if self.unconfirmed.holds(event) {
-            return Duration::MAX;
-        }
-        let task = self.task(self.me, &event.body.data.task);
-        task.map_or(Duration::ZERO, |task| task.not_before).max(self.not_before)
-    }
-
-    fn silence_end(&self, event: &Event, since: Duration) -> Option<Duration> {
-        let waited = self.now.elapsed.saturating_sub(since);
-        let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
-        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+    fn next<'a>(&self, waiting: impl Iterator<Item = &'a Waiting>) -> Option<Next> {
+        let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
+        let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
+        let (due, is_skipped) = match reason {
+            ReleaseReason::NotSilenced => (Duration::ZERO, false),
+            ReleaseReason::SilenceEnds(at) => (at, false),
+            ReleaseReason::LevelUnchanged(at) => (at, true),
+        };
+        Some(Next {
+            not_before: self.may_send_from(&event).max(due),
+            event,
+            is_skipped,
+            superseded,
+        })
     }
 }
 

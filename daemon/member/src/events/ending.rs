@@ -58,7 +58,7 @@ impl Events {
         }
         // An alert that was published to another topic has just ended there, too.
         let ended: BTreeSet<_> = alerts.iter().map(|it| row_key(&it.topic, &it.id)).collect();
-        self.derived.retain(|it| !ended.contains(&row_key(&it.topic, &it.body.id)));
+        self.publisher.discard(|it| ended.contains(&row_key(&it.topic, &it.body.id)));
     }
 
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use alert::{Event, HandlerName, Position};
 use dedup::{Message, Offer, Offerer, QueueId};
 use model::{MemberId, Str};
-use notify::{DeliveryRecord, DeliveryState};
+use notify::{DeliveryRecord, DeliveryState, Route, Unpublished, Verdict};
 
-use super::handlers::{carried_by, name_of};
 use super::states::{ok_without_texts, row_key};
 use super::{Effect, Events};
 use crate::output::{Output, Severity};
@@ -43,7 +42,7 @@ impl Events {
             }
         }
         if !event.body.quiet {
-            self.run_internal(&event);
+            self.publish(&event);
         }
     }
 
@@ -119,7 +118,7 @@ impl Events {
         let event = if is_new { self.collect(Event::clone(&event)) } else { event };
         self.counters.offered += self.enqueue(&event, vec![name.handler], Some(from)) as u64;
         if is_new {
-            self.run_internal(&event);
+            self.publish(&event);
         }
     }
 
@@ -142,65 +141,48 @@ impl Events {
     }
 
     /// Runs the `publish` and `aggregate` handlers.
-    fn run_internal(&mut self, event: &Arc<Event>) {
-        let visit = |event: &Event| (QueueId::of(event, ""), event.body.time, event.body.level);
-        let internal = self.handlers.of_topic(&event.topic).filter(|h| h.action().is_internal());
-        for handler in internal.cloned().collect::<Vec<_>>() {
-            self.published.insert(visit(event));
-            let wants = handler.wants(event);
-            self.counters.match_errors += u64::from(wants.is_err());
-            if wants != Ok(true) {
-                continue;
-            }
-            if let Some(aggregate) = self.handlers.aggregates.get_mut(&name_of(&handler)) {
-                let before = aggregate.omitted();
-                self.derived.extend(aggregate.collect(self.now.wall, event));
-                self.counters.omitted += aggregate.omitted() - before;
-                continue;
-            }
-            for target in handler.action().targets() {
-                let event = event.published_to(target.into());
-                match event.filter(|event| self.published.insert(visit(event))) {
-                    Some(event) => self.derived.push_back(event),
-                    None => self.counters.too_many_hops += 1,
-                }
+    fn publish(&mut self, event: &Event) {
+        for reason in self.publisher.publish(&mut self.handlers, self.now.wall, event) {
+            match reason {
+                Unpublished::MatchFailed(..) => self.counters.match_errors += 1,
+                Unpublished::Loop => self.counters.too_many_hops += 1,
+                Unpublished::SummaryFull => self.counters.omitted += 1,
             }
         }
     }
 
     /// Returns the ids of the handlers that match an event, and records the event in the history.
     fn match_handlers(&mut self, event: &Event) -> Vec<Str> {
-        let (mut matching, mut records) = (Vec::new(), Vec::new());
-        let carried = carried_by(event);
-        let carried = carried.iter().map(|(id, handler)| (id, handler));
-        // The inline handlers that are loaded may belong to another node than the one whose alert ends.
-        let external = self.handlers.external(&event.topic);
-        let external = external
-            .filter(|(id, _)| event.forced.is_none() || !self.handlers.is_inline(&event.topic, id));
-        for (id, handler) in external.chain(carried) {
-            let wants = handler.wants(event);
-            if wants == Ok(true) {
-                records.push(self.matched_record(event, id.clone()));
-                matching.push(id.clone());
-                continue;
-            }
-            if let Err(why) = &wants {
-                self.counters.match_errors += 1;
-                self.effects.push_back(Effect::Output(Output::log(
-                    Severity::Error,
-                    "failed to evaluate the match of a handler",
-                    &[
-                        ("topic", &event.topic),
-                        ("handler", id),
-                        ("event", &event.body.id),
-                        ("reason", why),
-                    ],
-                )));
-            }
-            let filtered = self.new_record(event, id.clone(), DeliveryState::Filtered);
-            records.push(DeliveryRecord { reason: wants.err().unwrap_or_default(), ..filtered });
+        let mut matching = Vec::new();
+        let mut records = Vec::new();
+        for Route { id, verdict, .. } in notify::route(&self.handlers, event) {
+            records.push(match verdict {
+                Verdict::Matched => {
+                    matching.push(id.clone());
+                    self.matched_record(event, id)
+                }
+                Verdict::Filtered => self.new_record(event, id, DeliveryState::Filtered),
+                Verdict::MatchFailed(reason) => {
+                    self.note_match_error(event, &id, &reason);
+                    DeliveryRecord { reason, ..self.new_record(event, id, DeliveryState::Filtered) }
+                }
+            });
         }
         self.record_raised(event, records);
         matching
+    }
+
+    fn note_match_error(&mut self, event: &Event, handler: &str, reason: &str) {
+        self.counters.match_errors += 1;
+        self.output(Output::log(
+            Severity::Error,
+            "failed to evaluate the match of a handler",
+            &[
+                ("topic", &event.topic),
+                ("handler", &handler),
+                ("event", &event.body.id),
+                ("reason", &reason),
+            ],
+        ));
     }
 }

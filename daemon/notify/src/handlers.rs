@@ -4,67 +4,73 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Event, HandlerName, HandlerSpec};
-use model::{Str, Time};
-use notify::{Aggregate, Handler};
+use model::Str;
+
+use crate::aggregate::Aggregate;
+use crate::{Handler, HandlerError};
 
 /// Handlers by topic and id.
 type ByTopic = BTreeMap<Str, BTreeMap<Str, Arc<Handler>>>;
 
+/// All handlers of a member, or of a rule test.
 #[derive(Default)]
-pub(crate) struct Handlers {
+pub struct Handlers {
     active: ByTopic,
     /// Inline handlers of tasks that were stopped or changed. They are kept until their last pending event is done.
     retired: ByTopic,
     /// The handlers that come from scripts, whether active or retired.
     inline: BTreeSet<HandlerName>,
     /// The open window of each `aggregate` handler.
-    pub(super) aggregates: BTreeMap<HandlerName, Aggregate>,
+    pub(crate) aggregates: BTreeMap<HandlerName, Aggregate>,
 }
 
 impl Handlers {
-    pub(crate) fn get(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
+    /// Finds an active or a retired handler.
+    pub fn get(&self, name: &HandlerName) -> Option<&Arc<Handler>> {
         [&self.active, &self.retired]
             .into_iter()
             .find_map(|all| all.get(&name.topic)?.get(&name.handler))
     }
 
     /// The handler that delivers an event. A forced recovery may bring its own.
-    pub(super) fn for_event(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
+    pub fn for_event(&self, name: &HandlerName, event: &Event) -> Option<Arc<Handler>> {
         let carried = carried_by(event).into_iter().find(|(id, _)| *id == name.handler);
         carried.map(|(_, handler)| handler).or_else(|| self.get(name).cloned())
     }
 
-    pub(super) fn mark_inline(&mut self, name: HandlerName) {
+    /// Notes that a handler comes from a script.
+    pub fn mark_inline(&mut self, name: HandlerName) {
         self.inline.insert(name);
     }
 
-    pub(super) fn is_inline(&self, topic: &Str, id: &Str) -> bool {
+    pub(crate) fn is_inline(&self, topic: &Str, id: &Str) -> bool {
         self.inline.contains(&HandlerName { topic: topic.clone(), handler: id.clone() })
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Handler>> {
+    /// All active handlers.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Handler>> {
         self.active.values().flat_map(BTreeMap::values)
     }
 
     /// The active handlers of a topic, ordered by id.
-    pub(crate) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
+    pub fn of_topic(&self, topic: &str) -> impl Iterator<Item = &Arc<Handler>> {
         self.active.get(topic).into_iter().flat_map(BTreeMap::values)
     }
 
     /// The handlers that deliver a topic's events to receivers. Late events of a stopped task use its retired handlers.
-    pub(super) fn external(&self, topic: &str) -> impl Iterator<Item = (&Str, &Arc<Handler>)> {
+    pub fn external(&self, topic: &str) -> impl Iterator<Item = (&Str, &Arc<Handler>)> {
         let handlers = self.active.get(topic).or_else(|| self.retired.get(topic));
         handlers.into_iter().flatten().filter(|(_, handler)| !handler.action().is_internal())
     }
 
     /// Adds or replaces a handler. If it does not compile, the old one is still removed.
-    pub(super) fn put(
+    pub fn put(
         &mut self,
         name: &HandlerName,
         spec: HandlerSpec,
-    ) -> Result<Arc<Handler>, String> {
+    ) -> Result<Arc<Handler>, HandlerError> {
         self.remove(name);
-        let handler = Arc::new(Handler::compile(Arc::new(spec)).map_err(|why| why.to_string())?);
+        let handler = Arc::new(Handler::compile(Arc::new(spec))?);
         if let Some(aggregate) = Aggregate::of(&handler) {
             self.aggregates.insert(name.clone(), aggregate);
         }
@@ -73,7 +79,7 @@ impl Handlers {
         Ok(handler)
     }
 
-    pub(crate) fn remove(&mut self, name: &HandlerName) {
+    pub fn remove(&mut self, name: &HandlerName) {
         self.aggregates.remove(name);
         self.inline.remove(name);
         for all in [&mut self.active, &mut self.retired] {
@@ -86,58 +92,43 @@ impl Handlers {
     }
 
     /// Deactivates the handlers of a topic, but keeps them for their pending events.
-    pub(super) fn retire(&mut self, topic: &Str) {
+    pub fn retire(&mut self, topic: &Str) {
         self.aggregates.retain(|name, _| name.topic != *topic);
         if let Some(handlers) = self.active.remove(topic) {
             self.retired.entry(topic.clone()).or_default().extend(handlers);
         }
     }
 
-    pub(super) fn has_retired(&self, topic: &str) -> bool {
+    pub fn has_retired(&self, topic: &str) -> bool {
         self.retired.contains_key(topic)
     }
 
     /// The retired handlers of the topics that match.
-    pub(super) fn retired_in(&self, matches: impl Fn(&str) -> bool) -> Vec<HandlerName> {
+    pub fn retired_in(&self, matches: impl Fn(&str) -> bool) -> Vec<HandlerName> {
         let topics = self.retired.iter().filter(|(topic, _)| matches(topic));
-        topics.flat_map(|(_, handlers)| handlers.values()).map(|handler| name_of(handler)).collect()
+        topics.flat_map(|(_, handlers)| handlers.values()).map(|handler| handler.name()).collect()
     }
 
     /// The topics with an `aggregate` handler, and those that publish to such a topic.
-    pub(crate) fn aggregated_topics(&self) -> BTreeSet<Str> {
+    pub fn aggregated_topics(&self) -> BTreeSet<Str> {
         let mut topics: BTreeSet<Str> = self.aggregates.keys().map(|it| it.topic.clone()).collect();
         let mut found = topics.len();
         while found > 0 {
             let feeds = |handler: &&Arc<Handler>| {
                 handler.action().targets().into_iter().any(|target| topics.contains(target))
             };
-            let sources: Vec<_> = self.iter().filter(feeds).map(|it| name_of(it).topic).collect();
+            let sources: Vec<_> = self.iter().filter(feeds).map(|it| it.name().topic).collect();
             found = sources.into_iter().filter(|topic| topics.insert(topic.clone())).count();
         }
         topics
     }
-
-    /// The time at which the next `aggregate` window closes.
-    pub(super) fn next_window(&self) -> Option<Time> {
-        self.aggregates.values().filter_map(Aggregate::poll_timeout).min()
-    }
-
-    /// Closes the windows that have ended, and returns their summaries.
-    pub(super) fn close_windows(&mut self, now: Time) -> impl Iterator<Item = Event> {
-        self.aggregates.values_mut().filter_map(move |aggregate| aggregate.handle_timeout(now))
-    }
 }
 
 /// Compiles the inline handlers that a forced recovery carries.
-pub(super) fn carried_by(event: &Event) -> Vec<(Str, Arc<Handler>)> {
+pub(crate) fn carried_by(event: &Event) -> Vec<(Str, Arc<Handler>)> {
     let compile = |(id, json): &(Str, Str)| {
         let spec = HandlerSpec::from_json(json.as_bytes()).ok()?;
         Some((id.clone(), Arc::new(Handler::compile(Arc::new(spec)).ok()?)))
     };
     event.forced.iter().flat_map(|forced| forced.inline.iter()).filter_map(compile).collect()
-}
-
-pub(super) fn name_of(handler: &Handler) -> HandlerName {
-    let HandlerSpec { topic, id, .. } = &**handler.spec();
-    HandlerName { topic: topic.as_str().into(), handler: id.as_str().into() }
 }

@@ -1,0 +1,120 @@
+//! Passes events on to other topics: `publish` at once, and `aggregate` as one summary per interval.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use alert::{Event, HandlerName, Level, Source};
+use model::{Str, Time};
+
+use crate::aggregate::Aggregate;
+use crate::{Handlers, Verdict};
+
+/// Holds the events that `publish` and `aggregate` handlers produce. Each of them begins at the first stage again.
+///
+/// Inputs: [`Publisher::publish`] and [`Publisher::handle_timeout`]. After each, call [`Publisher::poll_event`] until it
+/// returns `None`, then [`Publisher::poll_timeout`]. Times are those of the wall clock.
+#[derive(Default)]
+pub struct Publisher {
+    events: VecDeque<Event>,
+    /// Without this, events would multiply wherever several paths lead from one topic to another.
+    visited: BTreeSet<Visit>,
+}
+
+/// The reason why a handler did not pass an event on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unpublished {
+    /// The handler's `match` failed for this reason.
+    MatchFailed(HandlerName, String),
+    /// The event has been in the target topic before, or has made [`alert::MAX_HOPS`] hops.
+    Loop,
+    /// The summary is full. It counts the event, but omits its message and its rows.
+    SummaryFull,
+}
+
+/// An event in one topic.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Visit {
+    topic: Str,
+    id: Str,
+    source: Source,
+    version: u64,
+    time: Time,
+    level: Level,
+}
+
+impl Publisher {
+    /// Gives an event to the `publish` and `aggregate` handlers of its topic.
+    pub fn publish(
+        &mut self,
+        handlers: &mut Handlers,
+        now: Time,
+        event: &Event,
+    ) -> Vec<Unpublished> {
+        let mut unpublished = Vec::new();
+        let internal = handlers.of_topic(&event.topic).filter(|it| it.action().is_internal());
+        for handler in internal.cloned().collect::<Vec<_>>() {
+            self.visited.insert(Visit::of(event));
+            match handler.judge(event) {
+                Verdict::Matched => {}
+                Verdict::Filtered => continue,
+                Verdict::MatchFailed(why) => {
+                    unpublished.push(Unpublished::MatchFailed(handler.name(), why));
+                    continue;
+                }
+            }
+            if let Some(aggregate) = handlers.aggregates.get_mut(&handler.name()) {
+                let omitted = aggregate.omitted();
+                self.events.extend(aggregate.collect(now, event));
+                if aggregate.omitted() > omitted {
+                    unpublished.push(Unpublished::SummaryFull);
+                }
+                continue;
+            }
+            for target in handler.action().targets() {
+                let event = event.published_to(target.into());
+                match event.filter(|event| self.visited.insert(Visit::of(event))) {
+                    Some(event) => self.events.push_back(event),
+                    None => unpublished.push(Unpublished::Loop),
+                }
+            }
+        }
+        unpublished
+    }
+
+    /// Closes the windows of `aggregate` that have ended.
+    pub fn handle_timeout(&mut self, handlers: &mut Handlers, now: Time) {
+        let aggregates = handlers.aggregates.values_mut();
+        self.events.extend(aggregates.filter_map(|aggregate| aggregate.handle_timeout(now)));
+    }
+
+    /// Drops the events that wait here and match.
+    pub fn discard(&mut self, matches: impl Fn(&Event) -> bool) {
+        self.events.retain(|event| !matches(event));
+    }
+
+    /// Returns the next event to raise.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        if self.events.is_empty() {
+            self.visited.clear();
+        }
+        self.events.pop_front()
+    }
+
+    /// The time at which the next window of `aggregate` closes.
+    pub fn poll_timeout(handlers: &Handlers) -> Option<Time> {
+        handlers.aggregates.values().filter_map(Aggregate::poll_timeout).min()
+    }
+}
+
+impl Visit {
+    fn of(event: &Event) -> Self {
+        let body = &event.body;
+        Self {
+            topic: event.topic.clone(),
+            id: body.id.clone(),
+            source: body.source.clone(),
+            version: event.version,
+            time: body.time,
+            level: body.level,
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Finds the handlers that should send an event to their receivers.
+
+use std::sync::Arc;
+
+use alert::Event;
+use model::Str;
+
+use crate::handlers::carried_by;
+use crate::{Handler, Handlers};
+
+/// The result of a handler's `match` for an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Matched,
+    Filtered,
+    /// The lambda failed for this reason. The event is not sent.
+    MatchFailed(String),
+}
+
+/// A handler of an event's topic, and its verdict on the event.
+#[derive(Clone, Debug)]
+pub struct Route {
+    /// The handler's id in the topic.
+    pub id: Str,
+    pub handler: Arc<Handler>,
+    pub verdict: Verdict,
+}
+
+/// Judges an event for each handler that has a receiver. `publish` and `aggregate` have none: see
+/// [`Publisher`](crate::Publisher).
+pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
+    // A forced recovery carries its inline handlers. Those that are loaded may belong to another node.
+    let is_replaced = |id: &Str| event.forced.is_some() && handlers.is_inline(&event.topic, id);
+    let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
+    let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
+    let judge =
+        |(id, handler): (Str, Arc<Handler>)| Route { id, verdict: handler.judge(event), handler };
+    loaded.chain(carried_by(event)).map(judge).collect()
+}

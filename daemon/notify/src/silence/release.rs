@@ -1,0 +1,133 @@
+//! Chooses what is sent next of the events of one alert that wait for one handler, some of them under a silence.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Event, Position};
+
+/// The event to send next.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Release {
+    pub event: Arc<Event>,
+    pub reason: ReleaseReason,
+    /// Events under the silence that will never be sent, and need not be kept.
+    pub superseded: Vec<Position>,
+}
+
+/// Times are monotonic, and may be in the past.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReleaseReason {
+    /// No silence holds it back.
+    NotSilenced,
+    /// It is the newest event of a silence, which ends at this time.
+    SilenceEnds(Duration),
+    /// The same, but the receiver already has its level, so it is not sent.
+    LevelUnchanged(Duration),
+}
+
+/// Chooses the oldest event, but silenced events collapse into the newest of them. That one then changes the level that
+/// the receiver saw last. An event that is not silenced overtakes those that still are.
+///
+/// `events` are oldest first, each with the end of its silence (see [`Silences::end_for`](crate::Silences::end_for)).
+/// Returns `None` if there are none.
+pub fn release<'a>(
+    now: Duration,
+    events: impl Iterator<Item = (&'a Arc<Event>, Option<Duration>)>,
+) -> Option<Release> {
+    let mut silenced = Vec::new();
+    let mut unsilenced = None;
+    for (event, silence_end) in events {
+        let Some(end) = silence_end else {
+            unsilenced = Some(event);
+            break;
+        };
+        silenced.push((event, end));
+    }
+    // The first event knows the receiver's level, and the last one the alert's.
+    let still_silenced = silenced.iter().take_while(|(_, end)| *end > now).count();
+    let between = silenced.iter().take(still_silenced.saturating_sub(1)).skip(1);
+    let superseded = between.map(|(event, _)| event.body.position).collect();
+
+    let newest = silenced.last().filter(|(_, end)| *end <= now || unsilenced.is_none());
+    let Some(&(newest, end)) = newest else {
+        let event = Arc::clone(unsilenced?);
+        return Some(Release { event, reason: ReleaseReason::NotSilenced, superseded });
+    };
+    let last_sent = silenced[0].0.previous;
+    let mut event = Arc::clone(newest);
+    if event.previous != last_sent {
+        Arc::make_mut(&mut event).previous = last_sent;
+    }
+    let reason = if event.changed() {
+        ReleaseReason::SilenceEnds(end)
+    } else {
+        ReleaseReason::LevelUnchanged(end)
+    };
+    Some(Release { event, reason, superseded })
+}
+
+#[cfg(test)]
+mod tests {
+    use alert::Level::{self, Critical, Ok, Warning};
+    use alert::sample;
+
+    use super::ReleaseReason::{LevelUnchanged, NotSilenced, SilenceEnds};
+    use super::*;
+
+    const NOW: Duration = Duration::from_secs(100);
+    const PAST: Duration = Duration::from_secs(90);
+    const LATER: Duration = Duration::from_secs(110);
+
+    /// The receiver has the level `sent`. Events are numbered from 1. Returns the number and the previous level of the
+    /// released one, the reason, and the numbers of the superseded ones.
+    fn check(
+        sent: Level,
+        waiting: &[(Level, Option<Duration>)],
+    ) -> (i64, Level, ReleaseReason, Vec<i64>) {
+        let mut previous = sent;
+        let mut events = Vec::new();
+        for (number, &(level, end)) in (1..).zip(waiting) {
+            events.push((
+                Arc::new(Event { previous, ..sample::event("t", "a", level, number) }),
+                end,
+            ));
+            previous = level;
+        }
+        let released =
+            release(NOW, events.iter().map(|(event, end)| (event, *end))).expect("events wait");
+        let number = |position: &Position| position.time.0 / 1_000_000_000;
+        let superseded = released.superseded.iter().map(number).collect();
+        (
+            number(&released.event.body.position),
+            released.event.previous,
+            released.reason,
+            superseded,
+        )
+    }
+
+    #[test]
+    fn the_newest_silenced_event_is_sent_unless_the_receiver_has_its_level() {
+        for (sent, levels, expect) in [
+            (Ok, vec![Critical, Warning, Critical], (3, Ok, SilenceEnds(LATER), vec![2])),
+            (Ok, vec![Critical, Ok], (2, Ok, LevelUnchanged(LATER), vec![])),
+            (Critical, vec![Ok, Critical], (2, Critical, LevelUnchanged(LATER), vec![])),
+            (Critical, vec![Critical, Ok], (2, Critical, SilenceEnds(LATER), vec![])),
+        ] {
+            let waiting: Vec<_> = levels.iter().map(|level| (*level, Some(LATER))).collect();
+            assert_eq!(check(sent, &waiting), expect, "{sent} {levels:?}");
+        }
+    }
+
+    /// Events with the same id may have different tags, so a silence may match only some of them.
+    #[test]
+    fn an_event_that_is_not_silenced_waits_only_for_those_whose_silence_has_ended() {
+        for (ends, expect) in [
+            ([None, None], (1, Ok, NotSilenced, vec![])),
+            ([None, Some(LATER)], (1, Ok, NotSilenced, vec![])),
+            ([Some(LATER), None], (2, Warning, NotSilenced, vec![])),
+            ([Some(PAST), None], (1, Ok, SilenceEnds(PAST), vec![])),
+        ] {
+            assert_eq!(check(Ok, &[(Warning, ends[0]), (Critical, ends[1])]), expect, "{ends:?}");
+        }
+    }
+}
