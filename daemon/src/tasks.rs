@@ -4,6 +4,8 @@
 //! Tasks run on worker threads.
 
 pub(crate) mod apply;
+mod booting;
+mod change_lock;
 mod define;
 pub(crate) mod definition;
 pub(crate) mod ending;
@@ -33,13 +35,15 @@ pub(crate) mod view;
 pub(crate) mod workers;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use member::Input;
 use model::Str;
 use parking_lot::Mutex;
 
+use self::booting::BootingTasks;
+use self::change_lock::ChangeLock;
 use self::definition::{TaskDefinition, TaskStatus, TaskTemplate};
 use self::restart::TaskCrashes;
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
@@ -133,13 +137,12 @@ pub(crate) struct Tasks {
     store: Arc<Store>,
     pub(crate) runner: Arc<Runner>,
     known: Mutex<Definitions>,
-    changing: tokio::sync::Mutex<()>,
+    changing: ChangeLock,
     /// `None` without `[cluster] share-definitions`.
     shared: Option<Arc<SharedChanges>>,
     /// True with `[cluster] task-members`.
     spreads: bool,
-    /// The tasks that [`Self::start_enabled`] started hold this until they have their state.
-    first_start: Mutex<Weak<()>>,
+    booting: BootingTasks,
     /// Texts from the list of problems, by task id.
     problems: Mutex<BTreeMap<String, String>>,
 }
@@ -156,16 +159,23 @@ impl Tasks {
         let templates = store.list(TEMPLATES)?.into_iter().collect();
         let replaced = store.list(REPLACED)?.into_iter().collect();
         let known = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
-        let (runner, changing) = (Arc::new(runner), ().into());
-        let (first_start, problems) = Default::default();
-        Ok(Self { store, runner, known, changing, shared, spreads, first_start, problems })
+        Ok(Self {
+            store,
+            runner: Arc::new(runner),
+            known,
+            changing: ChangeLock::default(),
+            shared,
+            spreads,
+            booting: BootingTasks::default(),
+            problems: Mutex::default(),
+        })
     }
 
     /// Starts every enabled task. A task that fails to start shows its error.
     pub(crate) async fn start_enabled(&self) {
         let _changing = self.changing.lock().await;
-        let first_start = Arc::new(());
-        *self.first_start.lock() = Arc::downgrade(&first_start);
+        // The count must not reach zero between two tasks.
+        let _starting_all = self.booting.add();
         for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
             let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
             self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
@@ -173,19 +183,19 @@ impl Tasks {
         for task in self.enabled() {
             log_failure(
                 &task.id,
-                self.start_on(&task.id, Occasion::Boot(first_start.clone())).await,
+                self.start_on(&task.id, Occasion::Boot(self.booting.add())).await,
             );
         }
     }
 
     /// True while tasks that started with the member are still waiting for their state.
     pub(crate) fn is_taking_over(&self) -> bool {
-        self.first_start.lock().strong_count() > 0
+        !self.booting.is_empty()
     }
 
     /// Stops every task, and saves its state. No change is possible afterwards.
     pub(crate) async fn suspend_all(&self, deadline: tokio::time::Instant) {
-        std::mem::forget(self.changing.lock().await);
+        self.changing.close().await;
         self.runner.suspend_all(deadline).await;
     }
 

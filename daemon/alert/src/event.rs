@@ -2,13 +2,12 @@
 
 mod cut;
 
-use std::fmt;
 use std::sync::Arc;
 
 use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Details, EventState, Level, Position, Series, SeriesRow};
+use crate::{Details, EventState, Level, Position, Series, SeriesRow, Source};
 pub(crate) use cut::pair;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
@@ -99,45 +98,6 @@ pub struct EventOrigin {
     pub tags: Tags,
     /// True if the node does not send recoveries.
     pub no_recoveries: bool,
-}
-
-/// The alert node that raised an event, written as its anonymous topic: `main:TASK:NODE`, or
-/// `main:REPLAY/TASK:NODE` in a replay.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Source(pub Str);
-
-impl Source {
-    /// `replay` is `None` for a live task.
-    pub fn of_node(replay: Option<&str>, task: &str, node: &str) -> Self {
-        let (replay, slash) = replay.map_or(("", ""), |id| (id, "/"));
-        Self(format!("main:{replay}{slash}{task}:{node}").into())
-    }
-
-    /// True for a task in a replay, which runs on one member only.
-    pub fn is_replay(&self) -> bool {
-        self.0.starts_with("main:") && self.0.contains('/')
-    }
-
-    /// The source of an aggregate handler's summaries.
-    pub fn of_handler(topic: &str, handler: &str) -> Self {
-        Self(format!("aggregate:{topic}:{handler}").into())
-    }
-
-    /// True for the source of an aggregate handler's summaries.
-    pub fn is_handler(&self) -> bool {
-        self.0.starts_with("aggregate:")
-    }
-
-    /// The name of the alert node.
-    pub fn node(&self) -> &str {
-        self.0.rsplit(':').next().unwrap_or_default()
-    }
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
 }
 
 impl Event {

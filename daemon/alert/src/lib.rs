@@ -10,6 +10,7 @@
 mod event;
 mod level;
 mod position;
+mod source;
 
 mod data;
 mod details;
@@ -28,8 +29,7 @@ mod tests;
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo};
 pub use event::{
-    Body, Data, Event, EventOrigin, Forced, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, Source, head,
-    text_of,
+    Body, Data, Event, EventOrigin, Forced, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, head, text_of,
 };
 pub use glob::{BadPattern, Glob};
 pub use handler_spec::{
@@ -39,4 +39,7 @@ pub use level::{InvalidLevel, Level};
 pub use position::{Position, Positions};
 pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
-pub use topics::{Collected, CurrentAlert, EventState, TopicStatus, Topics};
+pub use source::{AnonymousTopic, Source};
+pub use topics::{
+    Collected, CurrentAlert, EventState, SharedTopics, TopicReader, TopicStatus, Topics,
+};

@@ -4,6 +4,7 @@
 //! *closed* while its task is stopped. Lists are sorted by id.
 
 mod current;
+mod shared;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +13,9 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{Event, EventOrigin, Glob, Level};
+use crate::{AnonymousTopic, Event, EventOrigin, Glob, Level};
 pub use current::CurrentAlert;
+pub use shared::{SharedTopics, TopicReader};
 
 /// Maximum number of OK states per topic. Beyond it, the older half is forgotten.
 const MAX_OK_STATES: usize = 10_000;
@@ -130,11 +132,6 @@ impl Topics {
         Collected { event, remembered }
     }
 
-    /// True for the implicit topic of an alert node, which is open while its task runs.
-    pub fn is_anonymous(topic: &str) -> bool {
-        topic.starts_with("main:")
-    }
-
     /// Restores a state from disk, another topic or another member, without counting it as
     /// collected. Returns false if the topic is full.
     pub fn restore(&mut self, topic: &Str, id: Str, state: EventState) -> bool {
@@ -183,8 +180,7 @@ impl Topics {
         }
     }
 
-    /// Level and time of an event id in an open or closed topic. Alert nodes need this for each new
-    /// group.
+    /// Level and time of an event id in an open or closed topic.
     pub fn level_of(&self, topic: &str, id: &str) -> Option<(Level, Time)> {
         let topic = self.open.get(topic).or_else(|| self.closed.get(topic))?;
         topic.states.get(id).map(|entry| (entry.level(), entry.time()))
@@ -208,7 +204,7 @@ impl Topics {
 
     /// The ids of all anonymous topics, open or closed.
     pub fn anonymous(&self) -> impl Iterator<Item = &Str> {
-        self.open.keys().chain(self.closed.keys()).filter(|id| Self::is_anonymous(id))
+        self.open.keys().chain(self.closed.keys()).filter(|id| AnonymousTopic::is(id))
     }
 
     /// Topics whose id matches and whose level is at least `min`.

@@ -19,7 +19,7 @@ pub struct QueueId(pub u128);
 impl QueueId {
     pub fn of(event: &Event, handler: &str) -> Self {
         let mut bytes = Vec::with_capacity(160);
-        for text in [&*event.topic, &*event.body.id, &*event.body.source.0, handler] {
+        for text in [&*event.topic, &*event.body.id, &**event.body.source.name(), handler] {
             bytes.extend_from_slice(&(text.len() as u32).to_le_bytes());
             bytes.extend_from_slice(text.as_bytes());
         }

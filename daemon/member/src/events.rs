@@ -18,7 +18,7 @@ mod unconfirmed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use alert::{Event, Topics};
+use alert::{Event, SharedTopics, Topics};
 use dedup::{Cluster as _, Dedup, Message, PendingEvent};
 use model::{MemberId, Str};
 use notify::{Delivery, DeliveryLimits, Handlers, Publisher, Silence};
@@ -55,7 +55,7 @@ pub(crate) struct Events {
     me: MemberId,
     now: Now,
     persist_topics: bool,
-    pub(crate) topics: Topics,
+    pub(crate) topics: SharedTopics,
     pub(crate) states: States,
     pub(crate) handlers: Handlers,
     tasks: BTreeMap<Str, LocalTask>,
@@ -84,7 +84,7 @@ impl Events {
             me,
             now,
             persist_topics: config.persist_topics,
-            topics: Topics::new(config.persist_topics),
+            topics: SharedTopics::new(Topics::new(config.persist_topics)),
             states: States::default(),
             handlers: Handlers::default(),
             tasks: BTreeMap::new(),

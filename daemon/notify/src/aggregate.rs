@@ -59,7 +59,7 @@ impl Aggregate {
             topic: options.text("topic").into(),
             interval: options.duration("interval"),
             message: Template::parse("message", message.unwrap_or(DEFAULT_MESSAGE), Mode::Text),
-            source: Source::of_handler(&spec.topic, &spec.id),
+            source: Source::of_aggregate(&spec.name()),
             window: None,
             positions: Positions::default(),
             omitted: 0,

@@ -61,7 +61,7 @@ impl HandlerKind {
         let mut options = Map::new();
         let mut body = Body::of_rows("test", "test", now, Vec::new());
         body.message = format!("test {} message", self.name).into();
-        body.source = Source("service-tests".into());
+        body.source = Source::Other("service-tests".into());
         for sample in self.test {
             let value = given.get(sample.name).cloned().unwrap_or_else(|| sample.value());
             let text = || match &value {

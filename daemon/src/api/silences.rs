@@ -31,7 +31,7 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let silence = add(&app, &caller, read(&body)?).await?;
     let (mut response, id) = (json!(silence), silence.id.clone());
-    response["alerts"] = app.member.look(move |m| silence.count(m.topics())).await?.into();
+    response["alerts"] = app.member.look(move |m| silence.count(&m.topics())).await?.into();
     Ok(about(&id, ok(&response)))
 }
 

@@ -5,6 +5,7 @@
 //! write until an input reports the commit.
 
 mod disk;
+mod in_transit;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -14,13 +15,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use alert::Event;
+use alert::{Event, EventState, TopicReader};
 use member::{Command, CommandError, Done, InboundId, Input, Member, Now, Output, Ticket};
 use rpc::{Answer, Header, Request};
 use tokio::sync::oneshot;
 
 pub(crate) use disk::{Disk, RECORD_KIND};
 
+use self::in_transit::{Affected, InTransit};
 use crate::system::{clock, fault};
 
 /// Maximum number of messages to handle before dispatching outputs.
@@ -92,6 +94,7 @@ pub(crate) struct Load {
 pub(crate) struct MemberHandle {
     mail: Sender<Message>,
     load: Arc<Load>,
+    in_transit: Arc<InTransit>,
 }
 
 /// The member thread has ended because the daemon is shutting down.
@@ -102,7 +105,7 @@ impl MemberHandle {
     /// Creates a handle and the mailbox for [`start`]. This is a separate step because the executor needs the handle.
     pub(crate) fn mailbox() -> (Self, Mailbox) {
         let (mail, inbox) = channel();
-        (Self { mail, load: Arc::default() }, Mailbox(inbox))
+        (Self { mail, load: Arc::default(), in_transit: Arc::default() }, Mailbox(inbox))
     }
 
     pub(crate) fn load(&self) -> &Load {
@@ -126,12 +129,14 @@ impl MemberHandle {
 
     /// Sends an input without waiting for a result.
     pub(crate) fn tell(&self, input: Input) {
+        self.in_transit.add(Affected::by_input(&input));
         let _ = self.mail.send(Message::Input(input));
     }
 
     /// Queues a task's events.
     pub(crate) fn raise(&self, events: Vec<Event>, backlog: Arc<Backlog>) {
         backlog.0.fetch_add(events.len(), Ordering::Relaxed);
+        self.in_transit.add(events.iter().map(Affected::by_event));
         let _ = self.mail.send(Message::Raise(events, backlog));
     }
 
@@ -187,6 +192,20 @@ impl MemberHandle {
         look: impl FnOnce(&Member) -> T + Send + 'static,
     ) -> Result<T, Gone> {
         self.post_look(look).blocking_recv().map_err(|_| Gone)
+    }
+
+    /// The state of an id in a topic, after all earlier messages. This waits for the member thread only if one of them
+    /// could change it.
+    pub(crate) fn topic_state(
+        &self,
+        topics: &TopicReader,
+        topic: &str,
+        id: &str,
+    ) -> Option<EventState> {
+        if self.in_transit.may_change(topic, id) {
+            self.look_blocking(|_| ()).ok()?;
+        }
+        topics.stored(topic, id)
     }
 
     /// Asks the member to rewrite the live records among these. Yields true once that is durable.
@@ -282,7 +301,7 @@ impl<E: Executor> Driver<E> {
 
     fn take(&mut self, message: Message) {
         match message {
-            Message::Input(input) => self.member.handle(now(), input),
+            Message::Input(input) => self.handle(input),
             Message::Packet(from, bytes) => {
                 self.executor.member().load.packets.fetch_sub(1, Ordering::Relaxed);
                 self.member.handle(now(), Input::Datagram { from, bytes });
@@ -323,6 +342,15 @@ impl<E: Executor> Driver<E> {
         }
     }
 
+    /// Handles an input of [`MemberHandle::tell`] or [`MemberHandle::raise`].
+    fn handle(&mut self, input: Input) {
+        let affected = Affected::by_input(&input);
+        self.member.handle(now(), input);
+        if let Some(affected) = affected {
+            self.executor.member().in_transit.remove(affected);
+        }
+    }
+
     fn number(&mut self) -> u64 {
         self.next += 1;
         self.next
@@ -351,7 +379,7 @@ impl<E: Executor> Driver<E> {
                 self.executor.wake_tasks();
             }
             fault::point("raise");
-            self.member.handle(now(), Input::Raise(raise));
+            self.handle(Input::Raise(raise));
             taken += 1;
             if taken % ROUND == 0 {
                 self.carry_out();
@@ -393,7 +421,26 @@ pub(crate) fn now() -> Now {
 
 #[cfg(test)]
 mod tests {
+    use alert::{Level, SharedTopics, Topics, sample};
+
     use super::*;
+
+    #[test]
+    fn a_task_waits_for_the_member_only_to_read_a_state_that_it_has_just_changed() {
+        let (member, Mailbox(inbox)) = MemberHandle::mailbox();
+        let mut topics = SharedTopics::new(Topics::new(true));
+        let reader = topics.reader();
+        topics.write().collect(sample::event("t", "old", Level::Warning, 1));
+        member.raise(vec![sample::event("t", "new", Level::Critical, 2)], Arc::default());
+        let level = |id| member.topic_state(&reader, "t", id).map(|state| state.level);
+        // No thread reads the mailbox, so a wait would never end.
+        assert_eq!([level("old"), level("unknown")], [Some(Level::Warning), None]);
+        thread::scope(|scope| {
+            scope.spawn(|| level("new"));
+            let next = || inbox.recv_timeout(Duration::from_secs(20)).ok();
+            assert!(matches!([next(), next()], [Some(Message::Raise(..)), Some(Message::Look(_))]));
+        });
+    }
 
     #[test]
     fn a_flood_of_packets_costs_no_more_than_a_full_socket() {

@@ -5,7 +5,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use alert::{Event, EventState};
+use alert::{Event, EventState, TopicReader};
 use connect::response::{MemoryReservation, head};
 use engine::{Answer, Destination, HttpPost, NodeRequest, Outage, World, Write};
 use member::Input;
@@ -36,6 +36,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Clone)]
 pub(crate) struct TaskHost {
     member: MemberHandle,
+    topics: TopicReader,
     services: Arc<Services>,
     influxdbs: Arc<InfluxDbs>,
     pub(crate) cluster_writer: Arc<ClusterWriter>,
@@ -50,6 +51,7 @@ pub(crate) struct TaskHost {
 impl TaskHost {
     pub(crate) fn new(
         member: MemberHandle,
+        topics: TopicReader,
         services: Arc<Services>,
         influxdbs: Arc<InfluxDbs>,
         cluster_writer: Arc<ClusterWriter>,
@@ -66,6 +68,7 @@ impl TaskHost {
         runtime.spawn(take_back(coming, ingest));
         Self {
             member,
+            topics,
             services,
             influxdbs,
             cluster_writer,
@@ -178,8 +181,7 @@ async fn post(services: &Services, request: HttpPost) -> Result<Answer, String> 
 
 impl World for TaskHost {
     fn topic_state(&self, topic: &str, id: &str) -> Option<EventState> {
-        let (topic, id) = (topic.to_owned(), id.to_owned());
-        self.member.look_blocking(move |m| m.topics().stored(&topic, &id)).ok().flatten()
+        self.member.topic_state(&self.topics, topic, id)
     }
 
     fn last_event(&self, topic: &str, id: &str) -> Option<Time> {

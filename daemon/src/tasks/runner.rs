@@ -25,7 +25,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use self::pause::PausedTask;
 use self::snapshots::SnapshotFiles;
-use self::takeover::Takeovers;
+use self::takeover::{Supplying, Takeovers};
+use super::booting::Booting;
 use super::definition::{TaskDefinition, TaskKind};
 use super::sideload::Sideloads;
 use super::workers::{Job, Remains, RunningTask, Worker};
@@ -78,8 +79,8 @@ pub(super) struct TaskHandle {
 
 /// The reason why a task starts on this member.
 pub(super) enum Occasion {
-    /// The member starts. The task holds the value until it has its state.
-    Boot(#[expect(dead_code, reason = "it is only held")] Arc<()>),
+    /// The member starts.
+    Boot(Booting),
     /// It has panicked, and its history may have the point that caused that.
     AfterCrash,
     /// It was enabled, edited or moved.
@@ -383,7 +384,7 @@ impl Runner {
         supplier.spawn(self.clone().supply(
             handle.clone(),
             needs,
-            (!has_state).then_some(occasion),
+            if has_state { Supplying::Running } else { occasion.into() },
         ));
         self.handles.lock().insert(definition.id.clone(), (handle, supplier));
         Ok(())

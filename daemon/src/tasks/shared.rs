@@ -15,6 +15,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::sync::Notify;
 
+use super::change_lock::Changing;
 use super::definition::{TaskDefinition, TaskStatus, TaskTemplate};
 use super::{Edit, TaskError, TaskResult, Tasks, loaded, script};
 
@@ -98,7 +99,7 @@ pub(crate) fn written(member: &Member) -> BTreeMap<SpecKey, Time> {
 
 impl Tasks {
     /// Locks the definitions for a change, after applying the changes of other members.
-    pub(super) async fn begin_change(&self) -> tokio::sync::MutexGuard<'_, ()> {
+    pub(super) async fn begin_change(&self) -> Changing<'_> {
         let changing = self.changing.lock().await;
         if let Some(changes) = &self.shared {
             self.pull(changes.take()).await;

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use alert::AnonymousTopic;
 use futures::future::join_all;
 use member::{Input, Member};
 use model::Str;
@@ -35,7 +36,7 @@ impl LocalTies {
     /// True if the task is shared and has no ties. `aggregated` has the topics that lead to an `aggregate` handler.
     fn allow_spreading(&self, id: &str, member: &Member, aggregated: &BTreeSet<Str>) -> bool {
         let is_its =
-            |topic: &Str| self.topics.contains(topic) || topic.starts_with(&format!("main:{id}:"));
+            |topic: &Str| self.topics.contains(topic) || AnonymousTopic::task_of(topic) == Some(id);
         !self.is_tied
             && member.specs().value(&SpecKey::task(id)).is_some()
             && !aggregated.iter().any(is_its)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use alert::{CurrentAlert, Level, Topics};
+use alert::{AnonymousTopic, CurrentAlert, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::response::Redirect;
@@ -300,7 +300,7 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
             @if !origin.task.is_empty() {
                 dt { "Task" } dd { a href=(task_address(&origin.task)) { (cut(&origin.task, LINE)) } }
             }
-            @if !Topics::is_anonymous(&alert.topic) { dt { "Topic" } dd { (cut(&alert.topic, LINE)) } }
+            @if !AnonymousTopic::is(&alert.topic) { dt { "Topic" } dd { (cut(&alert.topic, LINE)) } }
             dt { "Alert ID" } dd { code { (cut(&alert.id, LINE)) } }
         }
     }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use alert::{CurrentAlert, Level, Topics};
+use alert::{AnonymousTopic, CurrentAlert, Level, Source};
 use maud::{Markup, html};
 use member::Member;
 use model::{Str, Time};
@@ -49,11 +49,12 @@ impl AlertSnapshot {
                 (topic, targets)
             };
             // The anonymous topics of a disabled task are closed.
+            let topics = member.topics();
             let is_closed = |it: &CurrentAlert| {
-                disabled.contains(&it.origin.task) && member.topics().topic(&it.topic).is_none()
+                disabled.contains(&it.origin.task) && topics.topic(&it.topic).is_none()
             };
             let closed = if disabled.is_empty() { Vec::new() } else { member.alerts_on(is_closed) };
-            let alerts = closed.into_iter().chain(member.topics().alerts(Level::Ok));
+            let alerts = closed.into_iter().chain(topics.alerts(Level::Ok));
             Self {
                 now: clock::now(),
                 alerts: alerts.take(MAX_ALERTS).collect(),
@@ -81,7 +82,8 @@ impl AlertSnapshot {
         let active = self.silences.iter().filter(|silence| silence.is_active(self.now));
         let mut tests: Vec<_> = active.map(|silence| (silence.end, silence.matcher())).collect();
         // Summaries of `aggregate` never recover, and their alerts are listed anyway.
-        let alerts = self.alerts.iter().filter(|alert| !alert.origin.source.is_handler());
+        let alerts =
+            self.alerts.iter().filter(|alert| !matches!(alert.origin.source, Source::Aggregate(_)));
         once_each(alerts.map(|alert| {
             let ends = tests.iter_mut().filter_map(|(end, matches)| matches(alert).then_some(*end));
             self.list(alert, ends.max())
@@ -116,7 +118,7 @@ impl AlertSnapshot {
 fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAlert<'a>> {
     let mut alerts: Vec<_> = alerts.collect();
     alerts.sort_by_key(|ListedAlert { alert, silenced_until, .. }| {
-        (Reverse(alert.time), silenced_until.is_some(), Topics::is_anonymous(&alert.topic))
+        (Reverse(alert.time), silenced_until.is_some(), AnonymousTopic::is(&alert.topic))
     });
     let mut seen = BTreeSet::new();
     alerts.retain(|it| seen.insert(it.alert.key()));
@@ -126,7 +128,7 @@ fn once_each<'a>(alerts: impl Iterator<Item = ListedAlert<'a>>) -> Vec<ListedAle
 
 #[cfg(test)]
 pub(super) mod tests {
-    use alert::{EventOrigin, Source};
+    use alert::EventOrigin;
 
     use super::*;
 
@@ -169,7 +171,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_silence_shows_the_summaries_that_it_matches_and_those_that_it_misses() {
-        let origin = EventOrigin { source: Source::of_handler("t", "sum"), ..<_>::default() };
+        let origin =
+            EventOrigin { source: Source::Aggregate("aggregate:t:sum".into()), ..<_>::default() };
         let summary = CurrentAlert { topic: "pager".into(), origin, ..alert("", "hosts-down") };
         let snapshot = AlertSnapshot {
             alerts: vec![alert("ping", "host=a"), summary],

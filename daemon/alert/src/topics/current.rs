@@ -22,7 +22,7 @@ pub struct CurrentAlert {
 impl CurrentAlert {
     /// Equal for the states of one alert in all of its topics.
     pub fn key(&self) -> (&Str, &Str) {
-        let source = &self.origin.source.0;
+        let source = self.origin.source.name();
         (if source.is_empty() { &self.topic } else { source }, &self.id)
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use alert::{REDACTED, Topics};
+use alert::{AnonymousTopic, REDACTED};
 use client::task::{Task, Template, Var};
 use client::{Client, HandlerSpec, Level};
 use model::Duration;
@@ -77,7 +77,7 @@ impl Definitions {
             all.tasks.push(task);
         }
         for topic in client.topics("", Level::Ok).await? {
-            if !Topics::is_anonymous(&topic.id) {
+            if !AnonymousTopic::is(&topic.id) {
                 all.handlers.extend(client.handlers(&topic.id, "").await?);
             }
         }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use alert::AnonymousTopic;
 use jiff::tz::TimeZone;
 use notify::{AlertRecord, DeliveryRecord, DeliveryState, History};
 
@@ -84,7 +85,7 @@ fn describe(alert: &AlertRecord, zone: &TimeZone) -> [String; 4] {
 fn handler(of: &DeliveryRecord) -> String {
     match &*of.topic {
         topic if of.handler.is_empty() => topic.to_owned(),
-        topic if topic.starts_with("main:") => of.handler.to_string(),
+        topic if AnonymousTopic::is(topic) => of.handler.to_string(),
         topic => format!("{topic}/{}", of.handler),
     }
 }

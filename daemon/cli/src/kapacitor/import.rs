@@ -11,6 +11,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
 
+use alert::AnonymousTopic;
 use client::task::{DefinitionChange, Task, Template};
 use client::{Client, Level, Options};
 use serde::Serialize;
@@ -49,9 +50,6 @@ const NOT_IMPORTABLE: [(&str, &str); 3] = [
 /// The original's API does not tell whether it has a load directory.
 const LOAD_WARNING: &str = "Warning: if the old Kapacitor has a load directory, SIGHUP or a restart enables its tasks again.\n\
                             Set enabled = false in its [load] section, and move the files out of the directory.\n";
-
-/// Prefix of the topics of handlers that are defined in a script.
-const ANONYMOUS: &str = "main:";
 
 async fn run(call: Call) -> CommandResult {
     let [url] = call.exactly("Must provide the URL of the old Kapacitor.")?;
@@ -210,7 +208,7 @@ impl Import {
 
     async fn handlers(&mut self) -> Result<(), Failure> {
         let topics = self.old.topics("", Level::Ok).await?.into_iter().map(|topic| topic.id);
-        for topic in topics.filter(|topic| !topic.starts_with(ANONYMOUS)) {
+        for topic in topics.filter(|topic| !AnonymousTopic::is(topic)) {
             let here = self.new.handlers(&topic, "").await?;
             for spec in self.old.handlers(&topic, "").await? {
                 if !here.contains(&spec) {
@@ -339,9 +337,8 @@ impl Import {
     /// Copies the states of active alerts in the task's anonymous topics and in all named topics. This sends no alerts,
     /// and does not overwrite newer states.
     async fn copy_alert_states(&mut self, task: &str) -> Result<(), Failure> {
-        let own = format!("{ANONYMOUS}{task}:");
         let topics = self.old.topics("", Level::Info).await?.into_iter().map(|topic| topic.id);
-        for topic in topics.filter(|id| id.starts_with(&own) || !id.starts_with(ANONYMOUS)) {
+        for topic in topics.filter(|id| AnonymousTopic::task_of(id).is_none_or(|of| of == task)) {
             // Only summaries of `aggregate` handlers have no id. They are sent regardless of any previous state.
             for event in
                 self.old.events(&topic, Level::Info).await?.iter().filter(|e| !e.id.is_empty())

@@ -101,7 +101,7 @@ fn an_event_carries_data_source_and_position() {
         }
     }
     let body = &events[0].body;
-    assert_eq!(&*body.source.0, "main:t:alert2");
+    assert_eq!(&**body.source.name(), "main:t:alert2");
     assert_eq!((&*body.data.category, &*body.data.task), ("c", "t"));
     assert_eq!(body.data.tags.len(), 2);
     assert!(!body.data.recoverable);

@@ -68,7 +68,7 @@ impl Events {
     ) -> Result<(), String> {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
-        self.topics.touch(&name.topic);
+        self.topics.write().touch(&name.topic);
         Ok(())
     }
 

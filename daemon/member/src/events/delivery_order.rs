@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use alert::{Event, Topics};
+use alert::{AnonymousTopic, Event};
 use dedup::{Cluster, Next, Waiting, order};
 use model::{MemberId, Str, Time};
 use notify::{Release, ReleaseReason, Silences};
@@ -119,7 +119,7 @@ impl Cluster for DeliveryOrder {
     /// First come the members on which the task is ready, then those on which it is starting or warming up, then the
     /// rest. The rest cannot deliver for inline handlers.
     fn order(&self, event: &Event) -> Vec<MemberId> {
-        let inline = Topics::is_anonymous(&event.topic);
+        let inline = AnonymousTopic::is(&event.topic);
         let is_replayed = event.body.source.is_replay() && event.forced.is_none();
         if is_replayed || (inline && !self.deduplicate_inline) {
             return vec![self.me];

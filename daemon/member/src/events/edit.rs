@@ -62,10 +62,15 @@ impl Events {
         new: &AlertTopics,
         version: u64,
     ) -> Option<TopicState> {
-        if self.topics.stored(topic, &alert.id).is_some_and(|it| it.origin.version == version) {
+        if self
+            .topics
+            .read()
+            .stored(topic, &alert.id)
+            .is_some_and(|it| it.origin.version == version)
+        {
             return None;
         }
-        let state = self.topics.stored(&alert.topic, &alert.id)?;
+        let state = self.topics.read().stored(&alert.topic, &alert.id)?;
         // An imported state stays without a node, so that the node still claims it and adds its tags.
         let is_imported = state.origin.task.is_empty();
         let source = if is_imported { state.origin.source.clone() } else { new.source.clone() };
@@ -88,8 +93,12 @@ impl Events {
 /// A topic that is neither the anonymous nor the named one has got the alert from a `publish` handler, and follows the
 /// named one.
 fn fate(topic: &Str, old: &AlertTopics, new: &AlertTopics) -> Fate {
-    if *topic == old.source.0 {
-        return if new.is_anonymous { Fate::GoesOn(new.source.0.clone()) } else { Fate::Dropped };
+    if *topic == *old.source.name() {
+        return if new.is_anonymous {
+            Fate::GoesOn(new.source.name().clone())
+        } else {
+            Fate::Dropped
+        };
     }
     let goes_on =
         old.named.is_none() || old.named == new.named || new.named.as_ref() == Some(topic);

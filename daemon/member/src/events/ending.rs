@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{
-    Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec, Level, Series,
-    Source,
+    AnonymousTopic, Body, CurrentAlert, Data, Details, Event, EventOrigin, Forced, HandlerSpec,
+    Level, Series, Source,
 };
 use model::{Fields, Str};
 
 use super::Events;
 use super::states::row_key;
-use super::tasks::task_of;
 use crate::input::Ending;
 
 impl Events {
@@ -22,13 +21,16 @@ impl Events {
     /// the node of that topic.
     pub(crate) fn alerts_on(&self, matches: impl Fn(&CurrentAlert) -> bool) -> Vec<CurrentAlert> {
         let with_origin = |mut alert: CurrentAlert| {
-            if let Some(task) = task_of(&alert.topic).filter(|_| alert.origin.task.is_empty()) {
-                (alert.origin.source, alert.origin.task) =
-                    (Source(alert.topic.clone()), task.into());
+            if let Some(task) =
+                AnonymousTopic::task_of(&alert.topic).filter(|_| alert.origin.task.is_empty())
+            {
+                alert.origin.task = task.into();
+                alert.origin.source = Source::from(alert.topic.clone());
             }
             alert
         };
-        let mut alerts: Vec<_> = self.topics.alerts_on().map(with_origin).filter(matches).collect();
+        let mut alerts: Vec<_> =
+            self.topics.read().alerts_on().map(with_origin).filter(matches).collect();
         alerts.sort_by(|a, b| (&a.topic, &a.id).cmp(&(&b.topic, &b.id)));
         alerts
     }

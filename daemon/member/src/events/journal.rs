@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use alert::{Level, Topics};
+use alert::{AnonymousTopic, Level};
 use rpc::{RowKey, StateVersion, TopicState, encode};
 
 use super::Events;
@@ -54,9 +54,9 @@ impl Events {
                 self.states.put_without_texts(&topic, &id, (position, state.level));
             } else if self.persist_topics {
                 self.states.put(&topic, &id, (position, state.level));
-                self.topics.restore(&topic, id, state);
-                if Topics::is_anonymous(&topic) {
-                    self.topics.close(&topic);
+                self.topics.write().restore(&topic, id, state);
+                if AnonymousTopic::is(&topic) {
+                    self.topics.write().close(&topic);
                 }
             }
         }

@@ -61,7 +61,7 @@ impl Events {
             self.late.events.extract_if(range, |_, (old, _)| old.body.position < newest);
         for ((_, handler), (old, delivered)) in overtaken.collect::<Vec<_>>() {
             let done = self.dedup.done(QueueId::of(&old, &handler));
-            let Some(state) = self.topics.stored(topic, id) else { continue };
+            let Some(state) = self.topics.read().stored(topic, id) else { continue };
             if done >= newest && state.time <= delivered && state.level != old.body.level {
                 let body = Body { position: done.next(done.time), ..repeat(&old.body, state) };
                 let (previous, body) = (old.body.level, Arc::new(body));

@@ -85,10 +85,10 @@ impl Events {
         if position < body.position || level == body.level || !self.is_running(&body.data.task) {
             return;
         }
-        if self.topics.stored(topic, &body.id).is_none() {
+        if self.topics.read().stored(topic, &body.id).is_none() {
             // The task reads the topics, which keep no OK state over a restart.
             let state = ok_without_texts(position, event.origin());
-            self.topics.restore(topic, body.id.clone(), state);
+            self.topics.write().restore(topic, body.id.clone(), state);
         }
         self.output(Output::LevelsChanged(body.data.task.clone()));
     }
@@ -129,10 +129,10 @@ impl Events {
         let is_later = |(at, level)| at > version.0 || (at == version.0 && level != version.1);
         if self.states.version(topic, id).is_some_and(is_later) {
             event.previous =
-                self.topics.level_of(topic, id).map(|(level, _)| level).unwrap_or_default();
+                self.topics.read().level_of(topic, id).map(|(level, _)| level).unwrap_or_default();
             return Arc::new(event);
         }
-        let collected = self.topics.collect(event);
+        let collected = self.topics.write().collect(event);
         if collected.remembered {
             self.states.put(&collected.event.topic, &collected.event.body.id, version);
         }

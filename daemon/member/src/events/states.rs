@@ -152,7 +152,7 @@ impl Events {
     pub(crate) fn state_row(&self, key: RowKey) -> Option<TopicState> {
         let Slot { topic, id, version, .. } = self.states.slots.get(&(key as u64))?;
         let (position, level) = *version;
-        let state = self.topics.stored(topic, id).or_else(|| {
+        let state = self.topics.read().stored(topic, id).or_else(|| {
             (level == Level::Ok).then(|| ok_without_texts(position, EventOrigin::default()))
         })?;
         self.order.unconfirmed.confirmed(key, TopicState::new(topic, id, position, state))
@@ -164,7 +164,7 @@ impl Events {
         for mut theirs in states {
             // An OK state without texts has no origin either.
             if theirs.state.origin.task.is_empty()
-                && let Some(own) = self.topics.stored(&theirs.topic, &theirs.id)
+                && let Some(own) = self.topics.read().stored(&theirs.topic, &theirs.id)
             {
                 theirs.state.origin = own.origin;
             }
@@ -191,8 +191,8 @@ impl Events {
         }
         let lacks_texts =
             state.level == Level::Ok && state.message.is_empty() && state.details.is_empty();
-        if !lacks_texts || self.topics.stored(topic, id).is_some() {
-            if !self.topics.restore(topic, id.clone(), state.clone()) {
+        if !lacks_texts || self.topics.read().stored(topic, id).is_some() {
+            if !self.topics.write().restore(topic, id.clone(), state.clone()) {
                 return;
             }
             self.hide_unless_running(topic);
@@ -210,7 +210,7 @@ impl Events {
         if let Some(task) = self.order.task(self.me, &state.origin.task) {
             state.origin.version = task.version;
         }
-        if !self.topics.restore(topic, id.clone(), state.clone()) {
+        if !self.topics.write().restore(topic, id.clone(), state.clone()) {
             return;
         }
         let position = self.states.position(topic, id).max(Position::at(state.time));
@@ -222,7 +222,7 @@ impl Events {
     }
 
     pub(super) fn remove_state(&mut self, topic: &str, id: &str) {
-        self.topics.remove(topic, id);
+        self.topics.write().remove(topic, id);
         let key = row_key(topic, id) as u64;
         if let Some(slot) = self.states.slots.remove(&key) {
             self.states.account(key, &slot, -1);
@@ -231,7 +231,7 @@ impl Events {
 
     /// Drops all states of a topic.
     pub(crate) fn drop_topic(&mut self, topic: &Str) {
-        self.topics.delete(topic);
+        self.topics.write().delete(topic);
         self.states.remove_where(|_, slot| slot.topic == *topic);
         self.effects.push_back(Effect::Write(Record::Dropped(topic.clone())));
     }

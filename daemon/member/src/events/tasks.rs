@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use alert::{HandlerName, Topics};
+use alert::{AnonymousTopic, HandlerName};
 use model::{MemberId, Str};
 use rpc::{RunningTask, TaskList, TaskProgress};
 
@@ -33,7 +33,7 @@ impl Events {
         let TaskStarted { id, inline, version, progress } = task;
         let topics = inline.keys().cloned().collect();
         for (topic, specs) in inline {
-            self.topics.touch(&topic);
+            self.topics.write().touch(&topic);
             for spec in specs {
                 let name = HandlerName { topic: topic.clone(), handler: spec.id.as_str().into() };
                 if let Err(why) = self.put_handler(&name, spec) {
@@ -150,8 +150,8 @@ impl Events {
                 self.spreads_tasks && members.any(|(id, _)| *id != self.me)
             }
         };
-        if Topics::is_anonymous(topic) && !task_of(topic).is_some_and(is_running) {
-            self.topics.close(topic);
+        if AnonymousTopic::is(topic) && !AnonymousTopic::task_of(topic).is_some_and(is_running) {
+            self.topics.write().close(topic);
         }
     }
 
@@ -176,7 +176,7 @@ impl Events {
 
     /// The anonymous topics of a task that have states.
     pub(crate) fn topics_of(&self, id: &str) -> BTreeSet<Str> {
-        self.states.topics(|topic| task_of(topic) == Some(id))
+        self.states.topics(|topic| AnonymousTopic::task_of(topic) == Some(id))
     }
 
     /// The task list of this member, without its version.
@@ -217,16 +217,12 @@ impl Events {
         self.failed.insert(peer, list.failed.into_iter().collect());
         self.note_leaving(peer, list.is_leaving);
         if self.spreads_tasks {
-            for topic in self.topics.anonymous().cloned().collect::<Vec<_>>() {
-                self.topics.touch(&topic);
+            let anonymous: Vec<Str> = self.topics.read().anonymous().cloned().collect();
+            for topic in anonymous {
+                self.topics.write().touch(&topic);
                 self.hide_unless_running(&topic);
             }
         }
         self.cluster_changed();
     }
-}
-
-/// Extracts the task from a topic named `main:TASK:NODE`.
-pub(super) fn task_of(topic: &str) -> Option<&str> {
-    topic.strip_prefix("main:")?.rsplit_once(':').map(|(task, _)| task)
 }

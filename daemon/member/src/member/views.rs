@@ -1,9 +1,10 @@
 //! Read-only access to a member.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::Arc;
 
-use alert::{CurrentAlert, Event, HandlerName, HandlerSpec, Topics};
+use alert::{CurrentAlert, Event, HandlerName, HandlerSpec, TopicReader, Topics};
 use dedup::{Cluster as _, PendingEvent};
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str};
@@ -83,8 +84,13 @@ impl Member {
         self.gate.is_settled()
     }
 
-    pub fn topics(&self) -> &Topics {
-        &self.events.topics
+    pub fn topics(&self) -> impl Deref<Target = Topics> {
+        self.events.topics.read()
+    }
+
+    /// Reads event states from other threads.
+    pub fn topic_reader(&self) -> TopicReader {
+        self.events.topics.reader()
     }
 
     /// Returns a compiled topic handler or inline handler.
@@ -196,8 +202,8 @@ impl Member {
 
     pub fn counters(&self) -> Counters {
         Counters {
-            unremembered: self.events.topics.overflowed(),
-            forgotten: self.events.topics.forgotten() + self.events.states.forgotten,
+            unremembered: self.events.topics.read().overflowed(),
+            forgotten: self.events.topics.read().forgotten() + self.events.states.forgotten,
             events: self.events.counters.clone(),
             gossip: self.gossip.counters().clone(),
             dedup: self.events.dedup.counters().clone(),
@@ -245,8 +251,8 @@ impl Member {
         for waiting in self.pending() {
             *pending.entry(waiting.event.topic.clone()).or_default() += 1;
         }
-        let idle: BTreeSet<&Str> =
-            self.topics().names().filter(|t| !pending.contains_key(*t)).collect();
+        let topics = self.topics();
+        let idle: BTreeSet<&Str> = topics.names().filter(|t| !pending.contains_key(*t)).collect();
         let total = pending.len() + idle.len();
         let view = |topic: &Str| {
             let mut owners = self.events.order.of_topic(topic);

@@ -28,8 +28,11 @@ fn node(text: &str) -> AlertTopics {
 fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
     let handler = |AlertTopics { source, .. }| {
         let options = serde_json::json!({"url": format!("http://v{version}-{}", source.node())});
-        let spec = serde_json::json!({"id": "post0", "topic": source.0, "kind": "post", "options": options});
-        (source.0, vec![HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid")])
+        let spec = serde_json::json!({"id": "post0", "topic": source.name(), "kind": "post", "options": options});
+        (
+            source.name().clone(),
+            vec![HandlerSpec::from_json(spec.to_string().as_bytes()).expect("valid")],
+        )
     };
     nodes.iter().map(|it| node(it)).filter(|it| it.is_anonymous).map(handler).collect()
 }
@@ -43,7 +46,7 @@ fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
 fn raise(world: &mut World, of: &str, version: u64, body: Body) {
     let AlertTopics { source, is_anonymous, named } = node(of);
     let topics: Vec<Str> =
-        is_anonymous.then(|| source.0.clone()).into_iter().chain(named).collect();
+        is_anonymous.then(|| source.name().clone()).into_iter().chain(named).collect();
     let body = Arc::new(Body { source, ..body });
     for n in 0..world.nodes.len() {
         for topic in &topics {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Body, Event, HandlerSpec, Position, Topics};
+use alert::{AnonymousTopic, Body, Event, HandlerSpec, Position};
 use engine::ClockStep;
 use member::{Command, CommandError, Done, InboundId, Input, Member};
 use model::{ClusterId, MemberId, Str, Time};
@@ -197,7 +197,7 @@ impl World {
             .filter(|spec| spec.id != COMES_AND_GOES)
             .map(|spec| spec.id.as_str().into())
             .collect();
-        let inline = node.runner.tasks.get(&task).filter(|_| Topics::is_anonymous(&name.topic));
+        let inline = node.runner.tasks.get(&task).filter(|_| AnonymousTopic::is(&name.topic));
         handlers.extend(inline.into_iter().flat_map(|task| task.handlers.clone()));
         if handlers.is_empty() {
             return;

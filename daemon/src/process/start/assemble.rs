@@ -109,6 +109,7 @@ impl Base {
         let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), writer.clone()));
         let host = TaskHost::new(
             handle.clone(),
+            member.topic_reader(),
             services.clone(),
             influxdbs.clone(),
             cluster_writer,

@@ -12,6 +12,7 @@ use super::render;
 use super::report::{Files, Report};
 use super::scope::{Origin, Scope, check_size};
 use crate::access::auth::host::HostRight;
+use crate::tasks::change_lock::Changing;
 use crate::tasks::definition::{TaskDefinition, TaskRequest, TaskStatus, TaskTemplate, check_id};
 use crate::tasks::{Edit, TaskError, TaskResult, Tasks, loaded};
 
@@ -29,7 +30,7 @@ pub(crate) struct TaskPlan<'a> {
     /// The templates whose files have errors. Their tasks would only repeat those.
     invalid: BTreeSet<String>,
     edits: Vec<Edit>,
-    _changing: tokio::sync::MutexGuard<'a, ()>,
+    _changing: Changing<'a>,
 }
 
 impl Tasks {

@@ -44,7 +44,7 @@ impl Runner {
             move |AlertOutline { node, topic }| {
                 let source = Source::of_node(None, &new.id, &node);
                 AlertTopics {
-                    is_anonymous: anonymous.contains_key(&source.0),
+                    is_anonymous: anonymous.contains_key(source.name()),
                     source,
                     named: topic,
                 }

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use super::pause::KEPT_FOR;
 use super::{Occasion, Runner, TaskHandle};
 use crate::system::{clock, panics};
+use crate::tasks::booting::Booting;
 use crate::tasks::udf::{Agent, Wake};
 use crate::tasks::workers::{Job, Need, RunningTask, Supply};
 
@@ -41,21 +42,41 @@ impl Default for Takeovers {
     }
 }
 
+/// The phase of a task whose needs are supplied.
+pub(super) enum Supplying {
+    /// It has no state yet, and started with the member.
+    Booting {
+        _counted: Booting,
+    },
+    /// It has no state yet, and started later.
+    Starting,
+    Running,
+}
+
+impl From<Occasion> for Supplying {
+    fn from(occasion: Occasion) -> Self {
+        match occasion {
+            Occasion::Boot(booting) => Self::Booting { _counted: booting },
+            Occasion::AfterCrash | Occasion::Change => Self::Starting,
+        }
+    }
+}
+
 impl Runner {
-    /// Supplies the needs of a task for as long as it runs. `starting` is dropped once it has a state.
+    /// Supplies the needs of a task for as long as it runs.
     pub(super) async fn supply(
         self: Arc<Self>,
         handle: TaskHandle,
         mut needs: mpsc::UnboundedReceiver<Need>,
-        mut starting: Option<Occasion>,
+        mut phase: Supplying,
     ) {
         let mut reading = None;
         while let Some(need) = needs.recv().await {
-            let is_starting = starting.is_some();
+            let is_starting = !matches!(phase, Supplying::Running);
             let supply = match need {
                 Need::Ask(ask) => Supply::Response(self.ask(&handle.spec, ask, is_starting).await),
                 Need::Load => {
-                    let is_boot = matches!(starting, Some(Occasion::Boot(_)));
+                    let is_boot = matches!(phase, Supplying::Booting { .. });
                     Supply::Loaded(
                         block_in_place(|| self.load_or_recover(&handle.spec, is_boot))
                             .map(Box::new),
@@ -74,7 +95,9 @@ impl Runner {
                 supply,
                 agents,
             });
-            starting.take_if(|_| is_state);
+            if is_state {
+                phase = Supplying::Running;
+            }
         }
     }
 

@@ -84,7 +84,7 @@ impl AlertNode {
         let templates = Templates::parse(&alert, &settings.zone)?;
         let error = "alert flap thresholds are percentages and should be between 0 and 1";
         ensure(!alert.flapping || alert.flap_low.max(alert.flap_high) <= 1.0, error)?;
-        let handlers = handlers::specs(&alert.handlers, &source.0, settings)?;
+        let handlers = handlers::specs(&alert.handlers, source.name(), settings)?;
         let rules = Rules {
             history: alert.history.clamp(2, MAX_HISTORY) as usize,
             flapping: alert.flapping.then_some((alert.flap_low, alert.flap_high)),
@@ -99,7 +99,7 @@ impl AlertNode {
             adds: alert.additions != Additions::default(),
             task: settings.task_id.clone(),
             server: Arc::clone(&settings.server),
-            anonymous: (!handlers.is_empty()).then(|| source.0.clone()),
+            anonymous: (!handlers.is_empty()).then(|| source.name().clone()),
             named: (!alert.topic.is_empty()).then(|| alert.topic.clone()),
             alert,
             source,

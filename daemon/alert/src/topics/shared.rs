@@ -1,0 +1,40 @@
+//! Topics that one thread changes and other threads read, so that a task need not ask the member for a state.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::{Arc, PoisonError, RwLock};
+
+use super::{EventState, Topics};
+
+/// The only owner that may change the topics. So its reads, however long, never block a [`TopicReader`].
+#[derive(Debug)]
+pub struct SharedTopics(Arc<RwLock<Topics>>);
+
+/// Reads single states from another thread. It waits for at most one change.
+#[derive(Clone, Debug)]
+pub struct TopicReader(Arc<RwLock<Topics>>);
+
+impl SharedTopics {
+    pub fn new(topics: Topics) -> Self {
+        Self(Arc::new(RwLock::new(topics)))
+    }
+
+    pub fn read(&self) -> impl Deref<Target = Topics> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes `&mut self`, so that the owner cannot deadlock with its own read.
+    pub fn write(&mut self) -> impl DerefMut<Target = Topics> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn reader(&self) -> TopicReader {
+        TopicReader(Arc::clone(&self.0))
+    }
+}
+
+impl TopicReader {
+    /// See [`Topics::stored`].
+    pub fn stored(&self, topic: &str, id: &str) -> Option<EventState> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).stored(topic, id)
+    }
+}
