@@ -78,6 +78,7 @@ struct State {
     logins: LoginCache,
 }
 
+#[tracing::instrument(skip_all, fields(namespace = cached.namespace(), cluster = cached.name_any()))]
 async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<Action, Outcome> {
     let (start, names) = (Instant::now(), Names::of(&cached));
     let result = async {
@@ -90,6 +91,7 @@ async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<A
     let result = result.await.unwrap_or_else(Some);
     let failed = result.as_ref().is_some_and(|it| it.reason == Reason::ReconcileFailed);
     state.context.metrics.reconciled("kapacitorcluster", failed, start.elapsed());
+    tracing::debug!(failed, duration = ?start.elapsed(), "reconciled");
     match result {
         None => Ok(Action::await_change()),
         Some(outcome) if failed => Err(outcome),

@@ -15,7 +15,7 @@ pub(super) struct Families(pub(super) String);
 #[must_use = "give the family its series"]
 pub(super) struct Family<'a> {
     family: MetricFamily,
-    out: &'a mut String,
+    out: &'a mut Families,
 }
 
 impl Families {
@@ -27,12 +27,20 @@ impl Families {
         self.family(MetricType::GAUGE, name, help)
     }
 
+    /// Writes a complete family, unless it has no series.
+    pub(super) fn add(&mut self, family: MetricFamily) {
+        if !family.get_metric().is_empty() {
+            let written = TextEncoder::new().encode_utf8(&[family], &mut self.0);
+            written.expect("the family has a name and series");
+        }
+    }
+
     fn family(&mut self, kind: MetricType, name: &str, help: &str) -> Family<'_> {
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());
         family.set_field_type(kind);
-        Family { family, out: &mut self.0 }
+        Family { family, out: self }
     }
 }
 
@@ -51,7 +59,7 @@ impl Family<'_> {
         self.series([label], series.into_iter().map(|(key, value)| ([key], value)));
     }
 
-    /// Writes series with several labels. A family without series is left out.
+    /// Writes series with several labels.
     pub(super) fn series<const N: usize>(
         mut self,
         labels: [&str; N],
@@ -73,10 +81,7 @@ impl Family<'_> {
             metric.set_gauge(gauge);
             self.family.mut_metric().push(metric);
         }
-        if !self.family.get_metric().is_empty() {
-            let written = TextEncoder::new().encode_utf8(&[self.family], self.out);
-            written.expect("the family has a name and series");
-        }
+        self.out.add(self.family);
     }
 }
 

@@ -199,6 +199,7 @@ async fn deliveries(out: &mut Families, app: &App) -> ApiResult<()> {
         .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.pending)));
     out.counter("kapacitor_alert_deliveries_set_aside_total", "Deliveries held after two crashes.")
         .value(app.services.crashes.set_aside());
+    app.services.latency.families().into_iter().for_each(|family| out.add(family));
     Ok(())
 }
 

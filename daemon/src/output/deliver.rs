@@ -5,6 +5,7 @@ pub(crate) mod crash_guard;
 mod exec;
 pub(crate) mod http;
 pub(crate) mod kafka;
+pub(crate) mod latency;
 pub(crate) mod log;
 mod mail;
 pub(crate) mod mqtt;
@@ -22,7 +23,9 @@ use std::time::Duration;
 use alert::Position;
 use member::{Input, Member};
 use notify::{AlertUpdate, Attempt, DeliveryRecord, DeliveryState, Handler, Outcome};
+use receiver::Action;
 use tokio::runtime::Handle;
+use tracing::Instrument as _;
 
 use crate::cluster::member_handle::MemberHandle;
 use crate::system::{clock, fault, panics};
@@ -49,74 +52,98 @@ impl Deliverer {
         handler: Arc<Handler>,
         saved: impl Future<Output = ()> + Send + 'static,
     ) {
-        let (member, services) = (self.member.clone(), self.services.clone());
-        let disabled = self.disabled.contains(&handler.spec().kind);
+        let span = tracing::info_span!(
+            "delivery",
+            service = "alert",
+            task = %attempt.event.body.data.task,
+            topic = %attempt.handler.topic,
+            handler = %attempt.handler.handler,
+            event = %attempt.event.body.id,
+            attempt = attempt.number,
+        );
+        let running = RunningAttempt {
+            member: self.member.clone(),
+            services: self.services.clone(),
+            is_disabled: self.disabled.contains(&handler.spec().kind),
+            attempt,
+            handler,
+        };
         fault::point("attempt");
-        self.runtime.spawn(async move {
-            let (kind, options) = (handler.action().kind, &handler.action().options);
-            let due = clock::elapsed();
-            if attempt.number > 1
-                && let Err(why) = services.write_log.clearance(|log| log.clear_retry(due)).await
-            {
-                return member
-                    .tell(Input::Attempted { token: attempt.token, outcome: retryable(why) });
-            }
-            let tried = match services.sections().element(kind, options) {
-                _ if disabled => {
-                    Err(format!("handler kind {:?} is disabled on this member", kind.name))
-                }
-                Err(text) => Err(text),
-                Ok(_) => {
-                    let privileged = handler.spec().privileged;
-                    let send = pin!(async {
-                        saved.await;
-                        let send =
-                            pin!(services.attempt(kind, options, &attempt.event, privileged));
-                        panics::catch_async(send)
-                            .await
-                            .unwrap_or_else(|panic| retryable(panic.to_string()))
-                    });
-                    let outcome = services.crashes.watch(name_of(&attempt), send).await;
-                    outcome.ok_or_else(|| report_set_aside(&attempt, &services.crashes))
-                }
-            };
-            let mut outcome = match tried {
-                Ok(outcome) => outcome,
-                // Leave it to the next member, which may have the section or may not crash.
-                Err(text) => {
-                    let event = Arc::clone(&attempt.event);
-                    let is_last = move |member: &Member| member.is_last_in_order(&event);
-                    let is_last = member.look(is_last).await.unwrap_or(true);
-                    if is_last { permanent(text) } else { retryable(text) }
-                }
-            };
-            if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = &mut outcome {
-                *text = handler.spec().redact(text);
-            }
-            let failed = match &outcome {
-                Outcome::Delivered => None,
-                Outcome::Failed { retryable, text } => Some((*retryable, text)),
-                Outcome::Busy { text, .. } => Some((true, text)),
-            };
-            if let Some((again, error)) = failed {
-                if again && attempt.number == 1 {
-                    services.history.record(failing(&attempt, error.clone()));
-                }
-                tracing::error!(
-                    service = "alert",
-                    task = %attempt.event.body.data.task,
-                    topic = %attempt.handler.topic,
-                    handler = %attempt.handler.handler,
-                    event = %attempt.event.body.id,
-                    attempt = attempt.number,
-                    again,
-                    %error,
-                    "failed to deliver the event"
-                );
-            }
-            fault::point("attempted");
-            member.tell(Input::Attempted { token: attempt.token, outcome });
+        self.runtime.spawn(running.run(saved).instrument(span));
+    }
+}
+
+struct RunningAttempt {
+    member: MemberHandle,
+    services: Arc<Services>,
+    /// True if the handler's kind is in `-disable-handlers`.
+    is_disabled: bool,
+    attempt: Attempt,
+    handler: Arc<Handler>,
+}
+
+impl RunningAttempt {
+    async fn run(self, saved: impl Future<Output = ()>) {
+        let token = self.attempt.token;
+        let due = clock::elapsed();
+        if self.attempt.number > 1
+            && let Err(why) = self.services.write_log.clearance(|log| log.clear_retry(due)).await
+        {
+            return self.member.tell(Input::Attempted { token, outcome: retryable(why) });
+        }
+        let mut outcome = match self.send(saved).await {
+            Ok(outcome) => outcome,
+            // Leave it to the next member, which may have the section or may not crash.
+            Err(text) if self.has_next_member().await => retryable(text),
+            Err(text) => permanent(text),
+        };
+        if let Outcome::Failed { text, .. } | Outcome::Busy { text, .. } = &mut outcome {
+            *text = self.handler.spec().redact(text);
+        }
+        self.report(&outcome);
+        fault::point("attempted");
+        self.member.tell(Input::Attempted { token, outcome });
+    }
+
+    /// Fails if this member cannot make the request at all.
+    async fn send(&self, saved: impl Future<Output = ()>) -> Result<Outcome, String> {
+        let Self { services, attempt, handler, .. } = self;
+        let Action { kind, options } = handler.action();
+        if self.is_disabled {
+            return Err(format!("handler kind {:?} is disabled on this member", kind.name));
+        }
+        services.sections().element(kind, options)?;
+        let send = pin!(async {
+            saved.await;
+            let privileged = handler.spec().privileged;
+            let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
+            panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))
         });
+        let outcome = services.crashes.watch(name_of(attempt), send).await;
+        outcome.ok_or_else(|| report_set_aside(attempt, &services.crashes))
+    }
+
+    async fn has_next_member(&self) -> bool {
+        let event = Arc::clone(&self.attempt.event);
+        let has_next = move |member: &Member| !member.is_last_in_order(&event);
+        self.member.look(has_next).await.unwrap_or(false)
+    }
+
+    /// Tells the log, the metrics and the history.
+    fn report(&self, outcome: &Outcome) {
+        let (again, error) = match outcome {
+            Outcome::Delivered => {
+                let latency = clock::elapsed().saturating_sub(self.attempt.since);
+                self.services.latency.observe(self.handler.action().kind.name, latency);
+                return tracing::debug!(?latency, "delivered the event");
+            }
+            Outcome::Failed { retryable, text } => (*retryable, text),
+            Outcome::Busy { text, .. } => (true, text),
+        };
+        if again && self.attempt.number == 1 {
+            self.services.history.record(failing(&self.attempt, error.clone()));
+        }
+        tracing::error!(again, %error, "failed to deliver the event");
     }
 }
 
@@ -132,14 +159,7 @@ fn name_of(attempt: &Attempt) -> u128 {
 fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
     let why = "this member crashed twice while delivering the event and will not try again";
     let (handler, body) = (&attempt.handler, &attempt.event.body);
-    tracing::error!(
-        service = "alert",
-        %handler,
-        event = %body.id,
-        level = %body.level,
-        message = %body.message,
-        "{why}"
-    );
+    tracing::error!(level = %body.level, message = %body.message, "{why}");
     crashes.report(format!("alert {} for handler {handler}", body.id));
     why.to_owned()
 }

@@ -21,16 +21,18 @@ use std::{fmt, io};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::mpsc;
 use tracing::level_filters::LevelFilter;
+use tracing::span::{Attributes, Id};
 use tracing::subscriber::Interest;
 use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
+use tracing_subscriber::registry::LookupSpan;
 
 pub use follow::Filter;
 pub use secret::Secret;
 
 use follow::Followers;
-use line::Line;
+use line::{Fields, Line};
 use pipe::Pipe;
 
 /// `[logging]`.
@@ -255,11 +257,15 @@ impl Log {
             _ if OURS.contains(&root) => level,
             _ => level.min(LevelFilter::WARN),
         };
-        metadata.is_event() && *metadata.level() <= most
+        if metadata.is_span() {
+            // Lines of any level need the fields of their span.
+            return OURS.contains(&root);
+        }
+        *metadata.level() <= most
     }
 }
 
-impl<S: Subscriber> Layer<S> for Log {
+impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if Self::shows(metadata, self.seen_level()) {
             Interest::always()
@@ -276,10 +282,17 @@ impl<S: Subscriber> Layer<S> for Log {
         Some(self.seen_level().max(LevelFilter::INFO))
     }
 
-    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+    fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
+        let span = context.span(id).expect("the registry has just created it");
+        span.extensions_mut().insert(Fields::of_span(attributes));
+    }
+
+    fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = model::Time(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
-        let line = Line::of(event);
+        let span = context.event_span(event);
+        let inherited = span.and_then(|span| span.extensions().get::<Fields>().cloned());
+        let line = Line::of(event, inherited.unwrap_or_default());
         if self.shared.followers.is_active() && !self.shared.followers.give(&line, now) {
             // The last follower has gone: disable the call sites that only followers needed.
             tracing::callsite::rebuild_interest_cache();

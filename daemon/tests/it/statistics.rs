@@ -149,6 +149,7 @@ async fn metrics_tell_how_deliveries_ended() {
             line("given-up", 0),
             "kapacitor_alert_deliveries_pending{handler=\"h\",topic=\"cpu\"} 0".to_owned(),
             "kapacitor_alert_delivery_retries_total{handler=\"h\",topic=\"cpu\"} 0".to_owned(),
+            "kapacitor_alert_delivery_latency_seconds_bucket{kind=\"log\",le=\"30\"} 1".to_owned(),
         ];
         match wanted.iter().find(|wanted| !text.lines().any(|line| line == *wanted)) {
             None => Ok(()),

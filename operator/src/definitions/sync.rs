@@ -95,6 +95,7 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
 
 impl ClusterSync {
     /// Returns a report, unless the previous one still stands, and the time until the next pass.
+    #[tracing::instrument(name = "sync_definitions", skip_all, fields(namespace = cluster.namespace(), cluster = cluster.name_any()))]
     async fn pass(
         &mut self,
         context: &Context,
@@ -154,8 +155,7 @@ impl ClusterSync {
         }
         let id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
         let client = api.admin(id.context("the cluster has not formed yet")?)?;
-        let (name, deleted, sent) = (ObjectKey::of(cluster), obsolete.len(), outdated.len());
-        tracing::info!(cluster = %name, deleted, sent, "changing definitions");
+        tracing::info!(deleted = obsolete.len(), sent = outdated.len(), "changing definitions");
         for keys in obsolete.chunks(BATCH) {
             let changes: Vec<_> = keys.iter().cloned().map(ManagedChange::Delete).collect();
             client.change_managed(&changes).await?;

@@ -12,6 +12,7 @@ use receiver::{Context, HandlerKind, HandlerRequest, Http, Options, Sections, Wo
 use super::crash_guard::CrashGuard;
 use super::http::Clients;
 use super::kafka::Producers;
+use super::latency::DeliveryLatency;
 use super::mqtt::Publisher;
 use super::secrets::Secrets;
 use super::{ATTEMPT_LIMIT, exec, http, log, mail, permanent, retryable, tcp, udp};
@@ -32,6 +33,7 @@ pub(crate) struct Services {
     pub(crate) crashes: CrashGuard,
     pub(crate) files: Arc<log::Files>,
     pub(crate) history: Recorder,
+    pub(crate) latency: DeliveryLatency,
     /// Base URL of this member's HTTP API.
     pub(crate) api: String,
 }

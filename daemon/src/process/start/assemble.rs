@@ -40,6 +40,7 @@ use crate::output::deliver::Deliverer;
 use crate::output::deliver::crash_guard::CrashGuard;
 use crate::output::deliver::http::Clients;
 use crate::output::deliver::kafka::Producers;
+use crate::output::deliver::latency::DeliveryLatency;
 use crate::output::deliver::log::Files;
 use crate::output::deliver::mqtt::Publisher;
 use crate::output::deliver::services::Services;
@@ -306,6 +307,7 @@ fn services(
         crashes: CrashGuard::open(&config.data_dir, Instant::now())?,
         files: Arc::new(Files::new(&config.data_dir)),
         history: Recorder::start(&config.data_dir, &config.alert),
+        latency: DeliveryLatency::default(),
         api: format!("{scheme}://{api}/kapacitor/v1"),
     }))
 }

@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 use model::Time;
 use tracing::Event;
 use tracing::field::{Field, Visit};
+use tracing::span::Attributes;
 
 use super::Format;
 
@@ -17,8 +18,8 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) fn of(event: &Event<'_>) -> Self {
-        let mut fields = Fields::default();
+    /// The line has the `fields` of the event's span, then its own.
+    pub(super) fn of(event: &Event<'_>, mut fields: Fields) -> Self {
         event.record(&mut fields);
         if !fields.others.iter().any(|(name, _)| *name == "service")
             && let Some(service) = service_of(event.metadata().target())
@@ -95,19 +96,20 @@ fn render(format: Format, now: Time, level: &str, fields: &Fields) -> String {
     line
 }
 
-/// Returns `http` for `kapacitord::http::server`, and the crate name for other crates.
+/// Returns `tasks` for `kapacitord::tasks::define`, and the crate name for other crates.
 fn service_of(target: &str) -> Option<&str> {
     let mut parts = target.split("::");
     let root = parts.next()?;
     if root == "kapacitord" { parts.next() } else { Some(root) }
 }
 
-#[derive(Default)]
-struct Fields {
+#[derive(Clone, Default)]
+pub(super) struct Fields {
     message: String,
     others: Vec<(&'static str, FieldValue)>,
 }
 
+#[derive(Clone)]
 enum FieldValue {
     Text(String),
     /// A number or a bool, unquoted in both formats.
@@ -115,6 +117,12 @@ enum FieldValue {
 }
 
 impl Fields {
+    pub(super) fn of_span(attributes: &Attributes<'_>) -> Self {
+        let mut fields = Self::default();
+        attributes.record(&mut fields);
+        fields
+    }
+
     fn put(&mut self, field: &Field, value: FieldValue) {
         match (field.name(), value) {
             ("message", FieldValue::Text(text) | FieldValue::Plain(text)) => self.message = text,

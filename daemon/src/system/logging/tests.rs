@@ -40,8 +40,24 @@ fn lines_are_logfmt_and_quoted_only_where_needed() {
         [
             r#"lvl=info msg="http request" service=http host=::1 status=204"#,
             r#"lvl=warn msg=slow service=tasks task="a b" path="""#,
-            r#"lvl=error msg=fail service=logging password=[REDACTED] also=[REDACTED] text="two\nlines \"x\"""#,
+            r#"lvl=error msg=fail service=system password=[REDACTED] also=[REDACTED] text="two\nlines \"x\"""#,
             r#"lvl=warn msg="other crate" service=hyper"#,
+        ]
+    );
+}
+
+#[test]
+fn a_line_has_the_fields_of_its_span_at_every_log_level() {
+    let text = log_to_file(Format::Logfmt, Level::Error, |_| {
+        let span = tracing::info_span!("delivery", service = "alert", handler = "pager");
+        span.in_scope(|| tracing::error!(again = true, "inside"));
+        tracing::error!(service = "http", "outside");
+    });
+    assert_eq!(
+        untimed(&text),
+        [
+            "lvl=error msg=inside service=alert handler=pager again=true",
+            "lvl=error msg=outside service=http"
         ]
     );
 }
