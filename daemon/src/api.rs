@@ -1,4 +1,4 @@
-//! The HTTP API on port 9092: one file per resource, all routes in `http/routes.rs`.
+//! The HTTP API on port 9092: one file per resource, all routes in `api/routes.rs`.
 
 pub(crate) mod alerts;
 mod apply;

@@ -37,31 +37,31 @@ pub(crate) struct App {
     pub(crate) recordings: Arc<Recordings>,
     pub(crate) replays: Replays,
     pub(crate) ingest: Arc<Ingest>,
-    pub(crate) packets: Arc<UdpInputs>,
+    pub(crate) udp_inputs: Arc<UdpInputs>,
     pub(crate) subscriptions: Arc<Subscriptions>,
     pub(crate) subscription_syncs: SubscriptionSyncs,
-    pub(crate) writer: Arc<Writer>,
+    pub(crate) influxdb_writer: Arc<Writer>,
     pub(crate) cluster_writer: Arc<ClusterWriter>,
     pub(crate) overrides: Arc<Overrides>,
     pub(crate) services: Arc<Services>,
     pub(crate) auth: Arc<Auth>,
-    pub(crate) permission: Arc<AdminAccess>,
+    pub(crate) admin_access: Arc<AdminAccess>,
     /// The rights that every API user has on this host.
-    pub(crate) host: HostRight,
+    pub(crate) host_right: HostRight,
     pub(crate) keys: Arc<Keys>,
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Rejections>,
+    pub(crate) rpc_rejections: Arc<Rejections>,
     /// Rejected TLS connections to the HTTP API.
-    pub(crate) refused_http: Arc<Rejections>,
+    pub(crate) http_rejections: Arc<Rejections>,
     pub(crate) dialer: Dialer,
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) forwarder: Forwarder,
     pub(crate) responses: Tally<u16>,
     pub(crate) origins: Origins,
     /// Counts closed connections on both ports.
-    pub(crate) ended: Arc<ClosedConnections>,
+    pub(crate) closed_connections: Arc<ClosedConnections>,
     pub(crate) log: Log,
-    pub(crate) disk: Arc<DiskHealth>,
+    pub(crate) disk_health: Arc<DiskHealth>,
     pub(crate) crash_file: CrashFile,
     pub(crate) loader: Arc<Loader>,
     pub(crate) member_id: model::MemberId,
@@ -84,6 +84,6 @@ impl App {
 
     /// The current error from writing events or definitions, if any.
     pub(crate) fn disk_trouble(&self) -> Option<String> {
-        self.disk.trouble().or_else(|| self.tasks.store().trouble())
+        self.disk_health.trouble().or_else(|| self.tasks.store().trouble())
     }
 }

@@ -61,7 +61,8 @@ async fn answer(
     let caller = Caller { address, connection };
     let answer = match admitted(&port, &permits, call, &caller, request).await {
         Ok((_permit, body)) => {
-            let answer = match read(&port.app.member, &port.app.refused, call, &caller, body) {
+            let answer = match read(&port.app.member, &port.app.rpc_rejections, call, &caller, body)
+            {
                 Ok((header, request)) => port.answered(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
             };
@@ -73,7 +74,7 @@ async fn answer(
                 Refusal::Malformed(_) => "malformed",
                 _ => "key",
             };
-            port.app.refused.note(reason, &address, call.path());
+            port.app.rpc_rejections.note(reason, &address, call.path());
             rpc::encode_answer(&Err(refusal))
         }
     };
@@ -118,7 +119,7 @@ impl Port {
         let answer = self.app.member.request(header, request).await;
         let answer = answer.unwrap_or_else(|_| Err(Refusal::NotNow("going down".into())));
         if let Err(Refusal::Removed { .. }) = &answer {
-            self.app.refused.note("removed", &caller.address, path);
+            self.app.rpc_rejections.note("removed", &caller.address, path);
         }
         let reply = answer?;
         match for_daemon {
@@ -138,8 +139,8 @@ impl Port {
                 Ok(Reply::State(self.app.tasks.runner.state(header.from, request).await))
             }
             Some(Request::Compare(request)) => {
-                let influxdb_up_for = self.app.tasks.runner.common.influxdbs.up_for();
-                let page = self.app.ingest.log.write().serve(clock::elapsed(), request);
+                let influxdb_up_for = self.app.tasks.runner.context.influxdbs.up_for();
+                let page = self.app.ingest.write_log.write().serve(clock::elapsed(), request);
                 Ok(Reply::Log(rpc::LogPage { influxdb_up_for, ..page }))
             }
             _ => Ok(reply),

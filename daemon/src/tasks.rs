@@ -136,7 +136,7 @@ struct Definitions {
 pub(crate) struct Tasks {
     store: Arc<Store>,
     pub(crate) runner: Arc<Runner>,
-    known: Mutex<Definitions>,
+    definitions: Mutex<Definitions>,
     changing: ChangeLock,
     /// `None` without `[cluster] share-definitions`.
     shared: Option<Arc<SharedChanges>>,
@@ -158,11 +158,11 @@ impl Tasks {
         let tasks = store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t, RunState::default())));
         let templates = store.list(TEMPLATES)?.into_iter().collect();
         let replaced = store.list(REPLACED)?.into_iter().collect();
-        let known = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
+        let definitions = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
         Ok(Self {
             store,
             runner: Arc::new(runner),
-            known,
+            definitions,
             changing: ChangeLock::default(),
             shared,
             spreads,
@@ -221,7 +221,7 @@ impl Tasks {
                 TaskStatus::Disabled => clock::now() < task.modified.plus(runner::pause::KEPT_FOR),
             };
             let kept = self
-                .known
+                .definitions
                 .lock()
                 .tasks
                 .values()
@@ -242,7 +242,7 @@ impl Tasks {
 
     /// Retries enabled tasks that call user-defined functions, whenever a function becomes available.
     pub(crate) async fn start_when_functions_answer(self: Arc<Self>) {
-        let mut functions = self.runner.common.functions.follow();
+        let mut functions = self.runner.context.functions.follow();
         while functions.changed().await.is_ok() {
             let _changing = self.changing.lock().await;
             for (task, state) in self.tasks() {
@@ -260,17 +260,17 @@ impl Tasks {
     }
 
     pub(crate) fn task(&self, id: &str) -> Option<(TaskDefinition, RunState)> {
-        self.known.lock().tasks.get(id).cloned()
+        self.definitions.lock().tasks.get(id).cloned()
     }
 
     /// Returns the ids of all tasks, sorted.
     pub(crate) fn ids(&self) -> Vec<String> {
-        self.known.lock().tasks.keys().cloned().collect()
+        self.definitions.lock().tasks.keys().cloned().collect()
     }
 
     /// Returns all tasks, sorted by id.
     pub(crate) fn tasks(&self) -> Vec<(TaskDefinition, RunState)> {
-        self.known.lock().tasks.values().cloned().collect()
+        self.definitions.lock().tasks.values().cloned().collect()
     }
 
     fn enabled(&self) -> impl Iterator<Item = TaskDefinition> {
@@ -279,13 +279,13 @@ impl Tasks {
 
     /// Returns the number of running tasks, and of all tasks.
     pub(crate) fn counts(&self) -> (usize, usize) {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         (tasks.values().filter(|(_, state)| state.executing).count(), tasks.len())
     }
 
     /// True if any task or template is defined.
     pub(crate) fn has_any(&self) -> bool {
-        let known = self.known.lock();
+        let known = self.definitions.lock();
         !known.tasks.is_empty() || !known.templates.is_empty()
     }
 
@@ -314,7 +314,7 @@ impl Tasks {
     }
 
     fn functions(&self) -> Arc<engine::Functions> {
-        self.runner.common.functions.known()
+        self.runner.context.functions.known()
     }
 
     /// Shares a change with the other members, then applies it. If sharing fails, nothing changes.
@@ -343,24 +343,24 @@ impl Tasks {
             }
         }
         tokio::task::block_in_place(|| self.store.write(&changes))?;
-        self.known.lock().replaced.extend(replaced);
+        self.definitions.lock().replaced.extend(replaced);
         for edit in edits {
             match edit {
                 Edit::PutTask(task) => {
-                    let tasks = &mut self.known.lock().tasks;
+                    let tasks = &mut self.definitions.lock().tasks;
                     let state = tasks.remove(&task.id).map(|(_, state)| state).unwrap_or_default();
                     tasks.insert(task.id.clone(), (task, state));
                 }
                 Edit::DeleteTask(id) => {
-                    let current = self.known.lock().tasks.remove(&id).map(|(task, _)| task);
-                    let last_run = self.known.lock().replaced.remove(&id).or(current);
+                    let current = self.definitions.lock().tasks.remove(&id).map(|(task, _)| task);
+                    let last_run = self.definitions.lock().replaced.remove(&id).or(current);
                     self.runner.stop(&id, StopReason::Deleted).await;
                     self.end_alerts_of_deleted(&id, last_run).await;
                 }
                 Edit::PutTemplate(it) => {
-                    self.known.lock().templates.insert(it.id.clone(), it);
+                    self.definitions.lock().templates.insert(it.id.clone(), it);
                 }
-                Edit::DeleteTemplate(id) => drop(self.known.lock().templates.remove(&id)),
+                Edit::DeleteTemplate(id) => drop(self.definitions.lock().templates.remove(&id)),
             }
         }
         Ok(())
@@ -368,7 +368,7 @@ impl Tasks {
 
     /// The definition that a task has run with, if `new` is the first one to replace it.
     fn replaced_by(&self, new: &TaskDefinition) -> Option<TaskDefinition> {
-        let known = self.known.lock();
+        let known = self.definitions.lock();
         let (old, _) =
             known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
         (old.last_enabled.is_some() && !old.runs_like(new)).then(|| old.clone())
@@ -400,7 +400,7 @@ impl Tasks {
 
     async fn place(&self, id: &str, runs_here: bool, occasion: Occasion) -> TaskResult {
         let Some((task, state)) = self.task(id) else { return Ok(()) };
-        let replaced = self.known.lock().replaced.get(id).cloned();
+        let replaced = self.definitions.lock().replaced.get(id).cloned();
         let started = if runs_here {
             self.runner.run(&task, replaced.as_ref(), occasion).await
         } else {
@@ -413,7 +413,7 @@ impl Tasks {
             self.runner.check(&task)
         };
         if started.is_ok() && replaced.is_some() {
-            self.known.lock().replaced.remove(id);
+            self.definitions.lock().replaced.remove(id);
             // If this fails, the next start repeats the hand-over, which then finds nothing to do.
             let _ =
                 tokio::task::block_in_place(|| self.store.write(&[Change::delete(REPLACED, id)]));
@@ -436,7 +436,7 @@ impl Tasks {
     }
 
     fn update_run_state(&self, id: &str, update: impl FnOnce(&mut RunState)) {
-        if let Some((_, state)) = self.known.lock().tasks.get_mut(id) {
+        if let Some((_, state)) = self.definitions.lock().tasks.get_mut(id) {
             update(state);
         }
     }

@@ -1,7 +1,7 @@
 //! Runs TICKscript tasks. A [`Plan`] is built from a script, and a [`Task`] is started from a plan. The
 //! task receives points and responses, and produces [`Effect`]s.
 //!
-//! Layer 3. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or file.
+//! Layer 4. Imports `model`, `tick`, `template` and `alert`. Sans-IO: no clock, socket, thread or file.
 //! The time and all responses come in as values, and all output is returned as values.
 //!
 //! Invariants: each point runs through the whole task before the next, and nodes are called in graph

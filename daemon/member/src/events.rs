@@ -7,7 +7,7 @@ mod deliver;
 mod delivery_order;
 mod edit;
 mod ending;
-mod history;
+mod history_records;
 mod journal;
 mod late;
 mod raise;

@@ -4,7 +4,7 @@ mod cut_off;
 mod direct_probe;
 mod ending;
 mod future;
-mod history;
+mod history_records;
 mod limits;
 mod membership;
 mod model;

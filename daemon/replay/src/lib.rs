@@ -1,6 +1,6 @@
 //! Runs a task over given data in virtual time, as fast as the CPU allows.
 //!
-//! Layer 4. Imports `model`, `alert` and `engine`. Sans-IO like the engine: data, times and
+//! Layer 5. Imports `model`, `alert` and `engine`. Sans-IO like the engine: data, times and
 //! responses come in as values, and effects go out with their times.
 //!
 //! Invariant: the task behaves as if the data had arrived at its own times. Every timeout that is

@@ -27,7 +27,7 @@ pub use spec::{PastWrite, SpecKey, SpecState, Stamp};
 pub use sync::{Digests, Pull, PullPage, RangeDigest, RowKey, SharedRows, SharedTable};
 pub use sync::{StateVersion, TopicState};
 pub use task::{
-    RunningTask, Standing, StateReply, StateRequest, TaskList, TaskProgress, TaskState,
+    AnnouncedTask, Standing, StateReply, StateRequest, TaskList, TaskProgress, TaskState,
 };
 pub use wire::{WireError, decode, encode};
 pub use wire::{decode_answer, decode_request, encode_answer, encode_request};

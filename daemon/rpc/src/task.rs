@@ -13,7 +13,7 @@ use crate::compare::{LogPage, LogPosition};
 pub struct TaskList {
     /// [`crate::Digests::boot`] and [`crate::Digests::tasks`]. The list with the higher version wins.
     pub version: (BootGeneration, u64),
-    pub tasks: Vec<RunningTask>,
+    pub tasks: Vec<AnnouncedTask>,
     /// The tasks that could not start there.
     pub failed: Vec<Str>,
     /// True if the member is about to stop or to be removed, or its disk fails. It then wants others to take its tasks over.
@@ -21,7 +21,7 @@ pub struct TaskList {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunningTask {
+pub struct AnnouncedTask {
     pub id: Str,
     /// Hash of the script and vars. Tasks with the same id but different versions are different tasks.
     pub version: u64,

@@ -109,7 +109,7 @@ fn frame() -> Frame {
 
 /// One row of each table.
 fn rows() -> SharedRows {
-    let tasks = vec![RunningTask { id: "t".into(), version: 3, progress: TaskProgress::READY }];
+    let tasks = vec![AnnouncedTask { id: "t".into(), version: 3, progress: TaskProgress::READY }];
     let (failed, is_leaving) = (vec!["u".into()], true);
     SharedRows {
         positions: vec![(QueueId(7), position())],

@@ -245,8 +245,8 @@ impl<'a> ChaosRun<'a> {
         world.check_limits();
         world.check_specs();
         world.check_resurrection(&main, &self.forgiven);
-        judge(&world.history, world.now, &mut world.checks);
-        judge_alerts(&world.history, world.now, &mut world.checks);
+        judge(&world.observed, world.now, &mut world.checks);
+        judge_alerts(&world.observed, world.now, &mut world.checks);
         self.delete_topic_during_absence(&main);
     }
 

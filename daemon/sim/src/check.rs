@@ -1,4 +1,4 @@
-//! The invariants of every simulated cluster. Deliveries are checked from the history after the
+//! The invariants of every simulated cluster. Deliveries are checked from [`Observed`] after the
 //! calm period; most other invariants are checked every few seconds.
 //!
 //! | invariant | meaning |
@@ -38,7 +38,7 @@ pub(crate) use alerts::judge_alerts;
 pub(crate) use deliver::judge;
 
 use crate::counts::Counts;
-use crate::history::EventName;
+use crate::observed::EventName;
 
 /// Invariants that a campaign with all faults must have checked at least once.
 pub(crate) const INVARIANTS: [&str; 11] = [

@@ -12,10 +12,10 @@ mod chaos;
 mod check;
 mod counts;
 mod disk;
-mod history;
 mod measure;
 mod network;
 mod node;
+mod observed;
 mod receiver;
 mod rules;
 mod runner;
@@ -25,5 +25,5 @@ mod source;
 mod undisturbed;
 mod world;
 
-pub use history::EventName;
+pub use observed::EventName;
 pub use world::{Settings, World};

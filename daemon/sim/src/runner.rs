@@ -20,7 +20,7 @@ pub(crate) struct Runner {
     pub(crate) was_in_doubt: bool,
     /// It has an open connection to the receiver.
     pub(crate) is_connected: bool,
-    pub(crate) tasks: BTreeMap<Str, RunningTask>,
+    pub(crate) tasks: BTreeMap<Str, SimulatedTask>,
     /// Jobs that wait while the process is paused.
     pub(crate) waiting: Vec<Job>,
 }
@@ -53,7 +53,7 @@ pub(crate) enum Job {
     Save,
     /// The timeout of a task is due.
     Wake(Str),
-    /// A need of the task with this [`RunningTask::start`] is met.
+    /// A need of the task with this [`SimulatedTask::start`] is met.
     Supply(Str, u64, Supply),
     /// Go on with an attempt that has been waiting since then, by the clock of its process.
     Send(Box<Attempt>, Stage, Duration),
@@ -101,7 +101,7 @@ pub(crate) enum Stage {
 }
 
 /// A task on one host. All but the first three fields are for the checks.
-pub(crate) struct RunningTask {
+pub(crate) struct SimulatedTask {
     pub(crate) replica: Replica,
     /// Differs between the starts of a task.
     pub(crate) start: u64,

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use clap::ValueEnum as _;
 
-use crate::history::EventName;
+use crate::observed::EventName;
 use crate::receiver::Receiver;
 use crate::world::{Settings, Trap, World};
 
@@ -161,7 +161,7 @@ fn outcome(result: Option<Result<member::Done, member::CommandError>>) -> String
 
 fn copies(world: &World) -> String {
     let mut text = String::new();
-    for (name, event) in &world.history.events {
+    for (name, event) in &world.observed.events {
         if event.arrivals.is_empty() {
             let _ = writeln!(text, "{name}: none");
         }

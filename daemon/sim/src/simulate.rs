@@ -225,7 +225,7 @@ fn serialize_percentiles<S: Serializer>(times: &[Duration], to: S) -> Result<S::
 impl Summary {
     fn add(&mut self, seed: u64, run: &ChaosRun) {
         let world = &run.world;
-        for event in world.history.events.values().filter(|event| event.raised.is_some()) {
+        for event in world.observed.events.values().filter(|event| event.raised.is_some()) {
             let arrivals = || event.arrivals.values().flatten().map(|(at, _)| *at);
             self.events += 1;
             self.arrivals += arrivals().count();

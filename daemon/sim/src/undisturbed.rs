@@ -6,7 +6,7 @@ use alert::Event;
 use engine::{Effect, Plan, Task};
 use model::{Str, Time};
 
-use crate::history::EventName;
+use crate::observed::EventName;
 use crate::rules;
 use crate::source::Write;
 

@@ -29,9 +29,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::agenda::Agenda;
 use crate::check::Checks;
 use crate::counts::Counts;
-use crate::history::{EventName, History};
 use crate::network::Network;
 use crate::node::Node;
+use crate::observed::{EventName, Observed};
 use crate::receiver::Receiver;
 use crate::runner::{Job, Runner};
 use crate::source::Write;
@@ -108,7 +108,7 @@ pub struct World {
     pub(crate) nodes: Vec<Node>,
     pub(crate) network: Network,
     pub(crate) receiver: Receiver,
-    pub history: History,
+    pub observed: Observed,
     pub(crate) checks: Checks,
     /// The first process that reaches this point is killed.
     pub(crate) trap: Option<Trap>,
@@ -194,7 +194,7 @@ impl World {
             nodes: (0..members).map(|n| Node::new(member_id(n), n as u64)).collect(),
             network: Network::default(),
             receiver: Receiver::Well,
-            history: History::default(),
+            observed: Observed::default(),
             checks: Checks::default(),
             trap: None,
             story: Vec::new(),
@@ -276,7 +276,7 @@ impl World {
         let node = &mut self.nodes[n];
         node.member = Some(member);
         if let Some(fault) = node.down.take() {
-            self.history.end(fault, self.now);
+            self.observed.end(fault, self.now);
         }
         self.say(|| format!("m{n} starts"));
         self.note(&[b's', n as u8]);
@@ -396,7 +396,7 @@ impl World {
             !done
         });
         for name in accepted {
-            self.history.event(&name).accepted.get_or_insert((now, n));
+            self.observed.event(&name).accepted.get_or_insert((now, n));
         }
         self.note(&[b'c', n as u8]);
         self.input(n, Input::Committed(number));

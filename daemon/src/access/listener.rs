@@ -78,7 +78,7 @@ pub(crate) struct ListenerLimits {
     pub(crate) header_bytes: usize,
     /// Time that a client may leave a response unread.
     pub(crate) write_time: Duration,
-    pub(crate) ended: Arc<ClosedConnections>,
+    pub(crate) closed_connections: Arc<ClosedConnections>,
 }
 
 impl Default for ListenerLimits {
@@ -89,7 +89,7 @@ impl Default for ListenerLimits {
             idle_time: Duration::from_hours(1),
             header_bytes: 64 << 10,
             write_time: Duration::from_mins(1),
-            ended: Arc::default(),
+            closed_connections: Arc::default(),
         }
     }
 }
@@ -132,7 +132,7 @@ pub(crate) async fn serve(
     mut stop: watch::Receiver<bool>,
     grace: Duration,
 ) {
-    let limiter = ConnectionLimiter::new(limits.connections, limits.ended.clone());
+    let limiter = ConnectionLimiter::new(limits.connections, limits.closed_connections.clone());
     let server = Arc::new(Server { router, limits, tls, rejections, stop: stop.clone() });
     tokio::select! {
         () = server.accept(listener, &limiter) => {}
@@ -240,7 +240,7 @@ impl Server {
             std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
         let mut stop = self.stop.clone();
         tokio::select! {
-            ended = connection.as_mut() => return ended.unwrap_or_else(|e| self.limits.ended.count(&*e)),
+            ended = connection.as_mut() => return ended.unwrap_or_else(|e| self.limits.closed_connections.count(&*e)),
             _ = stop.wait_for(|stop| *stop) => connection.as_mut().graceful_shutdown(),
         }
         let _ = connection.await;

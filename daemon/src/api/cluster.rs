@@ -123,7 +123,7 @@ pub(super) async fn add(app: AppState, body: Bytes) -> ApiResult {
 async fn send_key(app: &App, address: &str, code: Key) -> ApiResult<()> {
     // The code is the only key that both members have so far.
     let credentials = Arc::new(Credentials::new(Vec::new(), code).map_err(ApiError::failed)?);
-    let caller = Caller { credentials, refused: app.refused.clone() };
+    let caller = Caller { credentials, rejections: app.rpc_rejections.clone() };
     let (request, deadline) = (Request::TakeKey(app.credentials.own()), Call::TakeKey.deadline());
     match caller.call(address, &app.dialer.header, &request, deadline).await {
         // The member may already have the key. If not, adding it fails with a helpful error.

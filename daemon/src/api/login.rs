@@ -97,7 +97,8 @@ pub(super) async fn authorize(
             ask_for_login(error.compact(), &uri)
         }
         None => {
-            head.extensions.insert(app.host.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
+            head.extensions
+                .insert(app.host_right.of(&caller, head.headers.contains_key(DECLINES_EXEC)));
             head.extensions.insert(caller);
             next.run(Request::from_parts(head, body)).await
         }
@@ -190,7 +191,8 @@ fn refuse(app: &App, caller: &Caller, needs: Needs, method: &Method, path: &str)
 
 /// Says how to get a permission. It has no colon, because Chronograf shows only the text after the last one.
 fn remedy(app: &App, needs: Needs) -> String {
-    let token = format!("use the token in {} as the password", app.permission.token_file.display());
+    let token =
+        format!("use the token in {} as the password", app.admin_access.token_file.display());
     match needs.permission() {
         Some(permission) => format!(
             "this needs the permission {permission:?}, so log in as a user who has it, {token}, or add it to \
@@ -246,7 +248,7 @@ async fn identify(
     let failed = |reason| unauthorized(reason, "authorization failed");
     match credentials {
         // Chronograf and the original's command line can only send passwords.
-        Credentials::Password(_, password) if app.permission.token.is(password.expose()) => {
+        Credentials::Password(_, password) if app.admin_access.token.is(password.expose()) => {
             Ok(Identity::Admin)
         }
         Credentials::Password(name, _) if name.is_empty() => {
@@ -282,10 +284,10 @@ async fn identify(
 
 /// Accepts `admin.token`, and tokens that an admin key has signed for this cluster.
 async fn check_admin(app: &App, token: &str, is_change: bool) -> Result<(), &'static str> {
-    if app.permission.token.is(token) {
+    if app.admin_access.token.is(token) {
         return Ok(());
     }
-    let audience = app.permission.verify(token, clock::now())?;
+    let audience = app.admin_access.verify(token, clock::now())?;
     // A reader may not know the cluster id yet: it comes from `GET /cluster`.
     if !is_change {
         return Ok(());

@@ -60,7 +60,7 @@ fn points(out: &mut Families, app: &App) {
         .series(["database", "measurement", "retention_policy"], received);
     out.counter("kapacitor_points_missed_total", "Forwarded points that a member did not accept.")
         .by("member", app.forwarder.missed());
-    let sockets = app.packets.counts();
+    let sockets = app.udp_inputs.counts();
     let udp = |count: fn(&UdpCounts) -> &AtomicU64| {
         sockets.iter().map(move |(address, counts)| (address, count(counts).load(Relaxed)))
     };
@@ -94,7 +94,7 @@ async fn tasks(out: &mut Families, app: &App) {
         out.gauge("kapacitor_task_memory_bytes", "Estimated memory of the task's state.")
             .by("task", app.tasks.sizes());
         out.gauge("kapacitor_task_memory_limit_bytes", "Memory that all tasks may take together.")
-            .value(app.tasks.runner.common.memory_limit);
+            .value(app.tasks.runner.context.memory_limit);
         out.gauge("kapacitor_task_warming_up", "1 until the task's windows have filled.").by(
             "task",
             tasks.iter().map(|(id, (.., is_warming_up))| (id, u8::from(*is_warming_up))),
@@ -124,7 +124,7 @@ fn influxdb(out: &mut Families, app: &App) {
         .by("influxdb", health.iter().map(|(name, health)| (name, health.linked)));
     out.counter("kapacitor_subscription_passes_failed_total", "Failed subscription syncs.")
         .by("influxdb", health.iter().map(|(name, health)| (name, health.failures)));
-    let databases = app.writer.status();
+    let databases = app.influxdb_writer.status();
     let writes = |value: fn(&WriteStatus) -> u64| {
         databases.iter().map(move |(to, status)| ([&to.name, &to.influxdb], value(status)))
     };
@@ -198,7 +198,7 @@ async fn deliveries(out: &mut Families, app: &App) -> ApiResult<()> {
     out.gauge("kapacitor_alert_deliveries_pending", "Events that this member has yet to deliver.")
         .series(["handler", "topic"], handlers().map(|(labels, of)| (labels, of.pending)));
     out.counter("kapacitor_alert_deliveries_set_aside_total", "Deliveries held after two crashes.")
-        .value(app.services.crashes.set_aside());
+        .value(app.services.crash_guard.set_aside());
     app.services.latency.families().into_iter().for_each(|family| out.add(family));
     Ok(())
 }
@@ -277,8 +277,8 @@ fn rejections(out: &mut Families, app: &App, counters: &Counters) {
         ("version", gossip.dropped_version),
     ]);
     let rpc = ["busy", "certificate", "key", "malformed", "no-tls", "removed", "undecodable"];
-    let rpc = with_zeros(&rpc, app.refused.counts());
-    let http = with_zeros(&["certificate", "no-tls"], app.refused_http.counts());
+    let rpc = with_zeros(&rpc, app.rpc_rejections.counts());
+    let http = with_zeros(&["certificate", "no-tls"], app.http_rejections.counts());
     let series = [("gossip", gossip), ("rpc", rpc), ("http", http)]
         .into_iter()
         .flat_map(|(port, counts)| counts.into_iter().map(move |(reason, n)| ([port, reason], n)));
@@ -299,9 +299,9 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
     let reached = [
         ("bodies", app.bodies.refused()),
         ("broadcasts", gossip.dropped_broadcast),
-        ("connections", app.ended.evicted.load(Relaxed)),
+        ("connections", app.closed_connections.evicted.load(Relaxed)),
         ("event-states", counters.unremembered),
-        ("headers", app.ended.headers.load(Relaxed)),
+        ("headers", app.closed_connections.headers.load(Relaxed)),
         ("history", app.services.history.lost()),
         ("large-events", counters.events.cut),
         ("loopback-points", app.ingest.loopback_quota.lost()),
@@ -311,7 +311,7 @@ fn limits(out: &mut Families, app: &App, counters: &Counters) {
         ("packets-sent", load.packets_unsent.load(Relaxed)),
         ("records", app.tasks.store().journal().refused()),
         ("roster-entries", gossip.dropped_entries),
-        ("silent-clients", app.ended.timed_out.load(Relaxed)),
+        ("silent-clients", app.closed_connections.timed_out.load(Relaxed)),
         ("summary-rows", counters.events.omitted),
         ("waiting-events", counters.dedup.overflowed),
     ];

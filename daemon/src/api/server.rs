@@ -41,7 +41,7 @@ pub(super) async fn subscriptions(app: AppState) -> ApiResult {
 
 /// `POST /sideload/reload`: reloads the sources of `sideload` nodes now.
 pub(super) async fn sideload(app: AppState) -> ApiResult {
-    let sideloads = &app.tasks.runner.common.sideloads;
+    let sideloads = &app.tasks.runner.context.sideloads;
     tokio::task::block_in_place(|| sideloads.reload()).map_err(ApiError::failed)?;
     Ok(no_content())
 }

@@ -21,7 +21,7 @@ pub(crate) const RETRY_AFTER_MS: u32 = 100;
 #[derive(Clone)]
 pub(crate) struct Caller {
     pub(crate) credentials: Arc<Credentials>,
-    pub(crate) refused: Arc<Rejections>,
+    pub(crate) rejections: Arc<Rejections>,
 }
 
 /// The HTTP clients for calls.
@@ -113,7 +113,7 @@ impl Caller {
         // In TLS 1.3 the server verifies our certificate after our handshake has ended, and HTTP/2 keeps only
         // the text of that error.
         if certificate || text.contains("received fatal alert") {
-            self.refused.note("certificate", &to, &text);
+            self.rejections.note("certificate", &to, &text);
             return Ok(Err(Refusal::Unauthenticated));
         }
         Err(if connecting {

@@ -95,7 +95,7 @@ mod tests {
         let credentials = Credentials::new(Vec::new(), Key::new([7; 32])).expect("made");
         let caller = Caller {
             credentials: Arc::new(credentials),
-            refused: Arc::new(Rejections::new("rpc")),
+            rejections: Arc::new(Rejections::new("rpc")),
         };
         let forwarder = Forwarder::new(MemberHandle::mailbox().0, caller);
         // The kernel accepts connections, but there is never a response.

@@ -22,7 +22,7 @@ use crate::system::watched::{POLL_INTERVAL, Watched};
 pub(crate) struct Keys {
     member: MemberHandle,
     credentials: Arc<Credentials>,
-    permission: Arc<AdminAccess>,
+    admin_access: Arc<AdminAccess>,
     files: Mutex<Files>,
     changes: AtomicU64,
     failures: AtomicU64,
@@ -50,11 +50,11 @@ impl Keys {
         config: &Config,
         member: MemberHandle,
         credentials: Arc<Credentials>,
-        permission: Arc<AdminAccess>,
+        admin_access: Arc<AdminAccess>,
     ) -> Self {
         let files = Mutex::new(Files::new(&config.cluster));
         let (changes, failures) = Default::default();
-        Self { member, credentials, permission, files, changes, failures }
+        Self { member, credentials, admin_access, files, changes, failures }
     }
 
     /// A fingerprint of each cluster key, safe to compare with other members.
@@ -83,7 +83,7 @@ impl Keys {
         *files = Files::new(&config.cluster);
         if !same {
             self.use_keys(&config.cluster);
-            self.permission.set_admin_keys(config.cluster.admin_keys.clone());
+            self.admin_access.set_admin_keys(config.cluster.admin_keys.clone());
             self.changes.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -117,7 +117,7 @@ impl Keys {
                 Ok(keys) => {
                     self.took("admin", keys.len());
                     files.cluster.admin_keys.clone_from(&keys);
-                    self.permission.set_admin_keys(keys);
+                    self.admin_access.set_admin_keys(keys);
                 }
                 Err(error) => self.failed("admin", &error),
             }

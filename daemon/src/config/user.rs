@@ -24,7 +24,7 @@ pub enum Kind {
     Admin,
 }
 
-/// A permission of a normal user. `auth/access.rs` defines what each one allows.
+/// A permission of a normal user. `auth/permissions.rs` defines what each one allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Permission {

@@ -55,7 +55,7 @@ pub(crate) struct Ingest {
     pub(crate) newest: NewestPoints,
     /// Databases for which the warning about a missing retention policy has been logged.
     logged: Mutex<BTreeSet<Str>>,
-    pub(crate) log: Arc<SharedLog>,
+    pub(crate) write_log: Arc<SharedLog>,
     /// Held while a write is logged and passed on, so that tasks get writes in the order of the log.
     order: Mutex<()>,
     pub(crate) loopback_quota: Arc<LoopbackQuota>,
@@ -71,10 +71,10 @@ struct Routes {
 }
 
 impl Ingest {
-    pub(crate) fn new(default_retention_policy: &str, log: Arc<SharedLog>) -> Self {
+    pub(crate) fn new(default_retention_policy: &str, write_log: Arc<SharedLog>) -> Self {
         Self {
             default_retention_policy: default_retention_policy.to_owned(),
-            log,
+            write_log,
             ..Self::default()
         }
     }
@@ -238,7 +238,7 @@ impl Ingest {
     /// The end of the log. All writes up to there have been passed to the workers.
     pub(crate) fn distributed(&self) -> LogPosition {
         let _order = self.order.lock();
-        self.log.read().last()
+        self.write_log.read().last()
     }
 
     /// Validates a body without ingesting it.
@@ -264,7 +264,9 @@ impl Ingest {
         {
             let (shares, _order) = (self.shares(&dbrp.0, &dbrp.1, points), self.order.lock());
             let now = clock::elapsed();
-            let Some(write) = self.log.write().add(now, dbrp, kind, fingerprint) else { return };
+            let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
+                return;
+            };
             for (Target { inbox, feed }, key, points) in shares {
                 let bytes = points.len() * each;
                 let admission = feed.admit(bytes, points.len(), now);

@@ -101,7 +101,7 @@ enum SyncRequest {
 
 /// All subscriptions of this member.
 pub(crate) struct Subscriptions {
-    names: RwLock<SubscriberIdentity>,
+    identity: RwLock<SubscriberIdentity>,
     health: Mutex<BTreeMap<String, SubscriptionHealth>>,
     asks: Mutex<BTreeMap<String, mpsc::Sender<SyncRequest>>>,
 }
@@ -127,14 +127,14 @@ struct SubscriptionSync {
 
 impl Subscriptions {
     pub(crate) fn new(names: SubscriberIdentity) -> Self {
-        Self { names: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
+        Self { identity: RwLock::new(names), health: Mutex::default(), asks: Mutex::default() }
     }
 
     /// Updates the identity after a cluster change, and triggers a pass.
     pub(crate) fn set_cluster(&self, cluster: ClusterId, state: ClusterState) {
         let in_cluster = state == ClusterState::Initialized;
         let member = self.names().member;
-        *self.names.write() = SubscriberIdentity { cluster, member, in_cluster, joining: false };
+        *self.identity.write() = SubscriberIdentity { cluster, member, in_cluster, joining: false };
         for ask in self.asks().values() {
             // If the queue is full, a pass will run anyway.
             let _ = ask.try_send(SyncRequest::Pass(oneshot::channel().0));
@@ -184,7 +184,7 @@ impl Subscriptions {
     }
 
     fn names(&self) -> SubscriberIdentity {
-        *self.names.read()
+        *self.identity.read()
     }
 
     /// True if some InfluxDB should send this member the writes to a database and retention policy over HTTP.

@@ -48,7 +48,7 @@ pub(crate) struct UdpCounts {
 /// A socket that accepts points until it is dropped.
 pub(crate) struct UdpListener {
     address: SocketAddr,
-    packets: Arc<UdpInputs>,
+    inputs: Arc<UdpInputs>,
     running: [JoinHandle<()>; 2],
 }
 
@@ -71,7 +71,7 @@ impl UdpInputs {
             tokio::spawn(receive(socket, queue, counts.clone())),
             tokio::spawn(take(self.ingest.clone(), config.clone(), waiting, counts)),
         ];
-        Ok(UdpListener { address, packets: self.clone(), running })
+        Ok(UdpListener { address, inputs: self.clone(), running })
     }
 
     /// The counters of each open socket, by address.
@@ -93,7 +93,7 @@ impl UdpListener {
 impl Drop for UdpListener {
     fn drop(&mut self) {
         self.running.iter().for_each(JoinHandle::abort);
-        self.packets.lock().remove(&self.address);
+        self.inputs.lock().remove(&self.address);
     }
 }
 

@@ -119,8 +119,8 @@ impl RunningAttempt {
             let send = pin!(services.attempt(kind, options, &attempt.event, privileged));
             panics::catch_async(send).await.unwrap_or_else(|panic| retryable(panic.to_string()))
         });
-        let outcome = services.crashes.watch(name_of(attempt), send).await;
-        outcome.ok_or_else(|| report_set_aside(attempt, &services.crashes))
+        let outcome = services.crash_guard.watch(name_of(attempt), send).await;
+        outcome.ok_or_else(|| report_set_aside(attempt, &services.crash_guard))
     }
 
     async fn has_next_member(&self) -> bool {

@@ -111,9 +111,13 @@ async fn start_parts(
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
         tokio::spawn(cluster::datagram::receive(sockets.udp, member.clone())),
-        tokio::spawn(cluster::stream::serve(sockets.gossip, member.clone(), app.ended.clone())),
+        tokio::spawn(cluster::stream::serve(
+            sockets.gossip,
+            member.clone(),
+            app.closed_connections.clone(),
+        )),
         rpc,
-        tokio::spawn(Disk::report_trouble(app.disk.clone(), member.clone())),
+        tokio::spawn(Disk::report_trouble(app.disk_health.clone(), member.clone())),
         tokio::spawn(app.keys.clone().watch()),
         tokio::spawn(app.auth.clone().watch()),
         tokio::spawn(cluster::seeds::join(member.clone(), app.dialer.clone(), rpc_address, seeds)),
@@ -141,11 +145,11 @@ async fn start_parts(
 fn comparison(app: &App) -> Comparison {
     let workers = app.tasks.runner.workers.clone();
     Comparison {
-        log: app.ingest.log.clone(),
+        log: app.ingest.write_log.clone(),
         member: app.member.clone(),
         caller: app.dialer.caller.clone(),
         subscriptions: app.subscriptions.clone(),
-        influxdbs: app.tasks.runner.common.influxdbs.clone(),
+        influxdbs: app.tasks.runner.context.influxdbs.clone(),
         recheck_tasks: Box::new(move || workers.iter().for_each(|worker| worker.give(Job::Check))),
     }
 }
@@ -155,7 +159,7 @@ fn start_catch_up(app: &App) -> Vec<JoinHandle<()>> {
     if app.config.catch_up.is_zero() {
         return Vec::new();
     }
-    let reader = app.tasks.runner.common.reader.clone();
+    let reader = app.tasks.runner.context.reader.clone();
     let prober = Prober { reader: reader.clone(), ingest: app.ingest.clone() };
     vec![tokio::spawn(reader.run()), tokio::spawn(prober.run())]
 }
@@ -172,14 +176,14 @@ async fn connect_influxdbs(app: &App) -> anyhow::Result<FirstPasses> {
     })?;
     let first_passes = syncs.follow(change).await;
     if app.config.alert.history_influxdb {
-        app.writer.create_database(&chronograf::DESTINATION);
+        app.influxdb_writer.create_database(&chronograf::DESTINATION);
     }
     Ok(first_passes)
 }
 
 /// Starts the enabled tasks and reads the load directory. Returns the watchers that keep them up to date.
 async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
-    let context = &app.tasks.runner.common;
+    let context = &app.tasks.runner.context;
     context.functions.wait(STARTUP_WAIT).await;
     app.tasks.start_enabled().await;
     let functions = tokio::spawn(app.tasks.clone().start_when_functions_answer());
@@ -201,7 +205,7 @@ async fn start_tasks(app: &App) -> [JoinHandle<()>; 6] {
 
 fn listen_on_udp(app: &App) -> anyhow::Result<Vec<UdpListener>> {
     let inputs = app.config.udp.iter().map(|udp| {
-        let listener = app.packets.listen(udp);
+        let listener = app.udp_inputs.listen(udp);
         listener.map_err(|e| anyhow::anyhow!("[[udp]]: failed to listen on {}: {e}", udp.bind))
     });
     inputs.collect()
@@ -216,10 +220,16 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
         problems: problems.clone(),
         followers: Arc::default(),
     });
-    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
+    let limits = ListenerLimits {
+        closed_connections: app.closed_connections.clone(),
+        ..ListenerLimits::default()
+    };
     let (tls, grace) = (Some(app.credentials.acceptor()), Duration::from_secs(1));
     let (stop, stops) = watch::channel(false);
-    (stop, tokio::spawn(serve(socket, router, limits, tls, app.refused.clone(), stops, grace)))
+    (
+        stop,
+        tokio::spawn(serve(socket, router, limits, tls, app.rpc_rejections.clone(), stops, grace)),
+    )
 }
 
 fn serve_http(
@@ -228,9 +238,12 @@ fn serve_http(
     socket: TcpListener,
 ) -> anyhow::Result<Server> {
     let router = api::router(app.clone(), problems, ui::routes(), ui::error_page);
-    let limits = ListenerLimits { ended: app.ended.clone(), ..ListenerLimits::default() };
+    let limits = ListenerLimits {
+        closed_connections: app.closed_connections.clone(),
+        ..ListenerLimits::default()
+    };
     let tls = tls::http_server(&app.config)?.map(|acceptor| watch::channel(acceptor).1);
-    let (refused, grace) = (app.refused_http.clone(), app.config.http.shutdown_timeout / 2);
+    let (refused, grace) = (app.http_rejections.clone(), app.config.http.shutdown_timeout / 2);
     let (stop, stops) = watch::channel(false);
     Ok((stop, tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace))))
 }
@@ -267,7 +280,7 @@ impl Handle {
         }
         load::reload(&self.app.loader).await;
         // Failures are logged.
-        let _ = tokio::task::block_in_place(|| self.app.tasks.runner.common.sideloads.reload());
+        let _ = tokio::task::block_in_place(|| self.app.tasks.runner.context.sideloads.reload());
     }
 
     /// Stops accepting requests, saves the tasks, hands over pending events and finishes deliveries, all within
@@ -278,7 +291,7 @@ impl Handle {
         let by = |tenths| began + timeout * tenths / 10;
         let crash_file = self.app.crash_file.clone();
         let forgotten = tokio::task::spawn_blocking(move || crash_file.stop());
-        self.app.services.crashes.stop(timeout / 20).await;
+        self.app.services.crash_guard.stop(timeout / 20).await;
         let _ = tokio::time::timeout_at(by(1), forgotten).await;
         let _ = tokio::time::timeout_at(by(2), self.app.tasks.hand_over()).await;
         let _ = self.http_stop.send(true);
@@ -291,7 +304,7 @@ impl Handle {
         });
         let _ = tokio::time::timeout_at(by(6), self.app.tasks.suspend_all(by(5))).await;
         let _ = tokio::time::timeout_at(by(7), self.app.cluster_writer.flush()).await;
-        self.app.writer.stop(by(7)).await;
+        self.app.influxdb_writer.stop(by(7)).await;
         self.app.member.tell(Input::Stop);
         if tokio::time::timeout_at(by(8), self.stopped).await.is_err() {
             tracing::warn!(

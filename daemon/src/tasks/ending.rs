@@ -128,7 +128,7 @@ impl Tasks {
         join_all(tasks.iter().map(|id| self.runner.look(id, |_| ()))).await;
         self.runner.wait_for_events().await;
         let last_run = |id: &&str| {
-            let replaced = self.known.lock().replaced.get(*id).cloned();
+            let replaced = self.definitions.lock().replaced.get(*id).cloned();
             replaced.or_else(|| self.task(id).map(|(task, _)| task))
         };
         let definitions = tasks.iter().filter_map(last_run);
@@ -191,7 +191,7 @@ impl Tasks {
 
     /// The ids of the disabled tasks.
     pub(crate) fn disabled(&self) -> BTreeSet<Str> {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         let disabled = tasks.iter().filter(|(_, (task, _))| task.status == TaskStatus::Disabled);
         disabled.map(|(id, _)| id.as_str().into()).collect()
     }

@@ -44,7 +44,7 @@ impl Tasks {
             return self.note_alerts_on(id).await.into_iter().collect();
         }
         let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db).collect();
-        let influxdbs = &self.runner.common.influxdbs;
+        let influxdbs = &self.runner.context.influxdbs;
         let inventory = if ask { influxdbs.inventory(&databases).await } else { None };
         let findings = self.findings(&task, inventory.as_ref());
         let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
@@ -75,7 +75,7 @@ impl Tasks {
         let missing = inventory.map(|all| missing(&task.dbrps, &reads, all)).unwrap_or_default();
         let missing = missing.into_iter().filter(|(data, _)| !self.has_own_source(*data));
         found.extend(missing.map(|(_, finding)| finding));
-        let sections = self.runner.common.services.sections();
+        let sections = self.runner.context.services.sections();
         found.extend(checked.actions().filter_map(|action| missing_section(&sections, &action)));
         found.dedup();
         found
@@ -92,8 +92,8 @@ impl Tasks {
             let names = || task.vars.values().any(|var| var["value"] == database);
             task.script.contains("kapacitorLoopback") && (task.script.contains(database) || names())
         };
-        came || self.runner.common.services.overrides.in_effect().stats.database == database
-            || self.known.lock().tasks.values().any(|(task, _)| writes_back(task))
+        came || self.runner.context.services.overrides.in_effect().stats.database == database
+            || self.definitions.lock().tasks.values().any(|(task, _)| writes_back(task))
     }
 }
 

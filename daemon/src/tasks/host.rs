@@ -41,9 +41,9 @@ pub(crate) struct TaskHost {
     influxdbs: Arc<InfluxDbs>,
     pub(crate) cluster_writer: Arc<ClusterWriter>,
     runtime: Handle,
-    written: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
+    loopback: mpsc::UnboundedSender<(LoopbackPoints, usize)>,
     loopback_quota: Arc<LoopbackQuota>,
-    log: Arc<SharedLog>,
+    write_log: Arc<SharedLog>,
     /// Bounded by the number of tasks.
     crashed: mpsc::UnboundedSender<CrashedTask>,
 }
@@ -60,9 +60,9 @@ impl TaskHost {
     ) -> Self {
         let runtime = Handle::current();
         // Bounded by the loopback quota.
-        let (written, coming) = mpsc::unbounded_channel();
+        let (loopback, coming) = mpsc::unbounded_channel();
         let loopback_quota = Arc::clone(&ingest.loopback_quota);
-        let log = Arc::clone(&ingest.log);
+        let write_log = Arc::clone(&ingest.write_log);
         // Ingest holds the workers, which hold this host, so a strong reference would form a cycle.
         let ingest = Arc::downgrade(ingest);
         runtime.spawn(take_back(coming, ingest));
@@ -73,9 +73,9 @@ impl TaskHost {
             influxdbs,
             cluster_writer,
             runtime,
-            written,
+            loopback,
             loopback_quota,
-            log,
+            write_log,
             crashed,
         }
     }
@@ -151,7 +151,7 @@ impl TaskHost {
         let bytes = written.bytes();
         if self.loopback_quota.admit(task, written.points.len(), bytes) {
             // The receiver lives as long as the member does.
-            let _ = self.written.send((written, bytes));
+            let _ = self.loopback.send((written, bytes));
         }
     }
 
@@ -263,7 +263,7 @@ impl Host for TaskHost {
     }
 
     fn log(&self) -> &SharedLog {
-        &self.log
+        &self.write_log
     }
 
     fn crashed(&self, task: CrashedTask) {

@@ -126,7 +126,7 @@ impl Tasks {
 
     /// True if the task is enabled, and other members run it instead of this one.
     pub(crate) fn is_elsewhere(&self, id: &str) -> bool {
-        self.known.lock().tasks.get(id).is_some_and(|(_, state)| state.is_elsewhere)
+        self.definitions.lock().tasks.get(id).is_some_and(|(_, state)| state.is_elsewhere)
     }
 
     /// The other members that run a task.

@@ -26,7 +26,7 @@ impl Tasks {
             databases: Vec::new(),
             influxdb: management.influxdb.clone(),
         };
-        let known = self.known.lock();
+        let known = self.definitions.lock();
         let templates = known.templates.values();
         let templates = templates
             .filter_map(|it| Some(state(DefinitionKind::Template, &it.id, it.managed.as_ref()?)));

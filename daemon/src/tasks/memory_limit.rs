@@ -30,7 +30,7 @@ const TIME_SLICE: Duration = Duration::from_millis(10);
 impl Tasks {
     /// Runs until the member stops.
     pub(crate) async fn enforce_memory_limit(self: Arc<Self>) {
-        let limit = self.runner.common.memory_limit;
+        let limit = self.runner.context.memory_limit;
         loop {
             while self.stop_largest_above(limit).await {}
             wait_for_growth(limit).await;
@@ -88,7 +88,7 @@ impl Tasks {
 
     /// The size of each running task when it was last measured.
     pub(crate) fn sizes(&self) -> Vec<(String, usize)> {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         let running = tasks.iter().filter(|(_, (_, state))| state.executing);
         running.map(|(id, (_, state))| (id.clone(), state.bytes)).collect()
     }

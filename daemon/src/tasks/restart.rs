@@ -74,7 +74,7 @@ impl Tasks {
         });
         if is_current {
             self.runner.stop(&id, StopReason::Crashed).await;
-            self.runner.common.functions.forget(&id);
+            self.runner.context.functions.forget(&id);
             self.runner.member.tell(Input::TaskFailed(id));
         }
         worker.give(Job::Forget { key });
@@ -91,7 +91,7 @@ impl Tasks {
 
     /// The tasks that have crashed recently, by id.
     pub(crate) fn crashed(&self, now: Time) -> Vec<(String, TaskCrashes)> {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         let all = tasks.iter().filter_map(|(id, (_, state))| Some((id, state.crashes.as_ref()?)));
         all.filter(|(_, it)| it.crashes.count(now) > 0)
             .map(|(id, it)| (id.clone(), it.clone()))

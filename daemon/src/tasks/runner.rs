@@ -128,7 +128,7 @@ pub(crate) struct Runner {
     pub(super) member: MemberHandle,
     pub(super) caller: Caller,
     cluster: Mutex<ClusterInfo>,
-    pub(crate) common: TaskContext,
+    pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
     /// The running tasks, each with the supplier of its state, which ends when it is dropped.
     pub(super) handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
@@ -150,7 +150,7 @@ impl Runner {
         ingest: Arc<Ingest>,
         (member, caller): (MemberHandle, Caller),
         cluster: ClusterInfo,
-        common: TaskContext,
+        context: TaskContext,
         snapshots: SnapshotFiles,
     ) -> Self {
         Self {
@@ -159,7 +159,7 @@ impl Runner {
             member,
             caller,
             cluster: Mutex::new(cluster),
-            common,
+            context,
             inhibitors: Inhibitors::default(),
             handles: Mutex::default(),
             paused: Mutex::default(),
@@ -235,7 +235,7 @@ impl Runner {
 
     pub(super) fn build(&self, task: &TaskDefinition) -> TaskResult<(Task, Plan)> {
         let (plan, settings) = (self.plan(task)?, &self.settings(task));
-        let clusters = &self.common.services.overrides.in_effect().kubernetes;
+        let clusters = &self.context.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
             let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
             kubernetes::find(clusters, id)
@@ -247,14 +247,14 @@ impl Runner {
 
     /// Plans a task for running, including the switch of `[deadman] global`.
     pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
-        let (functions, deadman) = (self.common.functions.known(), self.common.deadman.global);
+        let (functions, deadman) = (self.context.functions.known(), self.context.deadman.global);
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
         let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
         managed::confine(checked.plan, task)
     }
 
     pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {
-        let (cluster, Deadman { id, message, .. }) = (self.cluster(), &self.common.deadman);
+        let (cluster, Deadman { id, message, .. }) = (self.cluster(), &self.context.deadman);
         Settings {
             task_id: task.id.as_str().into(),
             dbrps: task
@@ -266,16 +266,16 @@ impl Runner {
             align_windows: cluster.align_windows,
             has_run: task.has_run
                 || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
-            sections: self.common.services.sections(),
-            influxdbs: self.common.influxdbs.names(),
+            sections: self.context.services.sections(),
+            influxdbs: self.context.influxdbs.names(),
             deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
-            sideloads: self.common.sideloads.clone(),
+            sideloads: self.context.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
-            disabled_handlers: self.common.disabled_handlers.clone(),
-            zone: self.common.zone.clone(),
+            disabled_handlers: self.context.disabled_handlers.clone(),
+            zone: self.context.zone.clone(),
             seed: getrandom::u64().expect("the system provides random bytes"),
-            max_result_bytes: self.common.memory_limit / 4,
+            max_result_bytes: self.context.memory_limit / 4,
         }
     }
 
@@ -298,7 +298,7 @@ impl Runner {
             reads_results,
             key: self.state_key(task),
             member,
-            patience: self.common.delay_per_member,
+            patience: self.context.delay_per_member,
             catch_up: self.catch_up(task),
             enabled: task.last_enabled.unwrap_or(task.created),
         })
@@ -308,11 +308,11 @@ impl Runner {
     fn catch_up(&self, task: &TaskDefinition) -> model::Duration {
         let is_subscribed = || {
             let dbrps = self.settings(task).dbrps;
-            dbrps.iter().any(|dbrp| self.common.subscriptions.includes(dbrp))
+            dbrps.iter().any(|dbrp| self.context.subscriptions.includes(dbrp))
         };
         let is_stored =
             task.kind == TaskKind::Batch || (is_subscribed() && !self.reads_statistics(task));
-        if is_stored { self.common.catch_up } else { model::Duration(0) }
+        if is_stored { self.context.catch_up } else { model::Duration(0) }
     }
 
     /// True if the task reads from InfluxDB when it starts without state.
@@ -324,7 +324,7 @@ impl Runner {
     pub(super) fn reads_statistics(&self, task: &TaskDefinition) -> bool {
         let is_read =
             |(db, rp): &(Str, Str)| task.dbrps.iter().any(|it| it.db == **db && it.rp == **rp);
-        self.common.statistics.as_ref().is_some_and(is_read)
+        self.context.statistics.as_ref().is_some_and(is_read)
     }
 
     async fn start(
@@ -340,7 +340,7 @@ impl Runner {
         };
         let stopping = |_| TaskError::Failed("this member is shutting down".into());
         let (member, is_alone) = self.member.look(look).await.map_err(stopping)?;
-        let is_alone = (is_alone && !self.ingest.log.read().has_contact(clock::elapsed()))
+        let is_alone = (is_alone && !self.ingest.write_log.read().has_contact(clock::elapsed()))
             || self.reads_statistics(definition);
         let spec = Arc::new(self.spec(definition, member)?);
         let mut task = spec.start().map_err(TaskError::Failed)?;
@@ -366,7 +366,7 @@ impl Runner {
         (running.start, running.version) = (handle.start, version);
         running.is_saved.set(!has_inherited);
         running.writes_history =
-            self.common.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
+            self.context.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
         let (progress, worker) = (running.replica.progress(), handle.worker.clone());
         let has_state = has_inherited || is_alone;
         if has_state {
@@ -403,7 +403,7 @@ impl Runner {
                 inherited.or_else(|| block_in_place(|| self.load_or_recover(spec, is_boot)));
             return Replica::running(spec.clone(), task, state, clock::both());
         }
-        let log = self.ingest.log.read();
+        let log = self.ingest.write_log.read();
         match inherited {
             Some(state) => Replica::succeeding(spec.clone(), state, clock::both(), &log),
             None => Replica::starting(spec.clone(), task, clock::both(), &log),
@@ -425,7 +425,7 @@ impl Runner {
         }
         self.stopped(id).await;
         if reason == StopReason::Deleted {
-            self.common.functions.forget(id);
+            self.context.functions.forget(id);
         }
         let _saving = self.saving.lock().await;
         block_in_place(|| self.snapshots.remove(id));

@@ -149,7 +149,7 @@ impl Tasks {
 
     /// Returns the local definition in the form of the map.
     fn local(&self, key: &SpecKey) -> MapEntry {
-        let known = self.known.lock();
+        let known = self.definitions.lock();
         let text = match key {
             SpecKey::Task { id } => known.tasks.get(&**id).map(|(task, _)| to_text(task)),
             SpecKey::Template { id } => known.templates.get(&**id).map(to_text),

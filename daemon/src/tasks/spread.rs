@@ -95,7 +95,7 @@ impl Tasks {
     /// Returns the tasks that this member should start (true) or stop (false).
     async fn misplaced(&self) -> Vec<(String, bool)> {
         let (mut tasks, mut looped) = (Vec::new(), BTreeSet::new());
-        for (id, (_, state)) in &self.known.lock().tasks {
+        for (id, (_, state)) in &self.definitions.lock().tasks {
             let Some(ties) = &state.ties else { continue };
             looped.extend(ties.loops_back_to.iter().cloned());
             tasks.push((id.clone(), ties.clone()));
@@ -112,7 +112,7 @@ impl Tasks {
             tasks.into_iter().map(decide).collect::<Vec<_>>()
         };
         let decisions = self.runner.member.look(look).await.unwrap_or_default();
-        let tasks = &mut self.known.lock().tasks;
+        let tasks = &mut self.definitions.lock().tasks;
         let misplaced = decisions.into_iter().filter_map(|(runs_here, is_spread, id)| {
             let (_, state) = tasks.get_mut(&id)?;
             state.is_spread = is_spread;
@@ -133,7 +133,7 @@ impl Tasks {
 
     /// The enabled tasks that run on only some members.
     pub(crate) fn spread(&self) -> BTreeSet<String> {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         tasks.iter().filter(|(_, (_, state))| state.is_spread).map(|(id, _)| id.clone()).collect()
     }
 }

@@ -9,12 +9,12 @@ use crate::system::clock;
 
 impl Tasks {
     pub(crate) fn template(&self, id: &str) -> Option<TaskTemplate> {
-        self.known.lock().templates.get(id).cloned()
+        self.definitions.lock().templates.get(id).cloned()
     }
 
     /// Returns all templates, sorted by id.
     pub(crate) fn templates(&self) -> Vec<TaskTemplate> {
-        self.known.lock().templates.values().cloned().collect()
+        self.definitions.lock().templates.values().cloned().collect()
     }
 
     /// Validates a new template without storing it.

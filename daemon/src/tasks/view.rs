@@ -162,7 +162,7 @@ impl Tasks {
 
     /// Searches the ids and errors of tasks. Tasks with an error come first.
     pub(crate) fn find(&self, limit: usize, matches: impl Fn(&[&str]) -> bool) -> FoundTasks {
-        let (known, problems) = (self.known.lock(), self.problems.lock());
+        let (known, problems) = (self.definitions.lock(), self.problems.lock());
         let error = |id, state| self.run_error(id, state).or_else(|| problems.get(id).cloned());
         let mut all: Vec<_> = known.tasks.iter().map(|(id, (_, s))| (id, error(id, s))).collect();
         all.sort_by_key(|(_, error)| error.is_none());
@@ -179,7 +179,7 @@ impl Tasks {
 
     /// Returns the id and the error of each enabled task that is not processing points.
     pub(crate) fn stopped(&self) -> Vec<(String, String)> {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         tasks.iter().filter_map(|(id, (_, s))| Some((id.clone(), self.run_error(id, s)?))).collect()
     }
 
@@ -190,7 +190,7 @@ impl Tasks {
 
     /// Returns a value that changes with every change of a task.
     pub(crate) fn last_change(&self) -> (usize, Option<Time>) {
-        let tasks = &self.known.lock().tasks;
+        let tasks = &self.definitions.lock().tasks;
         (tasks.len(), tasks.values().map(|(task, _)| task.modified).max())
     }
 }

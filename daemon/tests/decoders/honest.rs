@@ -10,7 +10,7 @@ use gossip::{Addresses, KeyRing, Output, Roster};
 use model::line::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
 use rpc::{
-    Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request, RunningTask,
+    AnnouncedTask, Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request,
     SharedRows, SharedTable, SpecKey, SpecState, Stamp, TaskList, TopicState, Write,
 };
 use uuid::Uuid;
@@ -131,7 +131,7 @@ fn write(lines: String) -> Write {
 
 /// Many rows of each table.
 fn rows() -> [SharedRows; 4] {
-    let task = |n: usize| RunningTask {
+    let task = |n: usize| AnnouncedTask {
         id: format!("t{n}").into(),
         version: hash(n) as u64,
         progress: rpc::TaskProgress::READY,

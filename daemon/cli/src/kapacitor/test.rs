@@ -2,9 +2,9 @@
 //! the expected results.
 
 mod answers;
+mod backtest;
 mod check;
 mod data;
-mod history;
 mod junit;
 mod line;
 mod past;
@@ -67,7 +67,7 @@ async fn run(call: Call) -> CommandResult {
             )));
         }
         reject_flags(&call, &["junit", "watch"], "test files, not to a script")?;
-        return history::run(&call, script).await;
+        return backtest::run(&call, script).await;
     }
     let of_scripts = ["from", "since", "against", "vars", "dbrp"];
     reject_flags(&call, &of_scripts, "a script, not to test files")?;

@@ -7,9 +7,9 @@
 
 mod forward;
 mod handlers;
-mod history;
 mod inhibition;
 mod judged;
+mod level_history;
 mod levels;
 mod outage;
 mod run;

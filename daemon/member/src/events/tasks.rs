@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use alert::{AnonymousTopic, HandlerName};
 use model::{MemberId, Str};
-use rpc::{RunningTask, TaskList, TaskProgress};
+use rpc::{AnnouncedTask, TaskList, TaskProgress};
 
 use super::delivery_order::TaskInstance;
 use super::{Effect, Events};
@@ -183,7 +183,7 @@ impl Events {
     pub(crate) fn local_tasks(&self) -> TaskList {
         let describe = |id: &Str| {
             let TaskInstance { version, progress, .. } = self.order.task(self.me, id)?;
-            Some(RunningTask { id: id.clone(), version, progress })
+            Some(AnnouncedTask { id: id.clone(), version, progress })
         };
         TaskList {
             tasks: self.tasks.keys().filter_map(describe).collect(),
@@ -194,7 +194,7 @@ impl Events {
     }
 
     pub(crate) fn set_tasks_of(&mut self, peer: MemberId, list: TaskList) {
-        let instance = |RunningTask { id, version, progress }| {
+        let instance = |AnnouncedTask { id, version, progress }| {
             let known = self.order.task(peer, &id).filter(|known| known.progress == progress);
             let since = known.map_or(self.now.elapsed, |known| known.since);
             (id, TaskInstance { version, progress, since, not_before: Duration::ZERO })

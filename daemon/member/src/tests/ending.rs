@@ -96,7 +96,8 @@ fn sent(world: &World) -> String {
 
 /// Topic, id and node of each alert that is on.
 fn on(world: &World, n: usize) -> String {
-    let alerts = world.member(n).topics().alerts_on();
+    let topics = world.member(n).topics();
+    let alerts = topics.alerts_on();
     sorted(alerts.map(|it| format!("{} {} {}", it.topic, it.id, it.origin.source.node())))
 }
 

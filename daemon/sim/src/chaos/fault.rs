@@ -99,7 +99,7 @@ pub(super) enum Undo {
     Replace(usize),
     /// Adds a removed member again.
     Add(Removal),
-    /// Ends any other fault. `fault` is its index in the history.
+    /// Ends any other fault. `fault` is its index in `Observed::faults`.
     End { kind: FaultKind, n: usize, fault: usize },
 }
 
@@ -109,7 +109,7 @@ pub(super) struct Removal {
     id: MemberId,
     by: usize,
     ticket: u64,
-    /// Index in the history.
+    /// Index in `Observed::faults`.
     fault: usize,
 }
 
@@ -146,7 +146,7 @@ impl ChaosRun<'_> {
             }
             FaultKind::Stop | FaultKind::Upgrade => {
                 world.stop(n);
-                world.nodes[n].down = Some(world.history.begin(kind, world.now));
+                world.nodes[n].down = Some(world.observed.begin(kind, world.now));
                 return Some(if kind == FaultKind::Stop {
                     Undo::Start(vec![n])
                 } else {
@@ -214,7 +214,7 @@ impl ChaosRun<'_> {
                 self.counts.add(&format!("receiver-{:?}", world.receiver).to_lowercase(), 1);
             }
         }
-        Some(Undo::End { kind, n, fault: world.history.begin(kind, world.now) })
+        Some(Undo::End { kind, n, fault: world.observed.begin(kind, world.now) })
     }
 
     pub(super) fn undo(&mut self, undo: Undo) {
@@ -247,7 +247,7 @@ impl ChaosRun<'_> {
                 self.undo_later(Duration::from_secs(10), undo);
             }
             Undo::Add(removal @ Removal { n, id, ticket, fault, .. }) => {
-                world.history.end(fault, world.now);
+                world.observed.end(fault, world.now);
                 let failed = !matches!(world.results.get(&ticket), Some(Ok(_)));
                 if failed && world.nodes[n].id != id {
                     // Its disk is lost, so it has to be removed again.
@@ -258,7 +258,7 @@ impl ChaosRun<'_> {
                 self.schedule(VERIFY_AFTER, Action::VerifyAdded(n));
             }
             Undo::End { kind, n, fault } => {
-                world.history.end(fault, world.now);
+                world.observed.end(fault, world.now);
                 world.say(|| format!("end of {kind} at m{n}"));
                 self.end_fault(kind, n);
             }
@@ -312,8 +312,8 @@ impl ChaosRun<'_> {
 
     fn remove_by(&mut self, by: usize, n: usize, id: MemberId) -> Removal {
         let world = &mut self.world;
-        let fault = world.history.begin(FaultKind::Remove, world.now);
-        world.history.end(fault, world.now);
+        let fault = world.observed.begin(FaultKind::Remove, world.now);
+        world.observed.end(fault, world.now);
         Removal { n, id, by, ticket: world.command(by, Command::RemoveMember { id }), fault }
     }
 
@@ -380,7 +380,7 @@ impl ChaosRun<'_> {
     fn check_stays_removed(&mut self, removal: &Removal) {
         let Removal { n, id, by, ticket, fault } = *removal;
         let world = &mut self.world;
-        let at = world.history.faults[fault].from;
+        let at = world.observed.faults[fault].from;
         // The command changes nothing on a member that has not heard of the latest `member add`.
         let removed = matches!(world.results.get(&ticket), Some(Ok(Done::Removed { .. })));
         let added = self.added.get(&n).is_some_and(|when| *when >= at);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use notify::Attempt;
 use rpc::ClusterState;
 
-use crate::history::EventName;
 use crate::node::running;
+use crate::observed::EventName;
 use crate::world::World;
 
 impl World {

@@ -9,8 +9,8 @@ use model::Str;
 use super::Checks;
 use super::deliver::is_apart;
 use crate::chaos::FaultKind::{Clock, ReorderedData};
-use crate::history::{EventName, History};
 use crate::node::since_start;
+use crate::observed::{EventName, Observed};
 use crate::rules::{self, DEADMAN_INTERVAL, DEADMAN_TOPIC, DELETED_TOPIC, MEMORY};
 use crate::world::{COMES_AND_GOES, World};
 
@@ -29,22 +29,22 @@ const CATCH_UP: Duration = Duration::from_mins(1);
 ///
 /// Where the cluster cannot be right, the name has a suffix; see [`excuse`]. `false-apart` counts the false alerts of
 /// a member that could reach the receiver, but no member with all points.
-pub(crate) fn judge_alerts(history: &History, now: Duration, checks: &mut Checks) {
-    for (name, event) in history.events.iter().filter(|(_, event)| !event.arrivals.is_empty()) {
+pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Checks) {
+    for (name, event) in observed.events.iter().filter(|(_, event)| !event.arrivals.is_empty()) {
         let Some((raised, _)) = event.raised else { continue };
-        if history.is_false(name) {
+        if observed.is_false(name) {
             let from = since_start(name.at).min(raised);
             let apart = event.is_apart.then_some("-apart");
-            let suffix = excuse(history, &event.task, from, raised).or(apart).unwrap_or_default();
+            let suffix = excuse(observed, &event.task, from, raised).or(apart).unwrap_or_default();
             checks.irregular.add(&format!("false{suffix}"), 1);
             checks.false_alerts.extend(suffix.is_empty().then(|| name.clone()));
-        } else if !history.expected.contains_key(name) {
+        } else if !observed.expected.contains_key(name) {
             checks.irregular.add("restated", 1);
         }
     }
-    for (name, task) in history.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
-        let (at, is_missed) = (since_start(name.at), is_missed(history, name));
-        let suffix = excuse(history, task, at, at);
+    for (name, task) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
+        let (at, is_missed) = (since_start(name.at), is_missed(observed, name));
+        let suffix = excuse(observed, task, at, at);
         checks.irregular.add(&format!("missed{}", suffix.unwrap_or_default()), is_missed.into());
         if suffix.is_none() {
             checks.require("missed", now, !is_missed, || {
@@ -52,7 +52,7 @@ pub(crate) fn judge_alerts(history: &History, now: Duration, checks: &mut Checks
             });
         }
     }
-    check_levels(history, now, checks);
+    check_levels(observed, now, checks);
 }
 
 /// Returns the reason why the alerts of a task may be wrong in a period:
@@ -61,15 +61,15 @@ pub(crate) fn judge_alerts(history: &History, now: Duration, checks: &mut Checks
 /// - `-reordered`: a member got writes in another order, which it cannot notice.
 /// - `-clock`: a member's clock jumped, which moves the intervals of a `deadman`.
 pub(super) fn excuse(
-    history: &History,
+    observed: &Observed,
     task: &Str,
     from: Duration,
     to: Duration,
 ) -> Option<&'static str> {
     let had =
-        |kind| history.faults.iter().any(|it| it.kind == kind && it.overlaps(from, to, MEMORY));
+        |kind| observed.faults.iter().any(|it| it.kind == kind && it.overlaps(from, to, MEMORY));
     let reasons = [
-        (!history.is_complete(task, from, to + STORED), "-gap"),
+        (!observed.is_complete(task, from, to + STORED), "-gap"),
         (had(ReorderedData), "-reordered"),
         (had(Clock), "-clock"),
     ];
@@ -77,26 +77,26 @@ pub(super) fn excuse(
 }
 
 /// An event that a member has stored is left to the invariant `lost`. A `deadman` that had to wait has a later time.
-fn is_missed(history: &History, name: &EventName) -> bool {
+fn is_missed(observed: &Observed, name: &EventName) -> bool {
     let level_of = |last: Option<&EventName>| {
         last.filter(|last| last.has_id_of(name)).map_or(Level::Ok, |last| last.level)
     };
-    let due_before = history.expected.range(..name).next_back().map(|(last, _)| last);
+    let due_before = observed.expected.range(..name).next_back().map(|(last, _)| last);
     let sent_before =
-        history.events.range(..name).rfind(|(_, it)| it.must_arrive() || !it.arrivals.is_empty());
+        observed.events.range(..name).rfind(|(_, it)| it.must_arrive() || !it.arrivals.is_empty());
     // A change of level is no news if the change before it fell into a gap.
     if level_of(due_before) != name.level && level_of(sent_before.map(|it| it.0)) == name.level {
         return false;
     }
-    let later = history.expected.range(name..).map(|(next, _)| next);
+    let later = observed.expected.range(name..).map(|(next, _)| next);
     let end = later.take_while(|next| next.has_id_of(name)).find(|next| next.level != name.level);
     // A `deadman` that has had to wait counts two intervals as one.
     let is_brief =
         end.is_some_and(|end| since_start(end.at) <= since_start(name.at) + DEADMAN_INTERVAL);
-    if &*name.topic == DEADMAN_TOPIC && is_brief && is_apart(history, since_start(name.at)) {
+    if &*name.topic == DEADMAN_TOPIC && is_brief && is_apart(observed, since_start(name.at)) {
         return false;
     }
-    let until_end = history
+    let until_end = observed
         .events
         .range(name..)
         .take_while(|(other, _)| other.has_id_of(name) && end.is_none_or(|end| other.at < end.at));
@@ -105,9 +105,9 @@ fn is_missed(history: &History, name: &EventName) -> bool {
 }
 
 /// Checks that the last level that each handler got is that of the undisturbed run.
-fn check_levels(history: &History, now: Duration, checks: &mut Checks) {
+fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
     let mut last = BTreeMap::new();
-    for (name, event) in &history.events {
+    for (name, event) in &observed.events {
         for (handler, arrivals) in event.arrivals.iter().filter(|it| &**it.0 != COMES_AND_GOES) {
             let arrival = (arrivals[arrivals.len() - 1], name);
             let of_id: &mut BTreeMap<_, _> = last.entry((&name.topic, &name.id)).or_default();
@@ -116,9 +116,9 @@ fn check_levels(history: &History, now: Duration, checks: &mut Checks) {
         }
     }
     let newest: BTreeMap<_, _> =
-        history.expected.iter().map(|it| ((&it.0.topic, &it.0.id), it)).collect();
+        observed.expected.iter().map(|it| ((&it.0.topic, &it.0.id), it)).collect();
     let mut expected: BTreeMap<_, _> = newest.iter().map(|(id, it)| (*id, it.0.level)).collect();
-    for (id, (_, task)) in newest.iter().filter(|(_, it)| is_unknown_host(history, it.0, it.1)) {
+    for (id, (_, task)) in newest.iter().filter(|(_, it)| is_unknown_host(observed, it.0, it.1)) {
         // Without any known host, the alert has no host in its id.
         last.retain(|other, _| other != id && (other.0 != id.0 || **other.1 != format!("{task}-")));
         expected.remove(id);
@@ -131,7 +131,7 @@ fn check_levels(history: &History, now: Duration, checks: &mut Checks) {
     for (id, handlers) in last {
         let level = expected.get(&id).copied().unwrap_or(Level::Ok);
         for (handler, ((at, by), name)) in handlers {
-            let may_differ = is_forgotten(history, (at, by)) || is_dropped(history, name, level);
+            let may_differ = is_forgotten(observed, (at, by)) || is_dropped(observed, name, level);
             checks.require("level", now, name.level == level || may_differ, || {
                 format!("{handler} last got {name} at {at:.3?}, but the level is {level}")
             });
@@ -140,21 +140,21 @@ fn check_levels(history: &History, now: Duration, checks: &mut Checks) {
 }
 
 /// True if a host lost its disk before the others had to learn what it had sent at that time.
-fn is_forgotten(history: &History, (at, by): (Duration, usize)) -> bool {
-    history.lost_disks.iter().any(|(lost, n)| *n == by && (at..at + CATCH_UP).contains(lost))
+fn is_forgotten(observed: &Observed, (at, by): (Duration, usize)) -> bool {
+    observed.lost_disks.iter().any(|(lost, n)| *n == by && (at..at + CATCH_UP).contains(lost))
 }
 
 /// True if this level was raised after an event, but only by members whose windows were filling.
-fn is_dropped(history: &History, after: &EventName, level: Level) -> bool {
-    let is_raised = |name| history.events.get(name).is_some_and(|it| it.raised.is_some());
-    let mut later = history.dropped.range(after..).take_while(|it| it.has_id_of(after));
+fn is_dropped(observed: &Observed, after: &EventName, level: Level) -> bool {
+    let is_raised = |name| observed.events.get(name).is_some_and(|it| it.raised.is_some());
+    let mut later = observed.dropped.range(after..).take_while(|it| it.has_id_of(after));
     later.any(|it| it.level == level && !is_raised(it))
 }
 
 /// True if a `deadman` may not know of a silent host, because it has lost its state since it last heard from it.
-fn is_unknown_host(history: &History, name: &EventName, task: &Str) -> bool {
+fn is_unknown_host(observed: &Observed, name: &EventName, task: &Str) -> bool {
     let is_silent = &*name.topic == DEADMAN_TOPIC && name.level != Level::Ok;
-    is_silent && history.loaded.get(task).is_some_and(|at| since_start(name.at) <= *at + MEMORY)
+    is_silent && observed.loaded.get(task).is_some_and(|at| since_start(name.at) <= *at + MEMORY)
 }
 
 impl World {

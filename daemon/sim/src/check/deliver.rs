@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::Checks;
 use super::alerts::excuse;
 use crate::chaos::FaultKind::{LostDisk, Offline, OldDisk, Partition, Tcp, Udp};
-use crate::history::{EventHistory, EventName, History};
 use crate::node::since_start;
+use crate::observed::{EventHistory, EventName, Observed};
 
 /// Without faults an event arrives within this time.
 const PROMPT: Duration = Duration::from_millis(1_500);
@@ -22,13 +22,13 @@ const AFTERMATH: Duration = Duration::from_secs(30);
 /// - `overtaken`: the event never arrived, but a newer one with its id did. If members computed different
 ///   events at that time, the name has a suffix; see [`excuse`].
 /// - `old`: the event arrived after a newer one with its id.
-pub(crate) fn judge(history: &History, now: Duration, checks: &mut Checks) {
-    let had_faults = !history.faults.is_empty();
+pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
+    let had_faults = !observed.faults.is_empty();
     let mut previous = BTreeMap::new();
     // The events are sorted by topic, id and time.
-    for (name, event) in &history.events {
+    for (name, event) in &observed.events {
         if event.arrivals.values().any(|arrivals| arrivals.len() > 1) {
-            let apart = event.revived || event.raised.is_some_and(|(at, _)| is_apart(history, at));
+            let apart = event.revived || event.raised.is_some_and(|(at, _)| is_apart(observed, at));
             checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);
         }
         for (handler, arrivals) in &event.arrivals {
@@ -49,26 +49,26 @@ pub(crate) fn judge(history: &History, now: Duration, checks: &mut Checks) {
                 format!("{name}, raised by m{by}, took {took:?}")
             });
         }
-        check_lost(history, name, event, now, checks);
+        check_lost(observed, name, event, now, checks);
     }
 }
 
 /// True if members were cut off from each other, or a disk was replaced, around this time.
-pub(super) fn is_apart(history: &History, raised: Duration) -> bool {
-    history.faults.iter().any(|fault| {
+pub(super) fn is_apart(observed: &Observed, raised: Duration) -> bool {
+    observed.faults.iter().any(|fault| {
         matches!(fault.kind, Partition | Offline | Tcp | Udp | OldDisk | LostDisk)
             && fault.overlaps(raised, raised + AFTERMATH, AFTERMATH)
     })
 }
 
 fn check_lost(
-    history: &History,
+    observed: &Observed,
     name: &EventName,
     event: &EventHistory,
     now: Duration,
     checks: &mut Checks,
 ) {
-    let must_arrive = event.must_arrive() && !history.is_false(name);
+    let must_arrive = event.must_arrive() && !observed.is_false(name);
     let Some((accepted, holder)) = event.accepted.filter(|_| must_arrive) else { return };
     let mut is_overtaken = false;
     for handler in &event.handlers {
@@ -77,12 +77,12 @@ fn check_lost(
             other >= name || sent_at >= Some(event.position)
         };
         let arrived = event.is_settled(handler)
-            || history.events.iter().any(|(other, it)| {
+            || observed.events.iter().any(|(other, it)| {
                 other.has_id_of(name) && is_newer(other, it.sent_at) && it.is_settled(handler)
             });
         is_overtaken |= arrived && !event.is_settled(handler);
         checks.require("lost", now, arrived, || {
-            let faults: Vec<_> = (history.faults.iter())
+            let faults: Vec<_> = (observed.faults.iter())
                 .filter(|fault| fault.overlaps(accepted, accepted + 2 * AFTERMATH, Duration::ZERO))
                 .map(|fault| format!("{} at {:.0?}", fault.kind, fault.from))
                 .collect();
@@ -92,10 +92,10 @@ fn check_lost(
             )
         });
     }
-    if is_overtaken && history.expected.is_empty() {
+    if is_overtaken && observed.expected.is_empty() {
         checks.irregular.add("overtaken", 1);
-    } else if is_overtaken && history.expected.contains_key(name) {
-        let suffix = excuse(history, &event.task, since_start(name.at), accepted);
+    } else if is_overtaken && observed.expected.contains_key(name) {
+        let suffix = excuse(observed, &event.task, since_start(name.at), accepted);
         checks.irregular.add(&format!("overtaken{}", suffix.unwrap_or_default()), 1);
         checks.overtaken.extend(suffix.is_none().then(|| name.clone()));
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::Str;
 
 use crate::chaos::FaultKind::{Kill, Stop, Upgrade};
-use crate::history::EventName;
+use crate::observed::EventName;
 use crate::world::World;
 
 /// Members know each other's state again within this time after a fault.
@@ -18,16 +18,16 @@ impl World {
         let is_filling =
             self.nodes[n].runner.tasks.get(task).is_some_and(|it| it.warm_since.is_none());
         if !is_filling {
-            self.history.event(name).is_from_warm = true;
-        } else if self.history.is_false(name) && self.had_warm_peer(n, task, self.now) {
-            self.history.event(name).from_filling = Some((self.now, n));
+            self.observed.event(name).is_from_warm = true;
+        } else if self.observed.is_false(name) && self.had_warm_peer(n, task, self.now) {
+            self.observed.event(name).from_filling = Some((self.now, n));
             self.checks.checked.add("filling", 1);
         }
     }
 
     /// Checks an alert that the receiver got from host `n`.
     pub(crate) fn check_filling(&mut self, n: usize, name: &EventName) {
-        let event = self.history.event(name);
+        let event = self.observed.event(name);
         let (Some((raised, by)), task) = (event.from_filling, event.task.clone()) else { return };
         if !event.is_from_warm && self.had_warm_peer(by, &task, raised) {
             self.checks.require("filling", self.now, false, || {
@@ -41,7 +41,7 @@ impl World {
     /// True if a member with full windows was available to host `n`, and no fault has hidden that
     /// since `raised`.
     fn had_warm_peer(&self, n: usize, task: &Str, raised: Duration) -> bool {
-        let had_fault = self.history.faults.iter().any(|fault| {
+        let had_fault = self.observed.faults.iter().any(|fault| {
             let aftermath =
                 if matches!(fault.kind, Kill | Stop | Upgrade) { Duration::ZERO } else { SETTLED };
             fault.overlaps(raised, self.now, aftermath)

@@ -38,7 +38,7 @@ impl World {
                 settled.extend((since + SPREAD < self.now).then_some((n, member)));
             }
         }
-        let recent_faults: Vec<_> = (self.history.faults.iter())
+        let recent_faults: Vec<_> = (self.observed.faults.iter())
             .filter(|fault| fault.to.is_none_or(|to| to + APART > self.now))
             .map(|fault| fault.kind)
             .filter(|kind| !matches!(kind, Receiver | Clock) && !kind.is_of_data())

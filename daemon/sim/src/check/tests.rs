@@ -6,8 +6,8 @@ use alert::Level;
 
 use super::*;
 use crate::chaos::{ChaosPlan, ChaosRun, FaultKind};
-use crate::history::{EventName, History};
 use crate::node::true_time;
+use crate::observed::{EventName, Observed};
 use crate::simulate::Summary;
 use crate::source::{Inflow, WRITE_INTERVAL};
 use crate::world::{Settings, World};
@@ -19,54 +19,54 @@ fn name(id: &str, at: i64) -> EventName {
 }
 
 /// Two events of an id and one of another, each of which arrived once, in order.
-fn history() -> History {
-    let mut history = History::default();
+fn observed() -> Observed {
+    let mut observed = Observed::default();
     for (id, at) in [("a", 1), ("a", 2), ("b", 1)] {
-        let seen = history.event(&name(id, at));
+        let seen = observed.event(&name(id, at));
         let raised = at as u32 * SECOND;
         seen.raised = Some((raised, 0));
         seen.accepted = Some((raised, 0));
         seen.handlers = vec!["h".into()];
         seen.arrivals.insert("h".into(), vec![(raised, 0)]);
     }
-    history
+    observed
 }
 
-/// Returns the violations and the irregular events after `plant` has changed the history.
-fn judged(plant: impl FnOnce(&mut History)) -> (Vec<&'static str>, String) {
-    let (mut history, mut checks) = (history(), Checks::default());
-    plant(&mut history);
-    judge(&history, 100 * SECOND, &mut checks);
+/// Returns the violations and the irregular events after `plant` has changed what was observed.
+fn judged(plant: impl FnOnce(&mut Observed)) -> (Vec<&'static str>, String) {
+    let (mut observed, mut checks) = (observed(), Checks::default());
+    plant(&mut observed);
+    judge(&observed, 100 * SECOND, &mut checks);
     (checks.violations.iter().map(|v| v.invariant).collect(), checks.irregular.to_string())
 }
 
-fn arrive(history: &mut History, id: &str, at: i64, seconds: &[u32]) {
+fn arrive(observed: &mut Observed, id: &str, at: i64, seconds: &[u32]) {
     let came = seconds.iter().map(|s| (*s * SECOND, 0)).collect();
-    history.event(&name(id, at)).arrivals.insert("h".into(), came);
+    observed.event(&name(id, at)).arrivals.insert("h".into(), came);
 }
 
 #[test]
 fn events_are_judged_by_what_arrived() {
     assert_eq!(judged(|_| {}), (vec![], String::new()));
-    let lost = |history: &mut History| history.event(&name("b", 1)).arrivals.clear();
+    let lost = |observed: &mut Observed| observed.event(&name("b", 1)).arrivals.clear();
     assert_eq!(judged(lost).0, ["lost"]);
-    let excused = |history: &mut History| {
-        lost(history);
-        history.event(&name("b", 1)).excused = true;
+    let excused = |observed: &mut Observed| {
+        lost(observed);
+        observed.event(&name("b", 1)).excused = true;
     };
     assert!(judged(excused).0.is_empty(), "the only disk that held it is gone");
-    let overtaken = |history: &mut History| history.event(&name("a", 1)).arrivals.clear();
+    let overtaken = |observed: &mut Observed| observed.event(&name("a", 1)).arrivals.clear();
     assert_eq!(judged(overtaken), (vec![], "overtaken 1".into()));
-    assert_eq!(judged(|history| arrive(history, "a", 2, &[2, 3])).0, ["once"]);
-    assert_eq!(judged(|history| arrive(history, "a", 1, &[3])).0, ["late", "order"]);
+    assert_eq!(judged(|observed| arrive(observed, "a", 2, &[2, 3])).0, ["once"]);
+    assert_eq!(judged(|observed| arrive(observed, "a", 1, &[3])).0, ["late", "order"]);
 }
 
 #[test]
 fn duplicates_under_faults_are_counted_and_those_of_partitions_separately() {
     for (kind, wanted) in [(FaultKind::Kill, "twice 1"), (FaultKind::Partition, "twice-apart 1")] {
-        let twice = |history: &mut History| {
-            arrive(history, "a", 2, &[2, 30]);
-            history.begin(kind, SECOND);
+        let twice = |observed: &mut Observed| {
+            arrive(observed, "a", 2, &[2, 30]);
+            observed.begin(kind, SECOND);
         };
         assert_eq!(judged(twice), (vec![], wanted.into()), "{kind}");
     }
@@ -135,9 +135,9 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
         let world = ChaosRun::run(members as u64, &plan(members, Vec::new())).world;
         assert_eq!(world.checks.violations, [], "{members} members");
         let irregular = &world.checks.irregular;
-        assert!(world.history.events.len() > 200);
+        assert!(world.observed.events.len() > 200);
         assert!(irregular.0.values().all(|count| *count == 0), "{irregular}");
-        assert!(world.history.events.keys().eq(world.history.expected.keys()));
+        assert!(world.observed.events.keys().eq(world.observed.expected.keys()));
     }
 }
 
@@ -156,7 +156,7 @@ fn one_member_with_all_points_is_enough() {
             assert_eq!(wrong.map(|name| world.checks.irregular.get(name)), [0; 3], "{case}");
             assert!(world.checks.checked.get("missed") > 50, "{case}");
             assert!(world.has_undisturbed_states(), "{case}");
-            events += world.history.expected.len();
+            events += world.observed.expected.len();
             false_alerts += world.checks.false_alerts.len();
         }
     }
@@ -175,7 +175,7 @@ fn a_member_that_misses_writes_unnoticed_sends_false_alerts_and_has_another_stat
     world.run(60 * SECOND);
     world.check_states(&[0, 1]);
     assert_eq!(world.checks.violations[0].invariant, "state");
-    judge_alerts(&world.history, world.now, &mut world.checks);
+    judge_alerts(&world.observed, world.now, &mut world.checks);
     assert!(world.checks.irregular.get("false-apart") > 0, "{}", world.checks.irregular);
 }
 
@@ -207,16 +207,16 @@ fn alerts_are_judged_by_the_undisturbed_run() {
     ];
     let event = |at: u32, level| EventName { level, ..name("a", true_time(at * SECOND).0) };
     for (arrivals, is_complete, violations, irregular) in cases {
-        let (mut history, mut checks) = (History::default(), Checks::default());
-        history.expected.extend([event(10, Critical), event(20, Ok)].map(|it| (it, "t".into())));
+        let (mut observed, mut checks) = (Observed::default(), Checks::default());
+        observed.expected.extend([event(10, Critical), event(20, Ok)].map(|it| (it, "t".into())));
         let writes = (0..100).filter(|_| is_complete).map(|number| number * WRITE_INTERVAL);
-        history.complete.insert("t".into(), writes.collect());
+        observed.complete.insert("t".into(), writes.collect());
         for (order, &(at, level)) in (30..).zip(arrivals) {
-            let seen = history.event(&event(at, level));
+            let seen = observed.event(&event(at, level));
             (seen.task, seen.raised) = ("t".into(), Some((at * SECOND, 0)));
             seen.arrivals.insert("h".into(), vec![(order * SECOND, 0)]);
         }
-        judge_alerts(&history, 100 * SECOND, &mut checks);
+        judge_alerts(&observed, 100 * SECOND, &mut checks);
         let found: Vec<_> = checks.violations.iter().map(|it| it.invariant).collect();
         let counted = checks.irregular.0.into_iter().filter(|(_, count)| *count > 0);
         let counted: String = counted.map(|(name, _)| name).collect();

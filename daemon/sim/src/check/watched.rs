@@ -19,7 +19,7 @@ impl World {
         self.checks.irregular.add("unwatched", u64::from(!is_watched));
         let serving = self.hosts(|world, n| world.is_serving(n) && !world.nodes[n].stopping);
         let is_new = |n: &usize| now < self.nodes[*n].since + STAND_IN;
-        let just_failed = self.history.faults.iter().any(|fault| {
+        let just_failed = self.observed.faults.iter().any(|fault| {
             !matches!(fault.kind, Stop | Upgrade | Remove | Receiver | Clock)
                 && !fault.kind.is_of_data()
                 && now < fault.from + STAND_IN

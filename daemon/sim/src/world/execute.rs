@@ -11,7 +11,7 @@ use rpc::{
 };
 
 use super::{Back, Happening, World, new_cluster, node_of, source};
-use crate::history::EventName;
+use crate::observed::EventName;
 use crate::runner::Job;
 
 impl World {
@@ -140,7 +140,7 @@ impl World {
         for delivery in update.deliveries.iter().filter(|it| it.state == DeliveryState::Filtered) {
             let name = EventName::new(&delivery.topic, &update.body);
             self.say(|| format!("m{n} withdraws {name}"));
-            self.history.event(&name).is_withdrawn = true;
+            self.observed.event(&name).is_withdrawn = true;
         }
         let is_lost = |state| matches!(state, DeliveryState::Refused | DeliveryState::GivenUp);
         for delivery in update.deliveries.iter().filter(|delivery| is_lost(delivery.state)) {

@@ -14,8 +14,8 @@ use rpc::{ClusterState, Frame, Header, Request};
 use super::tasks::{HAND_OVER_TIMEOUT, VERSION};
 use super::{Happening, World, addresses, member_id, new_cluster};
 use crate::chaos::FaultKind;
-use crate::history::EventName;
 use crate::node::Backup;
+use crate::observed::EventName;
 use crate::runner::Runner;
 
 /// A handler that is defined and deleted while its topic has events. Its deliveries are not checked.
@@ -37,9 +37,9 @@ impl World {
         self.say(|| format!("m{n} is killed"));
         self.nodes[n].disk.crash(&mut self.rng);
         if let Some(stop) = self.nodes[n].down.take() {
-            self.history.end(stop, self.now);
+            self.observed.end(stop, self.now);
         }
-        let fault = self.history.begin(kind, self.now);
+        let fault = self.observed.begin(kind, self.now);
         self.nodes[n].down = Some(fault);
         self.end(n);
     }
@@ -180,10 +180,10 @@ impl World {
         self.input(n, Input::Raise(event));
         // A member drops the events of a task that is warming up, if it is ready elsewhere.
         if taken(self) == before {
-            self.history.dropped.insert(name);
+            self.observed.dropped.insert(name);
             return;
         }
-        let seen = self.history.event(&name);
+        let seen = self.observed.event(&name);
         if seen.raised.is_none() {
             (seen.raised, seen.position) = (Some((self.now, n)), position);
             (seen.task, seen.is_apart) = (task.clone(), is_apart);
@@ -273,7 +273,7 @@ impl World {
             let node = &mut self.nodes[n];
             (node.disk, node.id, node.cluster) = (disk, id, cluster);
             if node.apart.is_none() {
-                node.apart = Some(self.history.begin(FaultKind::OldDisk, self.now));
+                node.apart = Some(self.observed.begin(FaultKind::OldDisk, self.now));
             }
             self.excuse(n, lost, &before);
         }
@@ -286,7 +286,7 @@ impl World {
             let mut others = (0..self.nodes.len()).filter(|other| *other != n);
             // The roster of a member that is down counts once the member is back.
             if others.all(|m| self.lists(n, m) == Some(true) && self.lists(m, n) != Some(false)) {
-                self.history.end(fault, self.now);
+                self.observed.end(fault, self.now);
                 self.nodes[n].apart = None;
             }
         }
@@ -307,12 +307,12 @@ impl World {
     /// events that are pending again may be sent again.
     fn excuse(&mut self, n: usize, lost: BTreeSet<EventName>, before: &BTreeSet<EventName>) {
         let after = self.held();
-        self.history.lost_disks.push((self.now, n));
+        self.observed.lost_disks.push((self.now, n));
         for name in lost.difference(&after) {
-            self.history.event(name).excused = true;
+            self.observed.event(name).excused = true;
         }
         for name in after.difference(before) {
-            self.history.event(name).revived = true;
+            self.observed.event(name).revived = true;
         }
     }
 

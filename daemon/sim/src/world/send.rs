@@ -10,7 +10,7 @@ use notify::{Attempt, Outcome};
 use replica::Clearance;
 
 use super::{Happening, Trap, World};
-use crate::history::EventName;
+use crate::observed::EventName;
 use crate::receiver::TIMEOUT;
 use crate::runner::{Job, Stage};
 
@@ -82,7 +82,7 @@ impl World {
         let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
         if let Some(after) = arrives {
             let position = attempt.event.body.position;
-            let event = self.history.event(&name);
+            let event = self.observed.event(&name);
             event.sent_at = event.sent_at.max(Some(position));
             let arrives = match outcome {
                 Outcome::Failed { .. } | Outcome::Busy { .. } => {
@@ -98,12 +98,12 @@ impl World {
     }
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
-        let (now, event) = (self.now, self.history.event(&name));
+        let (now, event) = (self.now, self.observed.event(&name));
         if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
             let task = event.task.clone();
-            self.history.event(&name).is_apart |= self.is_apart(n, &task);
+            self.observed.event(&name).is_apart |= self.is_apart(n, &task);
         }
-        let arrivals = self.history.event(&name).arrivals.entry(handler.clone()).or_default();
+        let arrivals = self.observed.event(&name).arrivals.entry(handler.clone()).or_default();
         arrivals.push((now, n));
         let copies = arrivals.len();
         self.note(&[b'a', n as u8, copies as u8]);
@@ -116,7 +116,7 @@ impl World {
         self.note(&[b'r', n as u8]);
         self.say(|| format!("receiver refuses {name} for {handler} from m{n}"));
         let now = self.now;
-        self.history.event(name).arrivals.entry(handler).or_default().push((now, n));
+        self.observed.event(name).arrivals.entry(handler).or_default().push((now, n));
     }
 
     /// Kills the process and returns true if this trap is set.

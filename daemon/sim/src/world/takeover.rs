@@ -1,6 +1,6 @@
 //! The calls that a process answers without its member, and the way in which a task gets its state.
 //!
-//! This does what `rpc_port.rs` and `tasks/takeover.rs` do in the daemon.
+//! This does what `rpc_port.rs` and `tasks/runner/takeover.rs` do in the daemon.
 
 use std::time::Duration;
 
@@ -205,7 +205,7 @@ impl World {
     /// Returns the state of a task on a host's disk, and its [`Provenance::generation`].
     pub(super) fn stored_state(&mut self, n: usize, id: &Str) -> (Option<State>, u64) {
         if self.data.as_ref().is_some_and(|data| data.source.writes > 0) {
-            self.history.loaded.insert(id.clone(), self.now);
+            self.observed.loaded.insert(id.clone(), self.now);
         }
         let is_out_of_reach =
             |other: usize| self.nodes[other].member.is_some() && !self.network.connects(n, other);

@@ -17,7 +17,7 @@ use rpc::SpecKey;
 use super::{Happening, World};
 use crate::network::random_below;
 use crate::rules::{self, MEMORY};
-use crate::runner::{Job, Provenance, RunningTask, Supply};
+use crate::runner::{Job, Provenance, SimulatedTask, Supply};
 use crate::source::Source;
 use crate::undisturbed::Undisturbed;
 
@@ -170,7 +170,7 @@ impl World {
         self.say(|| format!("m{n} starts task {id}{}", if is_alone { " alone" } else { "" }));
         self.number += 1;
         let progress = replica.progress();
-        let running = RunningTask {
+        let running = SimulatedTask {
             replica,
             start: self.number,
             wake: None,

@@ -1,6 +1,6 @@
 //! Writes on their way to the members, and the comparison of writes between members.
 //!
-//! This does what `ingest.rs` and `net/compare.rs` do in the daemon.
+//! This does what `ingest.rs` and `input/compare.rs` do in the daemon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ impl World {
         let write = Arc::new(data.source.write(now, time));
         for (task, name) in data.undisturbed.handle(time, &write) {
             self.check_watched(&task);
-            self.history.expected.insert(name, task);
+            self.observed.expected.insert(name, task);
         }
         (0..self.nodes.len()).for_each(|n| self.send_write(n, &write));
         self.schedule(WRITE_INTERVAL, Happening::Produce);
@@ -84,7 +84,7 @@ impl World {
             }
             // A member needs its disk and the handlers of the cluster to send anything.
             if task.provenance.complete_from <= self.now && is_clustered && !node.disk.full {
-                self.history.complete.entry(id.clone()).or_default().insert(write.sent);
+                self.observed.complete.entry(id.clone()).or_default().insert(write.sent);
             }
             if is_dropped {
                 task.replica.handle_dropped(now);

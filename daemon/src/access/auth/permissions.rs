@@ -1,4 +1,4 @@
-//! The callers of the API, and what each of them may do. `http/routes.rs` says what each route needs.
+//! The callers of the API, and what each of them may do. `api/routes.rs` says what each route needs.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -18,7 +18,7 @@ pub(crate) struct ConnectionLimiter {
     limit: usize,
     open: Mutex<Vec<(IpAddr, Arc<Activity>)>>,
     freed: Notify,
-    ended: Arc<ClosedConnections>,
+    closed_connections: Arc<ClosedConnections>,
 }
 
 #[derive(Default)]
@@ -39,8 +39,8 @@ pub(crate) struct Permit {
 pub(super) struct RequestInFlight(Arc<Activity>);
 
 impl ConnectionLimiter {
-    pub(crate) fn new(limit: usize, ended: Arc<ClosedConnections>) -> Arc<Self> {
-        Arc::new(Self { limit, open: Mutex::default(), freed: Notify::new(), ended })
+    pub(crate) fn new(limit: usize, closed_connections: Arc<ClosedConnections>) -> Arc<Self> {
+        Arc::new(Self { limit, open: Mutex::default(), freed: Notify::new(), closed_connections })
     }
 
     /// Gets a permit, and waits while all connections are busy. Returns `None` if the address has
@@ -60,7 +60,7 @@ impl ConnectionLimiter {
                     .filter(|&n| open[n].1.requests.load(Relaxed) == 0)
                     .min_by_key(|&n| open[n].1.last.load(Relaxed));
                 if has_half || idle.is_some() {
-                    self.ended.evicted.fetch_add(1, Relaxed);
+                    self.closed_connections.evicted.fetch_add(1, Relaxed);
                     open.remove(idle?).1.evicted.notify_one();
                     break open;
                 }
@@ -148,7 +148,7 @@ mod tests {
         assert!(is_lost(&third).await, "it was opened before the first was answered");
         let _seventh = limiter.take("fd00::2".parse().expect("one")).await.expect("of all");
         assert!(is_lost(&fifth).await && !is_lost(&first).await && !is_lost(&sixth).await);
-        assert_eq!(limiter.ended.evicted.load(Relaxed), 4);
+        assert_eq!(limiter.closed_connections.evicted.load(Relaxed), 4);
         drop(also_busy);
     }
 

@@ -24,8 +24,10 @@ fn limits() -> ListenerLimits {
 
 /// How many connections ended for their headers, and for silence, once there are so many.
 async fn ended(limits: &ListenerLimits, wanted: [u64; 2]) {
-    let counts =
-        || [&limits.ended.headers, &limits.ended.timed_out].map(|n| n.load(Ordering::Relaxed));
+    let counts = || {
+        [&limits.closed_connections.headers, &limits.closed_connections.timed_out]
+            .map(|n| n.load(Ordering::Relaxed))
+    };
     let all = async {
         while counts() != wanted {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -182,7 +184,7 @@ async fn silent_connections_keep_nobody_out() {
         assert!(rest(send(at, &ask("/")).await).await.ends_with("here"));
     }
     assert!(rest(slow).await.ends_with("done"), "a busy connection is not evicted");
-    assert!(limits.ended.evicted.load(Ordering::Relaxed) > 12);
+    assert!(limits.closed_connections.evicted.load(Ordering::Relaxed) > 12);
 }
 
 #[tokio::test]

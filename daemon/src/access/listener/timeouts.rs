@@ -50,7 +50,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
             return read;
         }
         ready!(self.idle.as_mut().poll(cx));
-        self.limits.ended.timed_out.fetch_add(1, Ordering::Relaxed);
+        self.limits.closed_connections.timed_out.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }

@@ -47,7 +47,7 @@ impl Prober {
             dbrps.retain(|dbrp| self.reader.subscriptions.includes(dbrp));
             let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or_else(clock::now);
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
-            let due = self.ingest.log.write().watch(clock::elapsed(), &dbrps);
+            let due = self.ingest.write_log.write().watch(clock::elapsed(), &dbrps);
             for dbrp in due.into_iter().filter(|dbrp| open.insert(dbrp.clone())) {
                 let since = watched_since[&dbrp];
                 probes.spawn(self.clone().probe(dbrp, since));
@@ -65,7 +65,7 @@ impl Prober {
             None if self.reader.influxdbs.away().is_empty() => Probe::Nothing,
             None => Probe::Unreachable,
         };
-        self.ingest.log.write().handle_probe(clock::elapsed(), &dbrp, probe);
+        self.ingest.write_log.write().handle_probe(clock::elapsed(), &dbrp, probe);
         sleep(pause).await;
         dbrp
     }
@@ -112,7 +112,7 @@ impl Prober {
         if found.iter().all(|(name, time)| newest.get(dbrp, name.as_ref()) >= Some(*time)) {
             return Probe::Nothing;
         }
-        if !self.ingest.log.read().is_broken(dbrp) {
+        if !self.ingest.write_log.read().is_broken(dbrp) {
             let (database, policy) = dbrp;
             let text = "InfluxDB has points that its subscription did not bring: reading them until it works again";
             tracing::warn!(service = "influxdb", %database, retention_policy = %policy, "{text}");

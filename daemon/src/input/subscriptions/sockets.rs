@@ -12,7 +12,7 @@ use crate::input::udp::{UdpInputs, UdpListener};
 
 /// The sockets of one InfluxDB's subscriptions.
 pub(super) struct Sockets {
-    packets: Arc<UdpInputs>,
+    udp_inputs: Arc<UdpInputs>,
     host: Option<String>,
     buffer: usize,
     read_buffer: usize,
@@ -20,9 +20,9 @@ pub(super) struct Sockets {
 }
 
 impl Sockets {
-    pub(super) fn new(packets: Arc<UdpInputs>, config: &InfluxDb) -> Self {
+    pub(super) fn new(udp_inputs: Arc<UdpInputs>, config: &InfluxDb) -> Self {
         Self {
-            packets,
+            udp_inputs,
             host: Some(config.udp_bind.clone()).filter(|host| !host.is_empty()),
             buffer: config.udp_buffer,
             read_buffer: config.udp_read_buffer,
@@ -63,7 +63,7 @@ impl Sockets {
     }
 
     fn listen(&mut self, source: &Source, port: u16) -> io::Result<u16> {
-        let listener = self.packets.listen(&Udp {
+        let listener = self.udp_inputs.listen(&Udp {
             bind: Listen { host: self.host.clone(), port },
             buffer: self.buffer,
             read_buffer: self.read_buffer,

@@ -19,12 +19,12 @@ const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// All sync tasks, and the parts needed to start more.
 pub(crate) struct SubscriptionSyncs {
-    all: Arc<Subscriptions>,
+    subscriptions: Arc<Subscriptions>,
     influxdbs: Arc<InfluxDbs>,
     /// The default destination port of subscriptions.
     api_port: u16,
     tokens: Tokens,
-    packets: Arc<UdpInputs>,
+    udp_inputs: Arc<UdpInputs>,
     tasks: Mutex<Tasks>,
 }
 
@@ -68,13 +68,13 @@ impl FirstPasses {
 
 impl SubscriptionSyncs {
     pub(crate) fn new(
-        all: Arc<Subscriptions>,
+        subscriptions: Arc<Subscriptions>,
         influxdbs: Arc<InfluxDbs>,
         api_port: u16,
         tokens: Tokens,
-        packets: Arc<UdpInputs>,
+        udp_inputs: Arc<UdpInputs>,
     ) -> Self {
-        Self { all, influxdbs, api_port, tokens, packets, tasks: Mutex::default() }
+        Self { subscriptions, influxdbs, api_port, tokens, udp_inputs, tasks: Mutex::default() }
     }
 
     /// Validates `configs` and plans the change, without applying it.
@@ -90,7 +90,7 @@ impl SubscriptionSyncs {
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
             let (config, client, tokens) = (config.clone(), client.clone(), self.tokens.clone());
-            Some(SubscriptionSync::new(config, client, self.api_port, tokens, &self.packets))
+            Some(SubscriptionSync::new(config, client, self.api_port, tokens, &self.udp_inputs))
         };
         let begin = new.into_iter().filter_map(sync).collect();
         let stays = |name: &String| same.iter().any(|config| config.name == *name);
@@ -123,9 +123,9 @@ impl SubscriptionSyncs {
             if let Some(leaving) = tasks.leaving.remove(&config.name) {
                 leaving.abort();
             }
-            let compared = (!sync.is_udp()).then(|| sync.desired(self.all.names()));
-            self.all.add(&config.name, compared, ask);
-            let task = tokio::spawn(sync.run(self.all.clone(), asked, answer));
+            let compared = (!sync.is_udp()).then(|| sync.desired(self.subscriptions.names()));
+            self.subscriptions.add(&config.name, compared, ask);
+            let task = tokio::spawn(sync.run(self.subscriptions.clone(), asked, answer));
             tasks.running.insert(config.name.clone(), Running { config, task });
         }
         answered
@@ -137,7 +137,7 @@ impl SubscriptionSyncs {
         let place = |config: &InfluxDb| (config.urls.clone(), config.subscription_mode);
         let is_taken_over = next.is_some_and(|next| place(&next.config) == place(&old.config));
         let deadline = Instant::now() + UNSUBSCRIBE_TIMEOUT;
-        if let Some(ask) = self.all.remove(name)
+        if let Some(ask) = self.subscriptions.remove(name)
             && !is_taken_over
         {
             let _ = timeout_at(deadline, ask.send(SyncRequest::Leave)).await;

@@ -30,7 +30,7 @@ pub(crate) struct Services {
     pub(crate) hostname: String,
     pub(crate) kafka: Producers,
     pub(crate) mqtt: Publisher,
-    pub(crate) crashes: CrashGuard,
+    pub(crate) crash_guard: CrashGuard,
     pub(crate) files: Arc<log::Files>,
     pub(crate) history: Recorder,
     pub(crate) latency: DeliveryLatency,

@@ -70,13 +70,13 @@ pub(super) struct Base {
     config: Arc<Config>,
     store: Arc<Store>,
     member: MemberHandle,
-    names: SubscriberIdentity,
+    identity: SubscriberIdentity,
     services: Arc<Services>,
     dialer: Dialer,
-    disk: Arc<DiskHealth>,
+    disk_health: Arc<DiskHealth>,
     ingest: Arc<Ingest>,
     influxdbs: Arc<InfluxDbs>,
-    writer: Arc<Writer>,
+    influxdb_writer: Arc<Writer>,
     task_host: Arc<TaskHost>,
     workers: Vec<Worker>,
     shared: Option<Arc<SharedChanges>>,
@@ -100,14 +100,14 @@ impl Base {
             Credentials::new(keys::configured(&config.cluster), member.key().clone())?;
         let caller = Caller {
             credentials: Arc::new(credentials),
-            refused: Arc::new(Rejections::new("rpc")),
+            rejections: Arc::new(Rejections::new("rpc")),
         };
         let ingest = Ingest::new(&config.default_retention_policy, write_log);
         let ingest = Arc::new(ingest.with_cache_bytes(memory::for_caches()));
         let influxdbs = Arc::<InfluxDbs>::default();
         tokio::spawn(outage::watch(Arc::downgrade(&influxdbs)));
-        let writer = Writer::new(influxdbs.clone(), Runtime::current());
-        let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), writer.clone()));
+        let influxdb_writer = Writer::new(influxdbs.clone(), Runtime::current());
+        let cluster_writer = Arc::new(ClusterWriter::new(handle.clone(), influxdb_writer.clone()));
         let host = TaskHost::new(
             handle.clone(),
             member.topic_reader(),
@@ -121,7 +121,7 @@ impl Base {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let workers = (0..cores.min(MAX_WORKERS)).map(|n| Worker::start(n, task_host.clone()));
         let base = Self {
-            names: SubscriberIdentity {
+            identity: SubscriberIdentity {
                 cluster: header.cluster,
                 member: header.from,
                 in_cluster: member.state() == ClusterState::Initialized,
@@ -130,14 +130,14 @@ impl Base {
             dialer: Dialer { caller, api: api_client()?, header },
             workers: workers.collect(),
             shared: config.cluster.share_definitions.then(Arc::default),
-            disk: Arc::default(),
+            disk_health: Arc::default(),
             member: handle,
             config,
             store,
             services,
             ingest,
             influxdbs,
-            writer,
+            influxdb_writer,
             task_host,
         };
         let executor = base.executor(&member, gossip, notices);
@@ -154,7 +154,7 @@ impl Base {
         OutputExecutor {
             member: self.member.clone(),
             runtime: Runtime::current(),
-            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk.clone()),
+            disk: Disk::start(self.store.clone(), self.member.clone(), self.disk_health.clone()),
             packets: datagram::Sender::new(Runtime::current(), gossip),
             dialer: self.dialer.clone(),
             deliverer: Deliverer {
@@ -173,14 +173,16 @@ impl Base {
 
     /// Reads the task definitions without starting any task.
     fn open_tasks(&self, subscriptions: Arc<Subscriptions>) -> anyhow::Result<Arc<Tasks>> {
-        let Self { config, store, services, names, .. } = self;
+        let Self { config, store, services, identity, .. } = self;
         let server = Arc::new(ServerInfo {
             hostname: config.hostname.as_str().into(),
-            cluster_id: names.cluster.to_string().into(),
-            server_id: names.member.to_string().into(),
+            cluster_id: identity.cluster.to_string().into(),
+            server_id: identity.member.to_string().into(),
         });
-        let cluster =
-            ClusterInfo { server, align_windows: names.in_cluster && config.cluster.align_windows };
+        let cluster = ClusterInfo {
+            server,
+            align_windows: identity.in_cluster && config.cluster.align_windows,
+        };
         let disabled = &config.disabled_handlers;
         let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
         let memory_limit = config.memory_limit.unwrap_or_else(memory::for_tasks);
@@ -225,19 +227,19 @@ impl Base {
         log: Log,
         crash_file: CrashFile,
     ) -> anyhow::Result<App> {
-        let subscriptions = Arc::new(Subscriptions::new(self.names));
+        let subscriptions = Arc::new(Subscriptions::new(self.identity));
         let tasks = self.open_tasks(subscriptions.clone())?;
         let Self { config, store, member, services, dialer, ingest, task_host, .. } = self;
         let recordings =
             Arc::new(Recordings::open(&config.replay.dir, store.clone(), tasks.clone())?);
         let auth = Arc::new(Auth::open(&config, &store)?);
-        let permission = Arc::new(AdminAccess {
+        let admin_access = Arc::new(AdminAccess {
             token: store.identity().admin_token()?,
             token_file: config.data_dir.join("admin.token"),
             admin_keys: config.cluster.admin_keys.clone().into(),
         });
-        let Caller { credentials, refused } = dialer.caller.clone();
-        let packets = UdpInputs::new(ingest.clone());
+        let Caller { credentials, rejections: rpc_rejections } = dialer.caller.clone();
+        let udp_inputs = UdpInputs::new(ingest.clone());
         let needed = !Needs::WritePoints.is_met_by(&auth.anonymous);
         let tokens = Tokens { subscribers: auth.subscribers.clone(), needed };
         let subscription_syncs = SubscriptionSyncs::new(
@@ -245,7 +247,7 @@ impl Base {
             self.influxdbs,
             port,
             tokens,
-            packets.clone(),
+            udp_inputs.clone(),
         );
         Ok(App {
             cluster_writer: task_host.cluster_writer.clone(),
@@ -254,33 +256,33 @@ impl Base {
                 &config,
                 member.clone(),
                 credentials.clone(),
-                permission.clone(),
+                admin_access.clone(),
             )),
             forwarder: Forwarder::new(member.clone(), dialer.caller.clone()),
             loader: Arc::new(Loader::new(&config, tasks.clone(), member.clone())),
             overrides: services.overrides.clone(),
-            host: HostRight::new(&config),
+            host_right: HostRight::new(&config),
             origins: Origins::new(&config),
-            refused_http: Arc::new(Rejections::new("http")),
+            http_rejections: Arc::new(Rejections::new("http")),
             bodies: Arc::default(),
-            ended: Arc::default(),
+            closed_connections: Arc::default(),
             responses: Tally::default(),
-            writer: self.writer,
-            disk: self.disk,
-            member_id: self.names.member,
+            influxdb_writer: self.influxdb_writer,
+            disk_health: self.disk_health,
+            member_id: self.identity.member,
             config,
             member,
             tasks,
             recordings,
             ingest,
-            packets,
+            udp_inputs,
             subscriptions,
             subscription_syncs,
             services,
             auth,
-            permission,
+            admin_access,
             credentials,
-            refused,
+            rpc_rejections,
             dialer,
             log,
             crash_file,
@@ -304,7 +306,7 @@ fn services(
         hostname: config.hostname.clone(),
         kafka: Producers::default(),
         mqtt: Publisher::default(),
-        crashes: CrashGuard::open(&config.data_dir, Instant::now())?,
+        crash_guard: CrashGuard::open(&config.data_dir, Instant::now())?,
         files: Arc::new(Files::new(&config.data_dir)),
         history: Recorder::start(&config.data_dir, &config.alert),
         latency: DeliveryLatency::default(),

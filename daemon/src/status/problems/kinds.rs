@@ -96,7 +96,7 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn crashes(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "read the alert in its topic, and report this as a bug with the log";
-    let alerts = seen.app.services.crashes.reported(seen.now, REMEMBERED);
+    let alerts = seen.app.services.crash_guard.reported(seen.now, REMEMBERED);
     let text = |alert| format!("{alert} crashed this member twice and is no longer retried");
     alerts.iter().map(|alert| symptom(alert, text(alert), remedy)).collect()
 }
@@ -155,7 +155,7 @@ fn influxdbs(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that it is running, and the urls, login and privileges in [[influxdb]]";
     let health = seen.app.subscriptions.health().into_iter();
     let refusing = health.filter_map(|(name, health)| Some((name, health.trouble?)));
-    let all = seen.app.tasks.runner.common.influxdbs.away().into_iter().chain(refusing);
+    let all = seen.app.tasks.runner.context.influxdbs.away().into_iter().chain(refusing);
     all.map(|(name, why)| {
         symptom(format!("InfluxDB {name}"), format!("InfluxDB {name:?}: {why}"), remedy)
     })
@@ -361,7 +361,7 @@ fn users(seen: &Observation<'_>) -> Vec<Symptom> {
 
 fn waiting_points(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check that InfluxDB is running, and that the login may write there";
-    let found = seen.app.writer.status().into_iter().filter_map(|(database, status)| {
+    let found = seen.app.influxdb_writer.status().into_iter().filter_map(|(database, status)| {
         let text = format!("points are waiting to be written to {database}: {}", status.trouble?);
         Some(symptom(database.to_string(), text, remedy))
     });

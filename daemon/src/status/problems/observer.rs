@@ -220,7 +220,7 @@ impl Observer {
     pub(super) async fn check(&mut self) -> Result<(), Gone> {
         fault::point("observe");
         let (failing, audit) = (self.problems.lock().failing_elsewhere(), self.audit.clone());
-        let reconnected = self.app.ingest.log.read().reconnected();
+        let reconnected = self.app.ingest.write_log.read().reconnected();
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
         let now = clock::now();
@@ -280,7 +280,7 @@ impl Observer {
             let is_certain = failure.messages >= CERTAIN_FAILURES
                 || now.since(failure.at).to_std() >= AUDIT_INTERVAL;
             let is_query = failure.node.starts_with("query");
-            is_certain && !(is_query && tasks.common.influxdbs.outage(failure.at).is_some())
+            is_certain && !(is_query && tasks.context.influxdbs.outage(failure.at).is_some())
         };
         let mut facts = TaskFacts::default();
         for (id, (failure, cause, dropped, mut off, gap)) in seen {
@@ -310,14 +310,14 @@ impl Observer {
                 recent.push((what, lost, why.to_owned()));
             }
         };
-        for (database, status) in self.app.writer.status() {
+        for (database, status) in self.app.influxdb_writer.status() {
             let why = format!("InfluxDB did not accept them: {}", status.loss.unwrap_or_default());
             count(format!("points for {database}"), status.lost, &why);
         }
         for (id, points) in dropped {
             count(format!("points of task {id}"), points, "the task cannot keep up");
         }
-        for (address, counts) in self.app.packets.counts() {
+        for (address, counts) in self.app.udp_inputs.counts() {
             let packets = counts.dropped.load(Ordering::Relaxed);
             count(format!("UDP packets at {address}"), packets, "udp-buffer was full");
         }
@@ -359,7 +359,7 @@ impl Observer {
         tasks.retain(|(_, state)| state.executing);
         let databases =
             tasks.iter().flat_map(|(task, _)| &task.dbrps).map(|dbrp| &*dbrp.db).collect();
-        let inventory = app.tasks.runner.common.influxdbs.inventory(&databases).await;
+        let inventory = app.tasks.runner.context.influxdbs.inventory(&databases).await;
         let findings = tasks.iter().flat_map(|(task, _)| {
             let findings = app.tasks.findings(task, inventory.as_ref()).into_iter();
             findings.map(|finding| (format!("task {}", task.id), finding))

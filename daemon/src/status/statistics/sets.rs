@@ -36,7 +36,7 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
         });
         add("ingress", tags, json!({"points_received": received}));
     }
-    for (address, counts) in app.packets.counts() {
+    for (address, counts) in app.udp_inputs.counts() {
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let values = json!({
             "points_rx": of(&counts.points), "bytes_rx": of(&counts.bytes),

@@ -50,7 +50,7 @@ impl HandlerPlan {
         report: &mut Report,
     ) -> TaskResult<Self> {
         let (existing, mut plan) = (existing(runner).await?, Self::default());
-        let sections = runner.common.services.sections();
+        let sections = runner.context.services.sections();
         for (id, (file, (spec, _))) in files {
             let old = existing.get(id);
             let Some(Some(handler)) = report.check(file, build(spec, old, scope)) else { continue };

@@ -64,7 +64,7 @@ impl Tasks {
             return Vec::new();
         }
         let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
-        let inventory = self.runner.common.influxdbs.inventory(&databases).await;
+        let inventory = self.runner.context.influxdbs.inventory(&databases).await;
         let notes = tasks.iter().flat_map(|task| {
             let findings = self.findings(task, inventory.as_ref()).into_iter();
             findings.map(|finding| format!("task {}: {finding}", task.id))

@@ -113,7 +113,7 @@ impl Replays {
         self.task_host.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
-        let agents = runner.common.functions.start(&name, plan.agents(), &wake);
+        let agents = runner.context.functions.start(&name, plan.agents(), &wake);
         let (task_host, backlog) = (&self.task_host, Arc::default());
         let host = ReplayHost { job, task_host, name: name.clone(), version, backlog, agents };
         let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
@@ -123,7 +123,7 @@ impl Replays {
         drop(playback);
         // Events that the task has raised are delivered even after it has stopped.
         task_host.wait_until_raised();
-        runner.common.functions.forget(&name);
+        runner.context.functions.forget(&name);
         task_host.tell(Input::TaskStopped { id: name, deleted: true });
         result.map(|()| stats)
     }

@@ -83,7 +83,7 @@ impl Runner {
                     )
                 }
                 Need::Read(read) => {
-                    Supply::Slice(self.common.reader.next(&handle.spec, read, &mut reading).await)
+                    Supply::Slice(self.context.reader.next(&handle.spec, read, &mut reading).await)
                 }
             };
             let is_state =
@@ -121,7 +121,8 @@ impl Runner {
     pub(super) fn start_agents(&self, handle: &TaskHandle) -> Vec<Agent> {
         let (worker, spec) = (handle.worker.clone(), &handle.spec);
         let wake: Wake = Arc::new(move || worker.give(Job::Wake));
-        let agents = self.common.functions.start(&spec.settings.task_id, spec.plan.agents(), &wake);
+        let agents =
+            self.context.functions.start(&spec.settings.task_id, spec.plan.agents(), &wake);
         *handle.agents.lock() = agents.iter().map(|agent| agent.status.clone()).collect();
         agents
     }
@@ -161,10 +162,10 @@ impl Runner {
         mut request: StateRequest,
         deadline: Duration,
     ) -> Option<StateReply> {
-        if self.ingest.log.read().is_silent(source.member) {
+        if self.ingest.write_log.read().is_silent(source.member) {
             return None;
         }
-        request.read = self.ingest.log.read().read(source.member);
+        request.read = self.ingest.write_log.read().read(source.member);
         let (task, call) = (request.task.clone(), Request::State(request));
         let error = match self.caller.call(&source.address, &source.header, &call, deadline).await {
             Ok(Ok(Reply::State(reply))) => return Some(reply),
@@ -174,7 +175,7 @@ impl Runner {
         };
         let member = &source.address;
         tracing::debug!(service = "tasks", %task, %member, error, "failed to ask for the state of the task");
-        self.ingest.log.write().compare_soon(clock::elapsed());
+        self.ingest.write_log.write().compare_soon(clock::elapsed());
         None
     }
 
@@ -187,14 +188,14 @@ impl Runner {
         is_starting: bool,
     ) -> Option<State> {
         let id = &spec.settings.task_id;
-        let subscribes = |dbrp: &Dbrp| self.common.subscriptions.includes(dbrp);
-        self.ingest.log.write().merge(clock::elapsed(), from, &copy.page, subscribes);
+        let subscribes = |dbrp: &Dbrp| self.context.subscriptions.includes(dbrp);
+        self.ingest.write_log.write().merge(clock::elapsed(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
         let (task, stored) = (spec.start().ok()?, stored.map(|it| it.times.taken));
         let state = panics::catch(|| State::adopt(task, &copy, stored, clock::now())).ok()?;
         let state = state.map_err(|error| warn_unreadable(spec, error)).ok()??;
         for (node, snapshot) in copy.agents {
-            self.common.functions.put_snapshot(id, &node, snapshot.into());
+            self.context.functions.put_snapshot(id, &node, snapshot.into());
         }
         let offers = copy.offers.iter().filter_map(|it| rpc::decode(it, alert::MEMORY_FACTOR).ok());
         self.member.tell(Input::Offers(from, offers.collect()));
@@ -203,7 +204,7 @@ impl Runner {
             tracing::info!(service = "tasks", task = %id, member = %from, "copied the state of the task");
             // The tasks that read its output lack whatever it skips.
             for dbrp in spec.plan.loopback_targets() {
-                self.ingest.log.write().add_missed(clock::elapsed(), &dbrp);
+                self.ingest.write_log.write().add_missed(clock::elapsed(), &dbrp);
             }
         }
         Some(state)
@@ -226,7 +227,7 @@ impl Runner {
             Ok(served) => served,
             Err(reply) => return reply,
         };
-        self.common.cluster_writer.write_buffered(&id);
+        self.context.cluster_writer.write_buffered(&id);
         let mut agents = Vec::new();
         for (node, snapshot) in pending {
             if let Ok(Ok(snapshot)) = timeout(AGENT_TIMEOUT, snapshot).await {

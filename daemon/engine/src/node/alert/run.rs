@@ -10,9 +10,9 @@ use alert::{
 use model::{Batch, Duration, Group, Str, Tags};
 
 use super::forward::Additions;
-use super::history::{History, Rules};
 use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
+use super::level_history::{LevelHistory, Rules};
 use super::levels::{ConditionState, Conditions};
 use super::outage::OutageWatch;
 use super::states::{AlertState, Check, StateSlot, States};
@@ -396,7 +396,7 @@ impl Evaluator {
         let inhibits = !self.alert.inhibits.is_empty();
         Box::new(AlertState {
             conditions: ConditionState::default(),
-            history: History::new(&self.rules, None),
+            history: LevelHistory::new(&self.rules, None),
             texts: GroupTexts::new(point.group),
             inhibition: inhibits.then(|| Inhibition::new(point.tags.clone())),
             values: ValueLog::default(),

@@ -3,9 +3,9 @@
 use model::{Group, Str};
 use rustc_hash::FxHashMap;
 
-use super::history::History;
 use super::inhibition::Inhibition;
 use super::judged::ValueLog;
+use super::level_history::LevelHistory;
 use super::levels::ConditionState;
 use super::run::Evaluator;
 use super::text::GroupTexts;
@@ -21,7 +21,7 @@ const MAX_IDS: usize = 100_000;
 #[derive(Clone)]
 pub(super) struct AlertState {
     pub(super) conditions: ConditionState,
-    pub(super) history: History,
+    pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
     /// `None` if the node inhibits nothing.
     pub(super) inhibition: Option<Inhibition>,

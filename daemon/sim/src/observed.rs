@@ -117,7 +117,7 @@ impl Fault {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct History {
+pub struct Observed {
     pub(crate) events: BTreeMap<EventName, EventHistory>,
     /// Ordered by start time.
     pub(crate) faults: Vec<Fault>,
@@ -134,7 +134,7 @@ pub struct History {
     pub(crate) complete: BTreeMap<Str, BTreeSet<Duration>>,
 }
 
-impl History {
+impl Observed {
     pub fn event(&mut self, name: &EventName) -> &mut EventHistory {
         self.events.entry(name.clone()).or_default()
     }

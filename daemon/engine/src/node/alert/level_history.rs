@@ -24,7 +24,7 @@ const WEIGHT_MIN: f64 = 0.8;
 const WEIGHT_RISE: f64 = 0.4;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct History {
+pub(super) struct LevelHistory {
     level: Level,
     /// A ring buffer of the last levels; empty without flapping detection.
     ring: Box<[Level]>,
@@ -41,7 +41,7 @@ pub(super) struct History {
     is_unsent: bool,
 }
 
-plain_codec!(History => |history| size_of_val(&*history.ring));
+plain_codec!(LevelHistory => |history| size_of_val(&*history.ring));
 
 /// The effect of one message on an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl LevelChange {
     }
 }
 
-impl History {
+impl LevelHistory {
     /// Starts at OK, or at the level and time restored from a topic.
     pub(super) fn new(rules: &Rules, restored: Option<(Level, Time)>) -> Self {
         let level = restored.map_or(Level::Ok, |(level, _)| level);
@@ -210,7 +210,7 @@ mod tests {
     /// Plays levels (`O I W C`), one per second. Returns those that fired, with their durations in
     /// seconds.
     fn play(rules: &Rules, levels: &str) -> String {
-        let mut history = History::new(rules, None);
+        let mut history = LevelHistory::new(rules, None);
         let mut fired = String::new();
         for (at, letter) in levels.chars().enumerate() {
             let level = match letter {
@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn a_restored_group_goes_on_from_the_stored_event() {
-        let mut history = History::new(&RULES, Some((Level::Critical, Time(1))));
+        let mut history = LevelHistory::new(&RULES, Some((Level::Critical, Time(1))));
         let step = history.step(&RULES, Time(30), Level::Ok);
         assert!(step.fires_on_stream());
         assert_eq!(history.fire(step, Time(30)), Duration(29));
@@ -270,7 +270,7 @@ mod tests {
 
     #[test]
     fn a_group_is_settled_once_everybody_knows_that_it_is_ok() {
-        let mut history = History::new(&RULES, Some((Level::Critical, Time(1))));
+        let mut history = LevelHistory::new(&RULES, Some((Level::Critical, Time(1))));
         assert!(!history.is_settled(), "it is critical");
         history.step(&RULES, Time(2), Level::Ok);
         assert!(!history.is_settled(), "the topics do not have the recovery");
