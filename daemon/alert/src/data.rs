@@ -213,9 +213,9 @@ mod tests {
     fn an_event_survives_the_wire() {
         let mut event = event("t", "x", Level::Warning, 5);
         event.hops = 3;
-        let wire = postcard::to_allocvec(&event).expect("wire");
+        let wire = model::wire::encode(&event);
         assert!(wire.len() < 150, "{}", wire.len());
-        assert_eq!(postcard::from_bytes::<Event>(&wire).expect("wire"), event);
+        assert_eq!(Event::from_wire(&wire).expect("wire"), event);
     }
 
     #[test]

@@ -116,8 +116,8 @@ mod tests {
              &#34;Time&#34;:&#34;1970-01-01T00:00:01Z&#34;,&#34;Duration&#34;:0,\
              &#34;Message&#34;:&#34;kiln:bay=a is CRITICAL&#34;}\n"
         );
-        let wire = postcard::to_allocvec(&body).expect("wire");
-        let back: Body = postcard::from_bytes(&wire).expect("wire");
+        let wire = model::wire::encode(&body);
+        let back: Body = model::wire::decode(&wire).expect("wire");
         assert_eq!(back, body);
         assert_eq!(back.details(), body.details());
     }

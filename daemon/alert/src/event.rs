@@ -14,13 +14,13 @@ pub use cut::{MAX_EVENT_BYTES, head, text_of};
 /// An event that is republished more often than this is considered a loop and dropped.
 pub const MAX_HOPS: u8 = 16;
 
-/// Maximum bytes of memory per byte of an event's wire form. An empty cell is one byte on the wire
+/// Maximum bytes of memory per byte of an event's wire form. An empty cell is two bytes on the wire
 /// but a [`model::Value`] in memory, in a list that may have twice the capacity it needs.
 pub const MEMORY_FACTOR: usize = 96;
 
 /// An event of one topic. Immutable and cheap to clone, because the body is shared between topics.
 ///
-/// Its postcard encoding is used between members and in the journal.
+/// Its [`model::wire`] encoding is used between members and in the journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Event {
     pub topic: Str,
@@ -107,8 +107,7 @@ impl Event {
 
     /// Decodes the wire form. Returns `None` if it is damaged.
     pub fn from_wire(bytes: &[u8]) -> Option<Self> {
-        let (event, rest) = model::wire::take_for(MEMORY_FACTOR, bytes).ok()?;
-        rest.is_empty().then_some(event)
+        model::wire::decode_within(MEMORY_FACTOR, bytes).ok()
     }
 
     /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.

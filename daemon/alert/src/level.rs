@@ -3,13 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, de};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// The level of an event, a group or a topic. OK is the lowest.
 ///
 /// JSON uses the upper-case name, binary formats the number (0…3).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "UPPERCASE")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
     /// An event of this level is a recovery.
     #[default]
@@ -69,6 +68,16 @@ impl FromStr for Level {
     }
 }
 
+impl Serialize for Level {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        if s.is_human_readable() {
+            s.serialize_str(self.name())
+        } else {
+            s.serialize_u8(self.number())
+        }
+    }
+}
+
 impl<'de> Deserialize<'de> for Level {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
         if d.is_human_readable() {
@@ -104,8 +113,8 @@ mod tests {
     #[test]
     fn json_has_names_and_compact_wires_have_numbers() {
         assert_eq!(serde_json::to_string(&Level::Warning).expect("json"), "\"WARNING\"");
-        assert_eq!(postcard::to_allocvec(&Level::Warning).expect("wire"), [2]);
-        assert_eq!(postcard::from_bytes::<Level>(&[3]).expect("wire"), Level::Critical);
-        assert!(postcard::from_bytes::<Level>(&[4]).is_err());
+        assert_eq!(model::wire::encode(&Level::Warning), [2]);
+        assert_eq!(model::wire::decode::<Level>(&[3]).expect("wire"), Level::Critical);
+        assert!(model::wire::decode::<Level>(&[4]).is_err());
     }
 }

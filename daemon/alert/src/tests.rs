@@ -7,7 +7,7 @@ use crate::{Event, Glob, HandlerSpec};
 proptest! {
     #[test]
     fn random_bytes_are_no_event_or_a_readable_one(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-        if let Ok(event) = postcard::from_bytes::<Event>(&bytes) {
+        if let Some(event) = Event::from_wire(&bytes) {
             let _ = (event.alert_data(), event.weight());
         }
         let _ = HandlerSpec::from_json(&bytes);
@@ -24,8 +24,8 @@ proptest! {
 #[test]
 fn an_event_cut_anywhere_is_refused() {
     let event = crate::sample::event("t", "x", crate::Level::Info, 1);
-    let wire = postcard::to_allocvec(&event).expect("wire");
+    let wire = model::wire::encode(&event);
     for cut in 0..wire.len() {
-        assert!(postcard::from_bytes::<Event>(&wire[..cut]).is_err(), "{cut}");
+        assert!(Event::from_wire(&wire[..cut]).is_none(), "{cut}");
     }
 }

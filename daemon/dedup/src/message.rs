@@ -15,6 +15,9 @@ use crate::queue::QueueId;
 pub enum Message {
     Progress(Progress),
     Offer(Offer),
+    /// A message of a later release, which is ignored. New variants go before this one.
+    #[serde(other)]
+    Unknown,
 }
 
 /// Reports how far a queue is done.
@@ -50,13 +53,14 @@ impl Message {
         match self {
             Self::Progress(_) => "progress",
             Self::Offer(_) => "offer",
+            Self::Unknown => "unknown",
         }
     }
 
     /// Approximate size on the wire, in bytes.
     pub fn weight(&self) -> usize {
         match self {
-            Self::Progress(_) => 64,
+            Self::Progress(_) | Self::Unknown => 64,
             Self::Offer(offer) => offer.event.weight(),
         }
     }

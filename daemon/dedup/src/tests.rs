@@ -185,6 +185,7 @@ impl World {
                 return self.carry_out(n);
             }
             Happening::Ended(n, queue, event, taken) => (n, queue, event, taken),
+            Happening::Message(_, Message::Unknown) => unreachable!("no member sends it"),
         };
         if taken {
             self.arrived.push((event.body.id.clone(), event.body.time.0, n));

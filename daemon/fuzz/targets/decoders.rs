@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip::{Addresses, Config, Gossip, Key, KeyRing, PACKET_LIMIT, Roster, SeededNonces};
 use model::line::{Interner, Precision};
-use model::wire::VERSION;
+use model::wire::PROTOCOL;
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
 use template::{Mode, Template};
 
@@ -122,7 +122,7 @@ fn envelope(bytes: &[u8]) -> bool {
 /// The body of a packet from a cluster member. The first byte selects the kind of packet.
 fn packet(bytes: &[u8]) -> bool {
     let Some((kind, body)) = bytes.split_first() else { return false };
-    let mut packet = vec![VERSION, (kind % 4) << 1];
+    let mut packet = vec![PROTOCOL, (kind % 4) << 1];
     packet.extend_from_slice(SPEAKER.as_uuid().as_bytes());
     // Boot generation and counter
     packet.extend_from_slice(&[1, 1]);

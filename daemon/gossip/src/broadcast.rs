@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use model::wire::decode;
 use model::{BootGeneration, MemberId};
 use serde::{Deserialize, Serialize};
 
 use crate::identity::Identity;
 use crate::packet::Window;
-use crate::roster::{MAX_MEMBERS, decode};
+use crate::roster::MAX_MEMBERS;
 
 /// Longest payload, in bytes (Serf's limit for a user event).
 pub const BROADCAST_LIMIT: usize = 512;
@@ -144,7 +145,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::roster::encode;
+    use model::wire::encode;
 
     fn member(number: usize) -> MemberId {
         MemberId::from_uuid(Uuid::from_u128(number as u128))

@@ -1,5 +1,6 @@
 //! The rules for adding and removing members, as pure functions. The crate `member` makes the calls.
 
+use model::wire::Protocols;
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,8 @@ pub struct Hello {
     pub initialized: bool,
     pub addresses: Addresses,
     pub roles: Vec<Str>,
+    /// The protocol versions that its release reads.
+    pub protocols: Protocols,
 }
 
 /// One of the three listeners of a member.
@@ -91,6 +94,11 @@ pub enum AddError {
     OwnId(MemberId),
     #[error("{member} is already in another cluster, {cluster}; remove it there first")]
     InAnotherCluster { member: MemberId, cluster: ClusterId },
+    #[error(
+        "its release speaks {theirs}, but member {member} speaks {ours}; \
+         run the cluster's release on it, or upgrade the cluster one release at a time"
+    )]
+    NoCommonProtocol { theirs: Protocols, member: MemberId, ours: Protocols },
     /// The member was removed while it was away, and has not noticed yet.
     #[error("{member} was removed from this cluster and has not reset itself yet; try again soon")]
     NotYetReset { member: MemberId },
@@ -127,6 +135,11 @@ pub fn plan_add(
     }
     if ours && roster.removed(&member).is_some() {
         return Err(AddError::NotYetReset { member });
+    }
+    let theirs = hello.protocols;
+    if let Some((id, entry)) = roster.live_members().find(|(_, it)| !it.protocols.overlaps(theirs))
+    {
+        return Err(AddError::NoCommonProtocol { theirs, member: *id, ours: entry.protocols });
     }
     if roster.get(&member).is_none() && roster.entries().count() >= MAX_MEMBERS {
         return Err(AddError::Full);
@@ -172,6 +185,7 @@ fn admission(roster: &Roster, own: MemberId, hello: &Hello) -> Admission {
         joined: roster.next_joined(),
         addresses: hello.addresses.clone(),
         roles: hello.roles.clone(),
+        protocols: hello.protocols,
     };
     let shares_address = |other: &Entry| {
         Service::ALL.iter().any(|s| s.address(&other.addresses) == s.address(&hello.addresses))

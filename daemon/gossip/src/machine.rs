@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use foca::{Foca, PostcardCodec};
+use model::wire::encode;
 use model::{BootGeneration, ClusterId, MemberId};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -27,7 +28,7 @@ use crate::log_rate_limit::LogRateLimit;
 use crate::output::{Destination, Event, Output};
 use crate::packet::{Envelope, KeyRing, NonceSource, PacketKind};
 use crate::presence::{MemberView, Presence, Status};
-use crate::roster::{Entry, Roster, encode};
+use crate::roster::{Entry, Roster};
 use crate::timers::Timers;
 use detect::{FollowUp, PROBE_PERIOD, new_detector};
 

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{KeyInit, XChaCha20Poly1305, XNonce};
-use model::wire::{self, VERSION};
+use model::wire::{PROTOCOL, PROTOCOLS};
 use model::{BootGeneration, ClusterId, MemberId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -52,7 +52,7 @@ impl PacketKind {
     const ALL: [Self; 4] = [Self::Gossip, Self::SyncRequest, Self::SyncReply, Self::Notice];
 }
 
-/// The part that is readable without a key.
+/// The part that is readable without a key. Unlike the bodies, it cannot grow.
 #[derive(Serialize, Deserialize)]
 struct Header {
     version: u8,
@@ -142,7 +142,7 @@ impl Envelope {
         self.counter += 1;
         let key = self.keys.all().first();
         let header = Header {
-            version: VERSION,
+            version: PROTOCOL,
             flags: (kind as u8) << KIND_SHIFT | if key.is_some() { SEALED } else { 0 },
             sender: *self.member.as_uuid().as_bytes(),
             boot: self.boot.0,
@@ -169,10 +169,11 @@ impl Envelope {
     /// Checks version, cluster and key.
     pub(crate) fn open(&self, packet: &[u8]) -> Result<Opened, Refusal> {
         let version = *packet.first().ok_or(Refusal::Malformed)?;
-        if version != VERSION {
+        if !PROTOCOLS.contains(version) {
             return Err(Refusal::Version(version));
         }
-        let (header, rest) = wire::take::<Header>(packet).map_err(|_| Refusal::Malformed)?;
+        let (header, rest) =
+            postcard::take_from_bytes::<Header>(packet).map_err(|_| Refusal::Malformed)?;
         let kind = PacketKind::ALL.get(usize::from(header.flags >> KIND_SHIFT));
         let kind = *kind.ok_or(Refusal::Malformed)?;
         let sender = MemberId::from_uuid(Uuid::from_bytes(header.sender));

@@ -4,18 +4,14 @@
 //! Of two entries for one member the greater [`Entry`] wins, so `merge` is commutative,
 //! associative and idempotent.
 
-mod wire;
-
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 
+use model::wire::{DecodeError, PROTOCOLS, Protocols, decode, encode};
 use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
-
-pub use wire::DecodeError;
-pub(crate) use wire::{decode, encode};
 
 /// Most entries in a roster, including tombstones. Further ones are refused and counted.
 pub(crate) const MAX_MEMBERS: usize = 4096;
@@ -57,9 +53,21 @@ pub struct Entry {
     pub joined: u64,
     pub addresses: Addresses,
     pub roles: Vec<Str>,
+    /// The protocol versions that its release reads.
+    pub protocols: Protocols,
 }
 
 impl Entry {
+    /// The fields that all releases know. It uses only tuples, because their encoding never changes.
+    fn digest_input(&self) -> impl Serialize {
+        let Self { stamp, addresses, protocols, .. } = self;
+        (
+            (self.epoch, self.removed, stamp.version, stamp.by, self.joined),
+            (&addresses.gossip, &addresses.rpc, &addresses.api),
+            (&self.roles, protocols.oldest, protocols.newest),
+        )
+    }
+
     fn is_within_limits(&self) -> bool {
         let Addresses { gossip, rpc, api } = &self.addresses;
         self.roles.len() <= MAX_ROLES
@@ -136,14 +144,23 @@ impl Roster {
     /// Creates or corrects a member's own entry, and returns true if it changed. A tombstone stays,
     /// because only an admission replaces it.
     pub fn update_own(&mut self, id: MemberId, addresses: &Addresses, roles: &[Str]) -> bool {
+        let is_current = |entry: &Entry| {
+            entry.addresses == *addresses && entry.roles == roles && entry.protocols == PROTOCOLS
+        };
         let (epoch, joined) = match self.get(&id) {
-            Some(entry) if entry.removed => return false,
-            Some(entry) if entry.addresses == *addresses && entry.roles == roles => return false,
+            Some(entry) if entry.removed || is_current(entry) => return false,
             Some(entry) => (entry.epoch, entry.joined),
             None => (1, self.next_joined()),
         };
-        let (stamp, addresses, roles) = (self.next_stamp(id), addresses.clone(), roles.to_vec());
-        let entry = Entry { epoch, removed: false, stamp, joined, addresses, roles };
+        let entry = Entry {
+            epoch,
+            removed: false,
+            stamp: self.next_stamp(id),
+            joined,
+            addresses: addresses.clone(),
+            roles: roles.to_vec(),
+            protocols: PROTOCOLS,
+        };
         !self.merge([(id, entry)]).changed.is_empty()
     }
 
@@ -183,8 +200,21 @@ impl Roster {
         self.entries.clone().into_iter().collect()
     }
 
-    /// Equal digests mean equal rosters.
+    /// Equal digests mean equal rosters, apart from fields that a later release has added.
     pub fn digest(&self) -> u128 {
-        xxhash_rust::xxh3::xxh3_128(&self.to_bytes())
+        let entries: Vec<_> =
+            self.entries().map(|(id, entry)| (id, entry.digest_input())).collect();
+        xxhash_rust::xxh3::xxh3_128(&encode(&entries))
+    }
+
+    pub fn to_bytes(&self) -> Vec<u8> {
+        encode(&self.to_records())
+    }
+
+    /// Reads the output of [`Roster::to_bytes`]. Skips entries that exceed a limit.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut roster = Self::new();
+        roster.merge(decode::<Vec<(MemberId, Entry)>>(bytes)?);
+        Ok(roster)
     }
 }

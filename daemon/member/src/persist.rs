@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use gossip::Key;
+use model::wire;
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use rpc::{ClusterState, Digests, SpecKey, TopicState};
 use serde::de::DeserializeOwned;
@@ -45,6 +46,7 @@ impl Write {
             Ok(Record::Dropped(_)) => "dropped",
             Ok(Record::Forget) => "forget",
             Ok(Record::Withdrawn(..)) => "withdrawn",
+            Ok(Record::Unknown) => "unknown",
             Err(_) => "damaged",
         }
     }
@@ -65,7 +67,7 @@ impl StoreKey {
     }
 
     pub(crate) fn spec(key: &SpecKey) -> Self {
-        Self { table: SPECS, key: rpc::encode(key) }
+        Self { table: SPECS, key: wire::encode(key) }
     }
 }
 
@@ -100,6 +102,9 @@ pub(crate) enum Record {
     Forget,
     /// The events of an id in a topic, from the first position to the second, are neither pending nor its state.
     Withdrawn(Str, Str, (alert::Position, alert::Position)),
+    /// A record of a later release, which is ignored. New variants go before this one.
+    #[serde(other)]
+    Unknown,
 }
 
 impl Record {
@@ -108,7 +113,7 @@ impl Record {
     }
 }
 
-/// Stored data is damaged, or a newer release wrote it.
+/// Stored data is damaged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("failed to read {what}: {why}")]
 pub struct Damaged {
@@ -117,7 +122,8 @@ pub struct Damaged {
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Damaged> {
-    rpc::decode(bytes, alert::MEMORY_FACTOR).map_err(|e| Damaged { what, why: e.to_string() })
+    wire::decode_within(alert::MEMORY_FACTOR, bytes)
+        .map_err(|e| Damaged { what, why: e.to_string() })
 }
 
 /// Decodes the digests in a peer's gossip push/pull.

@@ -14,8 +14,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::wire::encode;
 use model::{MemberId, Str, Time};
-use rpc::{PastWrite, RowKey, SpecKey, SpecState, Stamp, encode};
+use rpc::{PastWrite, RowKey, SpecKey, SpecState, Stamp};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::input::{SeenFile, SpecFile};
@@ -347,7 +348,16 @@ fn slot_hash(key: &SpecKey, state: &SpecState, horizon: i64) -> Option<u64> {
         && state.value.is_none()
         && state.written <= horizon
         && state.history.iter().all(|past| past.file.is_none());
-    (!is_expired).then(|| xxh3_64(&encode(&(key, state))))
+    (!is_expired).then(|| state_hash(key, state))
+}
+
+/// Hashes the fields that all releases know. It encodes only tuples, because their bytes never change.
+fn state_hash(key: &SpecKey, state: &SpecState) -> u64 {
+    let pair = |stamp: Stamp| (stamp.version, stamp.member);
+    let history: Vec<_> =
+        state.history.iter().map(|past| (pair(past.stamp), past.file, past.value)).collect();
+    let fields = (pair(state.stamp), &state.value, state.written, history, state.lost.map(pair));
+    xxh3_64(&encode(&(key, fields)))
 }
 
 fn value_hash(value: Option<&Str>) -> u64 {

@@ -11,6 +11,7 @@ mod model;
 mod once;
 mod pace;
 mod placement;
+mod releases;
 mod states;
 mod stopped;
 pub(crate) mod world;

@@ -1,23 +1,33 @@
-//! The encoding of everything that members send or store: a version byte, then postcard. The memory
-//! for decoding a message is proportional to its size.
+//! The encoding of everything that members send or store. It lets types grow, so that a release
+//! works beside the one before it. `docs/formats.md` says which changes are compatible.
 //!
-//! postcard writes the length of a list before its elements, and an element of one byte can occupy a
-//! hundred in memory. So each decoder has a budget of [`FACTOR`] bytes per input byte, plus
-//! [`ALLOWANCE`], and every list and string is charged before it is allocated. Valid messages stay far
-//! below the budget; one that exceeds it is rejected as corrupt.
+//! It is postcard with one addition: a struct, and the content of an enum variant, begin with their
+//! length in bytes. So a reader skips the fields at the end that it does not know, and gives those
+//! that are missing their `#[serde(default)]`. A variant that it does not know becomes the enum's
+//! `#[serde(other)]`, or else is an error. Tuples cannot grow, so their bytes are fit for hashes.
 //!
-//! A list is charged for its peak memory: the old and the new buffer while it grows, or the list and
-//! the `Arc` while it is copied into one.
+//! Decoding uses at most [`FACTOR`] bytes of memory per input byte, plus [`ALLOWANCE`].
 
-mod metered;
+mod budget;
+#[cfg(debug_assertions)]
+mod later_release;
+mod protocol;
+mod reader;
+mod recording;
+mod writer;
+
 #[cfg(test)]
 mod tests;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
-/// The first byte of every packet, call, response, row and record. postcard is not self-describing,
-/// so any change to a type that members send or store needs a new version.
-pub const VERSION: u8 = 1;
+use self::budget::Budget;
+#[cfg(debug_assertions)]
+pub use self::later_release::imitate_later_release;
+pub use self::protocol::{PROTOCOL, PROTOCOLS, Protocols};
+use self::reader::Reader;
+pub use self::recording::Recording;
+use self::writer::Writer;
 
 /// Bytes of memory that decoding may use per byte of a message.
 pub const FACTOR: usize = 16;
@@ -25,49 +35,43 @@ pub const FACTOR: usize = 16;
 /// Additional bytes of memory per message, for boxes and short lists of short names.
 pub const ALLOWANCE: usize = 4 * 1024;
 
-/// A message does not start with [`VERSION`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum VersionError {
-    #[error("it is empty")]
-    Empty,
-    #[error(
-        "it comes from a newer release: its version is {0}, but this release supports {VERSION}"
-    )]
-    Unsupported(u8),
+/// The reason why bytes cannot be decoded.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    #[error("the data is damaged: {0}")]
+    Damaged(String),
+    /// A later release has added a variant to an enum without `#[serde(other)]`.
+    #[error("variant {number} of {name} is from a later release")]
+    UnknownVariant { name: &'static str, number: u32 },
 }
 
-/// Starts a message with the version. The caller appends the postcard encoding.
-pub fn begin() -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(256);
-    bytes.push(VERSION);
-    bytes
+/// Encodes a value.
+///
+/// # Panics
+/// If its type has a map or `skip_serializing_if`, which the encoding does not support.
+pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+    encode_after(&[], value)
 }
 
-/// Checks the version, and returns the bytes after it.
-pub fn open(bytes: &[u8]) -> Result<&[u8], VersionError> {
-    match bytes.split_first() {
-        Some((&VERSION, rest)) => Ok(rest),
-        Some((&version, _)) => Err(VersionError::Unsupported(version)),
-        None => Err(VersionError::Empty),
-    }
+/// Like [`encode`], with `prefix` in front.
+pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
+    let mut writer = Writer::after(prefix);
+    value.serialize(&mut writer).expect("wire types have no maps, and skip no fields");
+    writer.into_bytes()
 }
 
-/// Decodes a value from the start of `bytes` within the memory budget. Also returns the remaining bytes.
-pub fn take<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<(T, &'de [u8]), postcard::Error> {
-    take_for(FACTOR, bytes)
+/// Decodes a value that fills all of `bytes`.
+pub fn decode<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, DecodeError> {
+    decode_within(FACTOR, bytes)
 }
 
-/// Like [`take`], with a different factor, for types whose valid values need more memory.
-pub fn take_for<'de, T: Deserialize<'de>>(
+/// Like [`decode`], with a different factor, for types whose valid values need more memory.
+pub fn decode_within<'de, T: Deserialize<'de>>(
     factor: usize,
     bytes: &'de [u8],
-) -> Result<(T, &'de [u8]), postcard::Error> {
-    let budget = metered::Budget {
-        left: factor.saturating_mul(bytes.len()).saturating_add(ALLOWANCE).into(),
-        // Random bytes cost only preallocated memory, so that never gets a larger factor.
-        preallocation: FACTOR.min(factor).saturating_mul(bytes.len()),
-    };
-    let mut reader = postcard::Deserializer::from_bytes(bytes);
-    let value = T::deserialize(budget.meter(&mut reader))?;
-    Ok((value, reader.finalize()?))
+) -> Result<T, DecodeError> {
+    let mut reader = Reader::new(bytes, Budget::new(factor, bytes.len()));
+    let value = T::deserialize(&mut reader)?;
+    reader.finish()?;
+    Ok(value)
 }

@@ -524,3 +524,10 @@ fn idle_members_exchange_nothing() {
     cluster.write(2, &[1, 2]);
     assert_eq!(cluster.copies(), [1, 0, 0], "the others have woken it up");
 }
+
+/// Members that compute it differently would take each other's writes for missed ones.
+#[test]
+fn all_releases_give_a_write_the_same_fingerprint() {
+    let write = fingerprint(&("d".into(), "r".into()), 7, b"cpu value=1 1");
+    model::wire::Recording::new("write: b75838a3e80b065c").check_hash("write", write);
+}

@@ -29,6 +29,5 @@ pub use sync::{StateVersion, TopicState};
 pub use task::{
     AnnouncedTask, Standing, StateReply, StateRequest, TaskList, TaskProgress, TaskState,
 };
-pub use wire::{WireError, decode, encode};
-pub use wire::{decode_answer, decode_request, encode_answer, encode_request};
+pub use wire::{WireError, decode_answer, decode_request, encode_answer, encode_request};
 pub use write::Write;

@@ -1,6 +1,6 @@
 //! Requests and replies. Every call except `write` is idempotent, so a caller that gets no response can retry.
 //!
-//! To add a call, extend the two enums, [`Request::call`] and [`Call`].
+//! To add a call, extend the two enums at their end, [`Request::call`] and [`Call`]. See `docs/formats.md`.
 
 use dedup::Message;
 use gossip::Key;

@@ -19,7 +19,9 @@ pub enum Refusal {
     UnknownCaller,
     #[error("busy, try again in {retry_after_ms} ms")]
     Busy { retry_after_ms: u32 },
-    #[error("protocol version {got} is not supported by both members; run the same release on all")]
+    #[error(
+        "protocol version {got} is not supported by both members; upgrade one release at a time"
+    )]
     Version { got: u8 },
     #[error("malformed request: {0}")]
     Malformed(Str),
@@ -33,4 +35,11 @@ pub enum Refusal {
     /// The callee has no cluster to add the caller to.
     #[error("it has no cluster yet")]
     NoCluster,
+    /// The call, or something that it asks for, was added in a later release.
+    #[error("its release is too old for this request: {0}")]
+    Unsupported(Str),
+    /// A refusal of a later release. New variants go before this one.
+    #[error("it refused for a reason that this release does not know; see its log")]
+    #[serde(other)]
+    Unknown,
 }

@@ -1,8 +1,9 @@
 //! The wire format of specs: handlers, shared tasks and templates, silences, settings and topic deletions.
 //!
-//! `member::specs` has the rules for merging them.
+//! `member::specs` has the rules for merging them, and `docs/formats.md` those for adding a kind or a field.
 
 use std::fmt;
+use std::sync::Arc;
 
 use model::{MemberId, Str};
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,9 @@ pub struct Stamp {
     pub member: MemberId,
 }
 
+/// The kind and the name of a spec. Both are sent as text, so a member can keep a kind that it does not know.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "KindAndName", into = "KindAndName")]
 pub enum SpecKey {
     /// A topic handler. Its id is unique within the topic.
     Handler { topic: Str, id: Str },
@@ -29,6 +32,39 @@ pub enum SpecKey {
     Silence { id: Str },
     /// Receiver settings that were changed through the API. The path is section and element: `slack/ops`.
     Override { path: Str },
+    /// A kind of a later release. The member stores it and passes it on, but does not use it.
+    Unknown { kind: Str, name: Arc<[Str]> },
+}
+
+/// The wire form of a [`SpecKey`]. A name can have several parts.
+type KindAndName = (Str, Arc<[Str]>);
+
+impl From<SpecKey> for KindAndName {
+    fn from(key: SpecKey) -> Self {
+        match key {
+            SpecKey::Handler { topic, id } => ("handler".into(), [topic, id].into()),
+            SpecKey::Deletion { topic } => ("topic-deletion".into(), [topic].into()),
+            SpecKey::Template { id } => ("template".into(), [id].into()),
+            SpecKey::Task { id } => ("task".into(), [id].into()),
+            SpecKey::Silence { id } => ("silence".into(), [id].into()),
+            SpecKey::Override { path } => ("settings".into(), [path].into()),
+            SpecKey::Unknown { kind, name } => (kind, name),
+        }
+    }
+}
+
+impl From<KindAndName> for SpecKey {
+    fn from((kind, name): KindAndName) -> Self {
+        match (&*kind, &*name) {
+            ("handler", [topic, id]) => Self::handler(topic, id),
+            ("topic-deletion", [topic]) => Self::Deletion { topic: topic.clone() },
+            ("template", [id]) => Self::template(id),
+            ("task", [id]) => Self::task(id),
+            ("silence", [id]) => Self::Silence { id: id.clone() },
+            ("settings", [path]) => Self::Override { path: path.clone() },
+            _ => Self::Unknown { kind, name },
+        }
+    }
 }
 
 impl SpecKey {
@@ -67,6 +103,7 @@ impl fmt::Display for SpecKey {
             Self::Task { id } => write!(f, "task {id}"),
             Self::Silence { id } => write!(f, "silence {id}"),
             Self::Override { path } => write!(f, "settings of {path}"),
+            Self::Unknown { kind, name } => write!(f, "{kind} {}", name.join("/")),
         }
     }
 }

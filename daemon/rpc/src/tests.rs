@@ -1,10 +1,12 @@
-//! The wire format: golden bytes, limits, and no panics on any input.
+//! The wire format: limits, and no panics on any input.
+
+mod releases;
 
 use alert::{Body, Data, Details, Event, EventState, Level, Position, Series, Source};
 use dedup::{Message, Offer, Progress, QueueId};
-use expect_test::{Expect, expect};
 use gossip::{Addresses, Entry};
 use model::line::Precision;
+use model::wire::PROTOCOLS;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Time, Value};
 use proptest::prelude::*;
 
@@ -34,6 +36,7 @@ fn entry() -> Entry {
         joined: 2,
         addresses: addresses(),
         roles: vec!["worker".into()],
+        protocols: PROTOCOLS,
     }
 }
 
@@ -175,6 +178,7 @@ fn answers() -> Vec<Answer> {
                 initialized: true,
                 addresses: addresses(),
                 roles: vec!["worker".into()],
+                protocols: PROTOCOLS,
             },
             release: "0.1.0".into(),
             epoch: 2,
@@ -209,18 +213,22 @@ fn answers() -> Vec<Answer> {
             }],
             influxdb_up_for: std::time::Duration::from_secs(90),
         })),
+        Ok(Reply::State(StateReply::Absent)),
+        Ok(Reply::State(StateReply::Running)),
         Err(Refusal::Removed { epoch: 3 }),
+        Err(Refusal::AddedAgain),
+        Err(Refusal::OtherCluster { cluster: cluster() }),
+        Err(Refusal::OtherMember { id: member(2) }),
+        Err(Refusal::UnknownCaller),
         Err(Refusal::Busy { retry_after_ms: 5 }),
         Err(Refusal::Version { got: 2 }),
+        Err(Refusal::Malformed("m".into())),
+        Err(Refusal::Unauthenticated),
+        Err(Refusal::NotNow("n".into())),
+        Err(Refusal::Disk("d".into())),
+        Err(Refusal::NoCluster),
+        Err(Refusal::Unsupported("u".into())),
     ]
-}
-
-fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::new(), |mut text, b| {
-        let _ = write!(text, "{b:02x}");
-        text
-    })
 }
 
 #[test]
@@ -273,54 +281,6 @@ proptest! {
     }
 }
 
-/// Compares digests, because the bytes are long. Any change to them needs a new version.
-#[test]
-fn the_bytes_of_this_version_do_not_change() {
-    fn check(bytes: Vec<Vec<u8>>, expected: Expect) {
-        let lines: Vec<String> = bytes
-            .iter()
-            .map(|b| format!("{:<4} {:016x}", b.len(), xxhash_rust::xxh3::xxh3_64(b)))
-            .collect();
-        expected.assert_eq(&lines.join("\n"));
-    }
-    check(
-        requests().iter().map(|r| encode_request(&header(), r)).collect(),
-        expect![[r#"
-            55   2769a6db4d8f605d
-            245  e6cf06ba8165cda3
-            87   e11050064a093eca
-            62   34db31c1a2660c82
-            123  1fee7ea3bd9d4278
-            55   603d9645c5da481a
-            159  af416347d933eb89
-            62   289b98a2a0e536f8
-            60   8cc8dd57d89a7797
-            206  fad410cff3405de0
-            95   50a6a16a4fb40d49
-            66   cfc24e8491e9ced1
-            64   8eb3f7c16a13dbdd
-            59   8ef5c2c75cddcbea"#]],
-    );
-    check(
-        answers().iter().map(encode_answer).collect(),
-        expect![[r#"
-            3    bac0c69c15810e04
-            75   25a405fe1b8a7a39
-            75   db901d6a78d8eca7
-            9    6ae1955bebe84c4c
-            156  7d4984cbf93818a2
-            6    857dae8c70573206
-            24   92c5d9f9eae54924
-            26   0eaf8e202f0f8763
-            39   b06d634ba4e2a1cb
-            4    4ee6b1804449074e
-            4    0c63f2287b067770
-            4    1e386799706b4cb3"#]],
-    );
-    let hello = encode_request(&header(), &requests()[0]);
-    expect!["01100000000000004000800000000000000107101111111111114111811111111111111101100000000000004000800000000000000200"].assert_eq(&hex(&hello));
-}
-
 #[test]
 fn oversized_unknown_and_truncated_requests_are_refused_with_a_reason() {
     let hello = encode_request(&header(), &requests()[0]);
@@ -332,12 +292,8 @@ fn oversized_unknown_and_truncated_requests_are_refused_with_a_reason() {
     let large = vec![1; Call::Hello.request_limit() + 1];
     for (path, body, text) in [
         (path, &hello[..0], "it is empty"),
-        (
-            path,
-            &newer[..],
-            "it comes from a newer release: its version is 2, but this release supports 1",
-        ),
-        (path, &longer[..], "1 bytes follow the message"),
+        (path, &newer[..], "it has protocol version 2, but this release speaks protocol version 1"),
+        (path, &longer[..], "the data is damaged: 1 bytes follow the message"),
         (path, &large[..], "the body has 4097 bytes, the limit of this call is 4096"),
         (Call::Join.path(), &hello[..], "a request for /rpc/v1/hello was sent to /rpc/v1/join"),
         ("/rpc/v1/x", &hello[..], "no such call: /rpc/v1/x"),
@@ -362,7 +318,7 @@ fn members_of_different_releases_get_a_clear_error() {
     assert_eq!(decode_answer(Call::Hello, &answer), Ok(Err(refusal.clone())));
     assert_eq!(
         refusal.to_string(),
-        "protocol version 2 is not supported by both members; run the same release on all"
+        "protocol version 2 is not supported by both members; upgrade one release at a time"
     );
 }
 

@@ -1,6 +1,6 @@
-//! The wire format: a version byte followed by postcard, decoded within limits on size and memory.
+//! The wire format: the protocol version, then [`model::wire`], decoded within limits on size and memory.
 
-use model::wire::{VersionError, begin, open};
+use model::wire::{self, DecodeError, PROTOCOL, PROTOCOLS};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -10,13 +10,12 @@ use crate::refusal::Refusal;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// The data is empty, or another release wrote it.
+    #[error("it is empty")]
+    Empty,
+    #[error("it has protocol version {0}, but this release speaks {PROTOCOLS}")]
+    Version(u8),
     #[error(transparent)]
-    Version(#[from] VersionError),
-    #[error("the data is damaged: {0}")]
-    Malformed(String),
-    #[error("{0} bytes follow the message")]
-    Trailing(usize),
+    Decode(#[from] DecodeError),
     #[error("the body has {got} bytes, the limit of this call is {limit}")]
     TooLarge { got: usize, limit: usize },
     #[error("a request for {got} was sent to {path}")]
@@ -28,21 +27,13 @@ pub enum WireError {
 impl From<WireError> for Refusal {
     fn from(error: WireError) -> Self {
         match error {
-            WireError::Version(VersionError::Unsupported(got)) => Self::Version { got },
+            WireError::Version(got) => Self::Version { got },
+            WireError::UnknownPath(_) | WireError::Decode(DecodeError::UnknownVariant { .. }) => {
+                Self::Unsupported(error.to_string().into())
+            }
             other => Self::Malformed(other.to_string().into()),
         }
     }
-}
-
-pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    postcard::to_extend(message, begin()).expect("messages are plain data of known length")
-}
-
-/// Decodes a message, using at most `factor` bytes of memory per input byte.
-pub fn decode<T: DeserializeOwned>(bytes: &[u8], factor: usize) -> Result<T, WireError> {
-    let (message, rest) = model::wire::take_for(factor, open(bytes)?)
-        .map_err(|e| WireError::Malformed(e.to_string()))?;
-    if rest.is_empty() { Ok(message) } else { Err(WireError::Trailing(rest.len())) }
 }
 
 pub fn encode_request(header: &Header, request: &Request) -> Vec<u8> {
@@ -69,13 +60,24 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
 pub fn decode_answer(call: Call, body: &[u8]) -> Result<Answer, WireError> {
     check_size(body, call.answer_limit())?;
     // States have tags, and short tags need the higher factor.
-    let factor = if call == Call::Pull { alert::MEMORY_FACTOR } else { model::wire::FACTOR };
+    let factor = if call == Call::Pull { alert::MEMORY_FACTOR } else { wire::FACTOR };
     match decode(body, factor) {
-        Err(WireError::Version(VersionError::Unsupported(got))) => {
-            Ok(Err(Refusal::Version { got }))
-        }
+        Err(WireError::Version(got)) => Ok(Err(Refusal::Version { got })),
         decoded => decoded,
     }
+}
+
+fn encode<T: Serialize>(message: &T) -> Vec<u8> {
+    wire::encode_after(&[PROTOCOL], message)
+}
+
+/// Decodes a message, using at most `factor` bytes of memory per input byte.
+fn decode<T: DeserializeOwned>(body: &[u8], factor: usize) -> Result<T, WireError> {
+    let (&version, message) = body.split_first().ok_or(WireError::Empty)?;
+    if !PROTOCOLS.contains(version) {
+        return Err(WireError::Version(version));
+    }
+    Ok(wire::decode_within(factor, message)?)
 }
 
 fn check_size(body: &[u8], limit: usize) -> Result<(), WireError> {

@@ -87,12 +87,15 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
         rpc::SpecKey::Task { id } => ("task", "", Some(&**id)),
         rpc::SpecKey::Silence { id } => ("silence", "", Some(&**id)),
         rpc::SpecKey::Override { path } => ("settings", "", Some(&**path)),
+        rpc::SpecKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),
     };
-    // Settings and managed handlers may contain secrets.
+    // Settings, managed handlers and the kinds of a later release may contain secrets.
+    let is_secret =
+        matches!(conflict.key, rpc::SpecKey::Override { .. } | rpc::SpecKey::Unknown { .. });
     let has_secrets = |json: &str| {
         alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
     };
-    let lost = conflict.lost.as_deref().filter(|json| kind != "settings" && !has_secrets(json));
+    let lost = conflict.lost.as_deref().filter(|json| !is_secret && !has_secrets(json));
     let (winner, loser) = (conflict.winner.member, conflict.loser.member);
     json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
 }

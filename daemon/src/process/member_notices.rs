@@ -99,9 +99,10 @@ impl MemberNotices {
                 SpecKey::Template { id } => {
                     ("removed-templates", id.to_string(), shared::as_template(text))
                 }
-                SpecKey::Deletion { .. } | SpecKey::Silence { .. } | SpecKey::Override { .. } => {
-                    continue;
-                }
+                SpecKey::Deletion { .. }
+                | SpecKey::Silence { .. }
+                | SpecKey::Override { .. }
+                | SpecKey::Unknown { .. } => continue,
             };
             let Some(json) = json else { continue };
             let file = self.app.config.data_dir.join(folder).join(name + ".json");

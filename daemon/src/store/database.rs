@@ -12,6 +12,7 @@ use redb::{
 };
 
 use super::journal::Record;
+use super::open::OpenError;
 use super::private;
 use super::table::{Change, Row, StoreError};
 use crate::system::logging::QUIET_THREAD;
@@ -20,8 +21,9 @@ use crate::system::panics;
 /// Every table has bytes as keys and values.
 type Bytes<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 
-/// The schema version, stored under [`SCHEMA_KEY`] in [`META`].
-const SCHEMA: u64 = 2;
+/// The version of the data directory, stored under [`SCHEMA_KEY`] in [`META`]. It changes only if the
+/// previous release would misread the database or the journal: see `docs/formats.md`.
+pub(super) const SCHEMA: u64 = 3;
 
 const META: &str = "meta";
 const SCHEMA_KEY: &[u8] = b"schema";
@@ -45,27 +47,27 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// Opens or creates the file. The error is a message for the user.
-    pub(super) fn open(path: &Path) -> Result<Self, String> {
+    /// Opens or creates the file.
+    pub(super) fn open(path: &Path) -> Result<Self, OpenError> {
+        let failed = |reason: String| OpenError::Database { path: path.to_owned(), reason };
         let existed = path.exists();
         if existed {
             // A restored backup may be world-readable. This fails harmlessly if another user owns the file.
             let _ = std::fs::set_permissions(path, Permissions::from_mode(private::FILE_MODE));
         }
-        let redb = if existed { open_checked(path)? } else { create(path)? };
+        let redb = if existed { open_checked(path) } else { create(path) }.map_err(failed)?;
         let database = Self { path: path.to_owned(), open: Mutex::new(Some(Arc::new(redb))) };
-        let meta = database.rows(META).map_err(|e| e.to_string())?;
+        let meta = database.rows(META).map_err(|e| failed(e.to_string()))?;
         let stored = |key: &[u8]| meta.iter().find(|(k, _)| k == key).map(|(_, v)| number(v));
         match stored(SCHEMA_KEY) {
             Some(SCHEMA) => Ok(database),
-            Some(..SCHEMA) => Err("it was written by a development build from before release 0.1.0; start with an empty \
-                                   data_dir, and copy the definitions from that build with `kapacitor import`"
-                .to_owned()),
-            Some(version) => Err(format!(
-                "it was written by a newer release (schema {version}, this one knows {SCHEMA}); \
-                 start that release, or restore the data directory from an earlier backup"
+            Some(..SCHEMA) => Err(failed(
+                "it was written by a development build from before release 0.1.0; start with an empty \
+                 data_dir, and copy the definitions from that build with `kapacitor import`"
+                    .to_owned(),
             )),
-            None => Err("it is not a kapacitord database".to_owned()),
+            Some(version) => Err(OpenError::TooNew { path: path.to_owned(), version }),
+            None => Err(failed("it is not a kapacitord database".to_owned())),
         }
     }
 

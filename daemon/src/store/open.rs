@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::database::Database;
+use super::database::{Database, SCHEMA};
 use super::identity::IdentityFiles;
 use super::journal::{Journal, OpenJournalError, Position, SEGMENT_BYTES};
 use super::lock::lock;
@@ -49,6 +49,12 @@ pub enum OpenError {
     )]
     Database { path: PathBuf, reason: String },
     #[error(
+        "the database {} was written by a newer release: its data version is {version}, but this \
+         release reads {SCHEMA}. The data is unchanged. Start the newer release again, or restore a \
+         backup from before the upgrade", path.display()
+    )]
+    TooNew { path: PathBuf, version: u64 },
+    #[error(
         "failed to unpack the backup's journal into {}: {reason}. Restore the backup again and restart",
         dir.display()
     )]
@@ -78,8 +84,7 @@ impl Store {
         }
         let lock = lock(data_dir)?;
         let path = database.to_owned();
-        let database = Database::open(&path)
-            .map_err(|reason| OpenError::Database { path: path.clone(), reason })?;
+        let database = Database::open(&path)?;
         let dir = data_dir.join("journal");
         let broken =
             |e: StoreError| OpenError::Database { path: path.clone(), reason: e.to_string() };

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A table of `V` values, stored as JSON under text keys. Adding a field with a default to `V` is compatible.
-/// Any other change needs a new schema version.
+/// For other changes, see `docs/formats.md`.
 #[derive(Debug)]
 pub struct Table<V> {
     pub name: &'static str,

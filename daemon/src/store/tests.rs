@@ -4,6 +4,7 @@ use std::io::Seek as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use redb::{ReadableDatabase as _, ReadableTable as _};
 use serde::{Deserialize, Serialize};
 
 use super::*;
@@ -114,15 +115,31 @@ fn a_truncated_or_corrupt_database_is_an_error_that_says_how_to_restore() {
 }
 
 #[test]
-fn a_database_of_a_newer_release_is_refused() {
+fn a_database_of_a_newer_release_is_refused_and_keeps_its_data() {
     let (_keep, dir) = data_dir();
     let store = open(&dir).expect("created");
     let newer =
         Change::Put { table: "meta", key: b"schema".to_vec(), value: 99u64.to_le_bytes().to_vec() };
     store.write(&[newer]).expect("stored");
-    drop(store);
+    store.put(TASKS, "t", &task("stream")).expect("stored");
+    store.journal().append([(1, &b"pending"[..])]).expect("written");
+    store.close().expect("closed");
+    let journal = || std::fs::read(dir.join("journal/0000000000000001.segment")).expect("readable");
+    // redb rewrites its own bookkeeping whenever it opens a file, so the test compares the rows.
+    let rows = |table| {
+        let redb = redb::ReadOnlyDatabase::open(dir.join("kapacitor.redb")).expect("opened");
+        let read = redb.begin_read().expect("readable");
+        let table = read.open_table(redb::TableDefinition::<&[u8], &[u8]>::new(table));
+        let table = table.expect("exists");
+        let rows = table.iter().expect("readable").map(|row| row.expect("readable"));
+        rows.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())).collect::<Vec<_>>()
+    };
+    let contents = || (journal(), rows("meta"), rows("tasks"));
+    let before = contents();
     let text = open(&dir).expect_err("newer").to_string();
-    assert!(text.contains("written by a newer release"), "{text}");
+    assert!(text.contains("written by a newer release: its data version is 99"), "{text}");
+    assert!(text.ends_with("or restore a backup from before the upgrade"), "{text}");
+    assert!(contents() == before, "the data has changed");
 }
 
 #[test]

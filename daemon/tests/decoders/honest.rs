@@ -27,7 +27,7 @@ pub(crate) fn of(name: &str) -> Vec<Vec<u8>> {
         "roster" => vec![Roster::new().to_bytes(), roster(3).to_bytes(), roster(500).to_bytes()],
         "envelope" => vec![push_pull(KeyRing::plain()), push_pull(KeyRing::sealed(vec![KEY]))],
         "packet" => vec![[&[1], &push_pull(KeyRing::plain())[PLAIN_HEADER..]].concat()],
-        "digests" => vec![[vec![1], plain(&rpc::Digests::default())].concat()],
+        "digests" => vec![plain(&rpc::Digests::default())],
         "event" => events().iter().map(plain).collect(),
         "record" => records(),
         "line" => texts(&["m f=1\n", "cpu,host=a usage=1.5,idle=2i,on=t,s=\"x\" 1000\n"]),
@@ -46,7 +46,7 @@ fn texts(lines: &[&str]) -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn plain<T: serde::Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("plain data")
+    model::wire::encode(value)
 }
 
 /// The `n`th pseudo-random hash.
@@ -241,9 +241,10 @@ fn events() -> Vec<Event> {
     [body(), wide, sparse].map(|body| Event::new("t".into(), Arc::new(body))).into()
 }
 
-/// Records of the journal: the version, which record it is, and what it holds.
+/// Records of the journal: which record it is, and what it holds.
 fn records() -> Vec<Vec<u8>> {
-    let event = |event: &Event| [vec![1, 0], plain(event), plain(&names(200)), vec![1]].concat();
-    let done = [vec![1, 2], plain(&(QueueId(hash(1)), POSITION))].concat();
-    events().iter().map(event).chain([[vec![1, 1], plain(&state(1))].concat(), done]).collect()
+    let record = |number: u32, content: Vec<u8>| plain(&(number, content));
+    let event = |event: &Event| record(0, plain(&(event, names(200), true)));
+    let done = record(2, plain(&(QueueId(hash(1)), POSITION)));
+    events().iter().map(event).chain([record(1, plain(&state(1))), done]).collect()
 }

@@ -125,7 +125,7 @@ mod tests {
             grow(Arc::make_mut(&mut one.body), what);
             assert!(one.cut(), "{what}");
             assert!(!one.cut(), "{what}: once is enough");
-            let wire = postcard::to_allocvec(&one).expect("plain data");
+            let wire = model::wire::encode(&one);
             assert!(wire.len() <= MAX_EVENT_BYTES, "{what}: {}", wire.len());
             let (body, before) = (&one.body, &usual.body);
             assert_eq!((body.level, body.time), (before.level, before.time), "{what}");

@@ -1,5 +1,6 @@
 //! The rules for adding and removing members.
 
+use model::wire::PROTOCOLS;
 use uuid::Uuid;
 
 use super::*;
@@ -28,6 +29,7 @@ fn hello(number: u128, host: &str) -> Hello {
         initialized: false,
         addresses: addresses(host),
         roles: vec!["worker".into()],
+        protocols: PROTOCOLS,
     }
 }
 
@@ -45,6 +47,18 @@ fn all_answer() -> Dialled {
 
 fn plan(roster: &Roster, hello: &Hello, dialled: &Dialled) -> Result<AddStep, AddError> {
     plan_add(roster, member(1), cluster(1), hello, dialled)
+}
+
+#[test]
+fn add_needs_a_protocol_version_in_common_with_every_member() {
+    let speaking =
+        |oldest, newest| Hello { protocols: Protocols { oldest, newest }, ..hello(3, "c") };
+    let Ok(AddStep::Admit(admission)) = plan(&roster(), &speaking(1, 2), &all_answer()) else {
+        panic!("the next release is admitted");
+    };
+    assert_eq!(admission.entry.protocols, Protocols { oldest: 1, newest: 2 });
+    let refused = plan(&roster(), &speaking(2, 3), &all_answer()).unwrap_err();
+    expect_test::expect!["its release speaks protocol versions 2 to 3, but member 00000000-0000-0000-0000-000000000001 speaks protocol version 1; run the cluster's release on it, or upgrade the cluster one release at a time"].assert_eq(&refused.to_string());
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use model::MemberId;
+use model::wire::{decode, encode};
 use serde::de::DeserializeOwned;
 
 use super::Gossip;
@@ -11,7 +12,6 @@ use super::wire::Notice;
 use crate::identity::Identity;
 use crate::output::{Destination, Event};
 use crate::packet::{Envelope, Opened, PACKET_LIMIT, PacketKind, Refusal};
-use crate::roster::{decode, encode};
 
 /// Minimum time between two notices to one member, and between two unscheduled push/pulls with it.
 pub(super) const NOTICE_INTERVAL: Duration = Duration::from_secs(1);

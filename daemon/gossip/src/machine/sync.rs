@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use foca::{Member, State};
 use model::MemberId;
+use model::wire::encode;
 
 use super::inbound::NOTICE_INTERVAL;
 use super::wire::{Notice, PushPull};
@@ -15,7 +16,7 @@ use super::{DIGESTS_LIMIT, Gossip, SYNC_LIMIT};
 use crate::identity::Identity;
 use crate::output::Output;
 use crate::packet::{PacketKind, Refusal};
-use crate::roster::{Entry, encode};
+use crate::roster::Entry;
 
 impl Gossip {
     /// Returns the reply to a push/pull request, or `None` if the stream should just be closed.

@@ -1,4 +1,4 @@
-//! The bodies of notices and push/pulls. Any change to these types needs a new protocol version.
+//! The bodies of notices and push/pulls. Read `docs/formats.md` before you change them.
 //!
 //! On the wire each body is a pair of the receiver's id and one of these types, so that a message
 //! has no effect on any other member.

@@ -84,7 +84,7 @@ fn unknown_versions_and_flags_are_distinguished() {
     let reader = envelope(9, 1, 3, KeyRing::plain());
     packet[0] = 99;
     assert_eq!(reader.open(&packet), Err(Refusal::Version(99)));
-    packet[0] = VERSION;
+    packet[0] = PROTOCOL;
     packet[1] = 0x80;
     assert_eq!(reader.open(&packet), Err(Refusal::Malformed));
     assert_eq!(reader.open(b"GET / HTTP/1.1\r\n"), Err(Refusal::Version(b'G')));

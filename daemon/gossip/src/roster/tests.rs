@@ -1,6 +1,5 @@
 //! Merge laws, encoding and tombstones of the roster.
 
-use model::wire::VersionError;
 use proptest::prelude::*;
 use uuid::Uuid;
 
@@ -26,6 +25,7 @@ fn entry(epoch: u32, removed: bool, version: u64, by: u8, address: u8) -> Entry 
         joined: 1,
         addresses: addresses(address),
         roles: vec!["worker".into()],
+        protocols: PROTOCOLS,
     }
 }
 
@@ -99,21 +99,14 @@ proptest! {
 }
 
 #[test]
-fn wire_bytes_of_version_1_stay_as_they_are() {
-    let roster = merged(&[&[(member(1), entry(2, true, 300, 3, 1))]]);
-    expect_test::expect!["010110000000000000000000000000000000010201ac02100000000000000000000000000000000301076d313a39303930076d313a39303931076d313a393039320106776f726b6572"].assert_eq(&crate::tests::hex(&roster.to_bytes()));
-}
-
-#[test]
-fn bytes_of_another_version_are_refused_by_name() {
-    assert_eq!(Roster::from_bytes(&[]), Err(DecodeError::Version(VersionError::Empty)));
-    assert_eq!(
-        Roster::from_bytes(&[9, 0, 0]),
-        Err(DecodeError::Version(VersionError::Unsupported(9)))
-    );
-    let mut bytes = Roster::new().to_bytes();
-    bytes.push(0);
-    assert_eq!(Roster::from_bytes(&bytes), Err(DecodeError::Malformed));
+fn a_member_announces_the_protocol_versions_of_the_release_that_it_runs_now() {
+    let protocols = Protocols { oldest: 1, newest: 2 };
+    let before = Entry { protocols, ..entry(1, false, 1, 1, 1) };
+    let mut roster = merged(&[&[(member(1), before.clone())]]);
+    let digest = roster.digest();
+    assert!(roster.update_own(member(1), &before.addresses, &before.roles));
+    assert_eq!(roster.live(&member(1)).map(|entry| entry.protocols), Some(PROTOCOLS));
+    assert_ne!(roster.digest(), digest);
 }
 
 #[test]

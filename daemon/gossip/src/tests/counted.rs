@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 
 use expect_test::expect;
+use model::wire::encode;
 use model::{BootGeneration, MemberId};
 
 use super::world::{World, addresses, cluster, id, secs, socket};
 use crate::machine::wire::{Notice, PushPull};
 use crate::packet::{Envelope, PacketKind};
-use crate::roster::{MAX_TEXT, encode};
+use crate::roster::MAX_TEXT;
 use crate::{
     DIGESTS_LIMIT, Entry, Event, Gossip, Key, KeyRing, Output, PACKET_LIMIT, Roster, SYNC_LIMIT,
     SeededNonces,
@@ -68,7 +69,7 @@ fn read(bytes: &[u8]) -> String {
     let opened = reader.open(bytes).expect("members write what members read");
     match opened.kind {
         PacketKind::Notice => {
-            let (_, notice): (MemberId, Notice) = crate::roster::decode(&opened.body).unwrap();
+            let (_, notice): (MemberId, Notice) = model::wire::decode(&opened.body).unwrap();
             format!("{notice:?}")
         }
         kind => format!("{kind:?}"),

@@ -154,8 +154,8 @@ fn traffic_and_events_under_chaos() {
         Suspect                      214
         Up                           240
         broadcasts heard              30
-        bytes_in                  746942
-        bytes_out                 907699
+        bytes_in                  747219
+        bytes_out                 908011
         datagrams                  13296
         detector_errors                0
         dropped_broadcast              0

@@ -1,18 +1,18 @@
-//! Golden bytes of the bodies inside the envelope.
+//! The bodies inside the envelope: they survive damage, and those of earlier releases are still read.
 
-use expect_test::expect;
-use foca::{Member, State};
+use expect_test::expect_file;
+use foca::{Codec as _, Member, PostcardCodec, State};
+use model::wire::{Recording, decode, encode};
 use model::{BootGeneration, MemberId};
 use proptest::prelude::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::hex;
 use super::world::{addresses, id};
 use crate::broadcast::{Item, Message};
 use crate::identity::Identity;
 use crate::machine::wire::{Notice, PushPull};
-use crate::roster::{Roster, decode, encode};
+use crate::roster::Roster;
 
 fn roster() -> Roster {
     let mut roster = Roster::new();
@@ -65,28 +65,47 @@ proptest! {
 }
 
 #[test]
-fn push_pull_bytes_stay_as_they_are() {
-    expect!["011000000000000000000000000000000002ebb68a87ebb9e7bdafcbf8bfd5c38ebbed8f03011000000000000000000000000000000001010001100000000000000000000000000000000101076d303a39303930076d303a39303931076d303a393039320106776f726b65720100000000000000000000000000000002ac020203010109"].assert_eq(&hex(&encode(&push_pull())));
+fn what_earlier_releases_wrote_means_the_same() {
+    let mut recording = Recording::new(include_str!("recorded.txt"));
+    recording.check("roster", &roster().to_records());
+    recording.check_hash("roster digest", roster().digest());
+    recording.check("push/pull", &push_pull());
+    recording.check("notice removed", &(id(1), Notice::Removed { epoch: 2 }));
+    recording.check("notice old boot", &(id(1), Notice::OldBoot { known: BootGeneration(300) }));
+    recording.check("notice unknown", &(id(1), Notice::Unknown));
+    let item = |message| Item { origin: id(1), boot: BootGeneration(300), number: 4, message };
+    recording.check("broadcast leaving", &item(Message::Leaving));
+    recording.check("broadcast data", &item(Message::Data(vec![7, 8])));
+    recording.check_bytes("foca", &foca_messages());
+    expect_file!["recorded.txt"].assert_eq(recording.text());
 }
 
-#[test]
-fn notice_bytes_stay_as_they_are() {
-    let notice = |notice: Notice| hex(&encode(&(id(1), notice)));
-    expect!["0110000000000000000000000000000000020002"]
-        .assert_eq(&notice(Notice::Removed { epoch: 2 }));
-    expect!["01100000000000000000000000000000000201ac02"]
-        .assert_eq(&notice(Notice::OldBoot { known: BootGeneration(300) }));
-    expect!["01100000000000000000000000000000000202"].assert_eq(&notice(Notice::Unknown));
-}
-
-#[test]
-fn broadcast_bytes_stay_as_they_are() {
-    let item = |message| {
-        hex(&encode(&Item { origin: id(1), boot: BootGeneration(300), number: 4, message }))
+/// One header of each kind and an update, which a new version of foca might encode differently.
+fn foca_messages() -> Vec<u8> {
+    use foca::Message::{
+        Ack, Announce, Broadcast, Feed, ForwardedAck, Gossip, IndirectAck, IndirectPing, Ping,
+        PingReq, TurnUndead,
     };
-    expect!["011000000000000000000000000000000002ac020400"].assert_eq(&item(Message::Leaving));
-    expect!["011000000000000000000000000000000002ac020401020708"]
-        .assert_eq(&item(Message::Data(vec![7, 8])));
+    let other = Identity::any(id(2));
+    let mut bytes = Vec::new();
+    for message in [
+        Ping(1),
+        Ack(2),
+        PingReq { target: other, probe_number: 3 },
+        IndirectPing { origin: other, probe_number: 4 },
+        IndirectAck { target: other, probe_number: 5 },
+        ForwardedAck { origin: other, probe_number: 6 },
+        Announce,
+        Feed,
+        Gossip,
+        Broadcast,
+        TurnUndead,
+    ] {
+        let header = foca::Header { src: *member().id(), src_incarnation: 7, dst: other, message };
+        PostcardCodec.encode_header(&header, &mut bytes).unwrap();
+    }
+    PostcardCodec.encode_member(&member(), &mut bytes).unwrap();
+    bytes
 }
 
 #[test]

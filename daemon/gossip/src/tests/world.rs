@@ -193,6 +193,7 @@ impl World {
             initialized,
             addresses: addresses(index),
             roles: vec!["worker".into()],
+            protocols: model::wire::PROTOCOLS,
         }
     }
 

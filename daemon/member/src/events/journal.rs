@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use alert::{AnonymousTopic, Level};
-use rpc::{RowKey, StateVersion, TopicState, encode};
+use model::wire::encode;
+use rpc::{RowKey, StateVersion, TopicState};
 
 use super::Events;
 use super::states::row_key;
@@ -39,6 +40,7 @@ impl Events {
                     }
                     withdrawn.entry(key).or_default().push((pending.len(), first..=last));
                 }
+                Record::Unknown => {}
             }
             let Some(state) = state else { continue };
             let key = row_key(&state.topic, &state.id);
@@ -82,7 +84,7 @@ impl Events {
             }
             Record::EventState(state) => self.is_current(&state.topic, &state.id, state.version()),
             Record::Done(queue, position) => self.dedup.done(queue) == position,
-            Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) => false,
+            Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) | Record::Unknown => false,
         };
         is_needed.then(|| bytes.to_vec())
     }

@@ -100,6 +100,7 @@ impl Events {
                 self.dedup.handle_progress(self.now.elapsed, progress, &self.order);
             }
             Message::Offer(offer) => self.handle_offer(from, offer),
+            Message::Unknown => {}
         }
     }
 

@@ -51,7 +51,7 @@ impl Slot {
 }
 
 impl States {
-    pub(super) fn put(&mut self, topic: &Str, id: &Str, version: StateVersion) {
+    pub(crate) fn put(&mut self, topic: &Str, id: &Str, version: StateVersion) {
         self.insert(Slot { topic: topic.clone(), id: id.clone(), version, has_texts: true });
     }
 

@@ -100,6 +100,7 @@ impl Member {
             initialized: self.state() == ClusterState::Initialized,
             addresses: self.config.addresses.clone(),
             roles: self.config.roles.clone(),
+            protocols: model::wire::PROTOCOLS,
         };
         let epoch = self.membership.identity.epoch.max(self.own_epoch());
         HelloReply { hello, release: self.config.release.clone(), epoch }

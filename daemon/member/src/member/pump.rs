@@ -2,7 +2,8 @@
 
 use gossip::Event as GossipEvent;
 use model::MemberId;
-use rpc::{SharedTable, encode};
+use model::wire::encode;
+use rpc::SharedTable;
 
 use super::Member;
 use super::peers::READY;
@@ -115,7 +116,7 @@ impl Member {
             GossipEvent::UnknownVersion { from, version } => {
                 self.log(
                     Warn,
-                    "packets of an unknown version",
+                    "packets of an unknown protocol version; upgrade one release at a time",
                     &[("from", &from), ("version", &version)],
                 );
             }

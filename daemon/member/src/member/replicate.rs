@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use alert::{HandlerName, HandlerSpec};
+use model::wire::encode;
 use model::{Duration, Str};
 use notify::Handler;
-use rpc::{SharedTable, SpecKey, SpecState, encode};
+use rpc::{SharedTable, SpecKey, SpecState};
 
 use super::Member;
 use crate::error::CommandError;
 use crate::input::SpecFile;
-use crate::output::Severity::{Error, Warn};
+use crate::output::Severity::{Error, Info, Warn};
 use crate::output::{Done, Output};
 use crate::persist::{StoreKey, Write};
 use crate::specs::{Conflict, FileVerdict, Specs, row_key};
@@ -120,15 +121,14 @@ impl Member {
         let result = match key {
             SpecKey::Handler { topic, id } => self
                 .apply_handler(&HandlerName { topic: topic.clone(), handler: id.clone() }, value),
-            SpecKey::Silence { id } => {
-                let silence = value.map(|json| serde_json::from_str(&json)).transpose();
-                silence
-                    .map(|silence| self.events.set_silence(id, silence))
-                    .map_err(|e| e.to_string())
-            }
+            SpecKey::Silence { id } => self.apply_silence(id, value),
             SpecKey::Deletion { topic } => return self.events.drop_topic(topic),
             SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
                 return self.outputs.push_back(Output::DefinitionChanged(key.clone()));
+            }
+            SpecKey::Unknown { .. } => {
+                let message = "a shared definition of a later release has no effect here";
+                return self.log(Info, message, &[("key", key)]);
             }
         };
         if let Err(why) = result {
@@ -148,6 +148,14 @@ impl Member {
             self.events.remove_handler(name);
         }
         put.unwrap_or(Ok(()))
+    }
+
+    /// Removes the silence if it was deleted or cannot be read. Ignoring a field of a later release could
+    /// silence more than its author meant.
+    fn apply_silence(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
+        let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        self.events.set_silence(id, read.clone().and_then(Result::ok));
+        read.transpose().map(drop)
     }
 
     /// Adopts the specs of the cluster that this member joins, and returns the ones that it contributes. Those are

@@ -80,8 +80,8 @@ fn a_member_of_another_version_is_not_added_and_the_answer_says_why() {
     let error = world.command(0, add(1)).expect_err("refused").to_string();
     assert_eq!(
         error,
-        "the member at m1:9091 did not join: protocol version 2 is not supported by both members; run the same \
-         release on all"
+        "the member at m1:9091 did not join: protocol version 2 is not supported by both members; \
+         upgrade one release at a time"
     );
     assert_eq!(world.member(1).state(), ClusterState::Uninitialized);
 }

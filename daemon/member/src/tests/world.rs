@@ -57,7 +57,7 @@ pub(super) struct Node {
     /// Hash of all inputs of the member, for tests that compare histories.
     pub(super) inputs: Option<Xxh3>,
     rows: BTreeMap<StoreKey, Vec<u8>>,
-    journal: Vec<Vec<u8>>,
+    pub(super) journal: Vec<Vec<u8>>,
     unsynced: Vec<(WriteNumber, Write)>,
     wake: Option<Duration>,
     pub(super) log: Vec<LogLine>,

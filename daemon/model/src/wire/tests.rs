@@ -1,5 +1,7 @@
 //! Valid messages are decoded; lists and strings beyond the budget are rejected.
 
+mod releases;
+
 use std::sync::Arc;
 
 use proptest::prelude::*;
@@ -35,23 +37,57 @@ fn parts() -> impl Strategy<Value = Part> {
 }
 
 #[test]
-fn only_the_current_version_is_opened() {
-    assert_eq!(open(&[begin(), vec![7]].concat()), Ok(&[7][..]));
-    assert_eq!(open(&[]), Err(VersionError::Empty));
-    assert_eq!(open(&[2, 7]), Err(VersionError::Unsupported(2)));
+fn ranges_of_protocol_versions_overlap_if_they_share_one() {
+    let range = |oldest, newest| Protocols { oldest, newest };
+    for (a, b, overlap) in [
+        (range(1, 1), range(1, 1), true),
+        (range(1, 1), range(1, 2), true),
+        (range(1, 2), range(2, 3), true),
+        (range(1, 1), range(2, 3), false),
+        (range(1, 3), range(3, 1), false),
+    ] {
+        assert_eq!(a.overlaps(b), overlap, "{a} and {b}");
+        assert_eq!(b.overlaps(a), overlap, "{b} and {a}");
+    }
+    assert!(PROTOCOLS.contains(PROTOCOL));
+}
+
+#[test]
+fn a_length_of_any_size_comes_before_the_content_of_a_variant() {
+    for count in [0, 120, 125, 126, 127, 128, 16_381, 16_382, 3_000_000] {
+        let text = "x".repeat(count);
+        let content = postcard::to_allocvec(&text).expect("plain data");
+        let expected = postcard::to_allocvec(&(1u8, content)).expect("plain data");
+        assert!(encode(&Err::<(), _>(text)) == expected, "{count}");
+    }
+}
+
+#[test]
+fn tuples_of_plain_values_are_postcard() {
+    let tuple =
+        (u128::MAX, i128::MIN, -1.5, true, '€', "text", Some(7u8), [1u64, 300], vec![-1i64]);
+    assert_eq!(encode(&tuple), postcard::to_allocvec(&tuple).expect("plain data"));
 }
 
 #[test]
 fn maps_are_rejected_because_their_memory_is_not_metered() {
-    assert!(take::<std::collections::BTreeMap<u8, u8>>(&[1, 2, 3]).is_err());
+    assert!(decode::<std::collections::BTreeMap<u8, u8>>(&[1, 2, 3]).is_err());
 }
 
 proptest! {
     #[test]
-    fn values_round_trip_and_leave_the_rest(part in parts(), rest in any::<[u8; 3]>()) {
-        let mut bytes = postcard::to_allocvec(&part).expect("plain data");
-        bytes.extend(rest);
-        prop_assert_eq!(take::<Part>(&bytes), Ok((part, &rest[..])));
+    fn values_round_trip(part in parts()) {
+        prop_assert_eq!(decode::<Part>(&encode(&part)), Ok(part));
+    }
+
+    #[test]
+    fn a_message_that_is_cut_or_has_more_bytes_is_rejected(part in parts()) {
+        let bytes = encode(&part);
+        for end in 0..bytes.len() {
+            prop_assert!(decode::<Part>(&bytes[..end]).is_err(), "{}", end);
+        }
+        let longer = [bytes, vec![0]].concat();
+        prop_assert!(decode::<Part>(&longer).is_err());
     }
 }
 
@@ -59,7 +95,7 @@ proptest! {
 fn zeros<'de, T: Deserialize<'de>>(bytes: &'de mut Vec<u8>, count: usize) -> bool {
     *bytes = postcard::to_allocvec(&count).expect("plain data");
     bytes.resize(bytes.len() + count, 0);
-    take::<T>(bytes).is_ok()
+    decode::<T>(bytes).is_ok()
 }
 
 #[test]
@@ -77,7 +113,7 @@ fn a_list_is_read_as_far_as_its_bytes_pay_for_its_elements() {
 fn a_length_without_elements_is_rejected() {
     for length in [1usize, 1000, usize::MAX] {
         let bytes = postcard::to_allocvec(&length).expect("plain data");
-        assert!(take::<Vec<u64>>(&bytes).is_err());
-        assert!(take::<Str>(&bytes).is_err());
+        assert!(decode::<Vec<u64>>(&bytes).is_err());
+        assert!(decode::<Str>(&bytes).is_err());
     }
 }

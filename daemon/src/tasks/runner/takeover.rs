@@ -7,6 +7,7 @@ use std::time::Duration;
 use dedup::{Offer, PendingEvent};
 use engine::SnapshotError;
 use member::{Callee, Input, Member, NextSource};
+use model::wire;
 use model::{MemberId, Str};
 use replica::{Ask, Dbrp, Response, State, StateOffer, TaskSpec};
 use rpc::{Call, Reply, Request, StateReply, StateRequest, TaskState};
@@ -197,7 +198,8 @@ impl Runner {
         for (node, snapshot) in copy.agents {
             self.context.functions.put_snapshot(id, &node, snapshot.into());
         }
-        let offers = copy.offers.iter().filter_map(|it| rpc::decode(it, alert::MEMORY_FACTOR).ok());
+        let offers =
+            copy.offers.iter().filter_map(|it| wire::decode_within(alert::MEMORY_FACTOR, it).ok());
         self.member.tell(Input::Offers(from, offers.collect()));
         self.takeovers.copies.fetch_add(1, Ordering::Relaxed);
         if !is_starting {
@@ -235,8 +237,9 @@ impl Runner {
             }
         }
         let waiting = timeout(OFFERS_TIMEOUT, self.waiting_events(id)).await.unwrap_or_default();
-        let encode =
-            move || offer.encode(agents, waiting.iter().map(|it| rpc::encode(it).into()).collect());
+        let encode = move || {
+            offer.encode(agents, waiting.iter().map(|it| wire::encode(it).into()).collect())
+        };
         let encoded = tokio::task::spawn_blocking(|| panics::catch(encode)).await;
         encoded.ok().and_then(Result::ok).unwrap_or(StateReply::Absent)
     }

@@ -1,8 +1,9 @@
 //! Exchanges roster entries with other members, and keeps this member's identity on disk.
 
 use gossip::{Key, Roster};
+use model::wire::encode;
 use model::{BootGeneration, ClusterId, MemberId, Str};
-use rpc::{Answer, ClusterState, Header, Refusal, Reply, Request, RosterEntries, encode};
+use rpc::{Answer, ClusterState, Header, Refusal, Reply, Request, RosterEntries};
 
 use super::phase::Phase;
 use crate::member::calls::Purpose;

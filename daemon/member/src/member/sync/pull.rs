@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn the_largest_request_is_within_the_limit_of_the_call() {
         let ranges = summarize((0..100_000).map(|n| (RowKey::MAX / 2 + n, u64::MAX << (n % 16))));
-        let bytes = rpc::encode(&ranges).len() + 1_000;
+        let bytes = model::wire::encode(&ranges).len() + 1_000;
         assert!(ranges.len() == MAX_RANGES && bytes < rpc::Call::Pull.request_limit(), "{bytes}");
     }
 }

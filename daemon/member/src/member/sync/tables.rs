@@ -6,8 +6,9 @@
 use alert::Level;
 use dedup::QueueId;
 use model::MemberId;
+use model::wire::encode;
 use rpc::SharedTable::{self, OkStates, Positions, Specs, States, Tasks};
-use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState, encode};
+use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::events::states::{position_hash, row_key};

@@ -1,0 +1,148 @@
+//! Data of other releases: that of earlier ones means the same, and that of later ones does no harm.
+
+use std::time::Duration;
+
+use alert::{Level, Position};
+use dedup::QueueId;
+use expect_test::expect_file;
+use model::wire::{Recording, encode};
+use model::{BootGeneration, Str, Time};
+use notify::Silence;
+use rpc::{ClusterState, PastWrite, SpecKey, SpecState, Stamp, TopicState};
+
+use super::world::{World, event, member_id, new_cluster};
+use crate::Command;
+use crate::events::states::{self, States};
+use crate::persist::{IdentityRow, Record, StoreKey};
+use crate::specs::{self, Specs};
+
+const SECOND: Duration = Duration::from_secs(1);
+const POSITION: Position = Position { round: 1, time: Time(2), number: 3 };
+
+fn spec() -> (SpecKey, SpecState) {
+    let stamp = Stamp { version: 5, member: member_id(1) };
+    let state = SpecState {
+        stamp,
+        value: Some("{}".into()),
+        written: 9,
+        history: vec![PastWrite { stamp, file: Some(6), value: 8 }],
+        lost: Some(Stamp { version: 4, member: member_id(2) }),
+    };
+    (SpecKey::handler("cpu", "h"), state)
+}
+
+#[test]
+fn the_data_and_hashes_of_earlier_releases_mean_the_same() {
+    let mut recording = Recording::new(include_str!("recorded.txt"));
+    check_rows(&mut recording);
+    check_records(&mut recording);
+    check_hashes(&mut recording);
+    expect_file!["recorded.txt"].assert_eq(recording.text());
+}
+
+fn check_rows(recording: &mut Recording) {
+    let identity = IdentityRow {
+        member: member_id(1),
+        cluster: new_cluster(2).id,
+        state: ClusterState::Initialized,
+        highest: 3,
+        boot: BootGeneration(4),
+        epoch: 5,
+        has_begun: true,
+        key: new_cluster(2).key,
+    };
+    recording.check("identity row", &identity);
+    recording.check("spec row", &spec());
+    recording.check_bytes("key of a spec row", &StoreKey::spec(&spec().0).key);
+}
+
+fn check_records(recording: &mut Recording) {
+    let event = event("cpu", "a", 1);
+    let state = TopicState::new(&event.topic, &event.body.id, POSITION, event.state());
+    let waiting = Record::Event { event: event.into(), handlers: vec!["h".into()], is_state: true };
+    recording.check("event", &waiting);
+    recording.check("state", &Record::EventState(state));
+    recording.check("done", &Record::Done(QueueId(7), POSITION));
+    recording.check("dropped", &Record::Dropped("cpu".into()));
+    recording.check("forget", &Record::Forget);
+    let range = (Position::FIRST, POSITION);
+    recording.check("withdrawn", &Record::Withdrawn("cpu".into(), "a".into(), range));
+}
+
+/// Members that compute these differently would sync for ever, or send alerts twice.
+fn check_hashes(recording: &mut Recording) {
+    let (key, state) = spec();
+    recording.check_hash("row key of a spec", specs::row_key(&key));
+    let mut specs = Specs::new(member_id(0), 0);
+    specs.restore(key, state);
+    recording.check_hash("digest of specs", specs.digest());
+
+    recording.check_hash("row key of a state", states::row_key("cpu", "a"));
+    let mut states = States::default();
+    states.put(&"cpu".into(), &"a".into(), (POSITION, Level::Critical));
+    recording.check_hash("digest of states", states.digest());
+
+    recording.check_hash("queue id", QueueId::of(&event("cpu", "a", 1), "h").0);
+    let order = dedup::order("cpu", (0..8).map(member_id));
+    recording.check("delivery order", &order);
+}
+
+fn share(world: &mut World, n: usize, key: &SpecKey, value: Option<&str>) {
+    let command = Command::Share(vec![(key.clone(), value.map(Str::from))]);
+    world.command(n, command).expect("shared");
+    world.run(SECOND);
+}
+
+#[test]
+fn a_spec_of_an_unknown_kind_is_saved_passed_on_and_deleted_like_any_other() {
+    let name = ["cpu".into(), "host=a".into()].into();
+    let key = SpecKey::Unknown { kind: "acknowledgement".into(), name };
+    let value = |world: &World, n| world.member(n).specs().value(&key).cloned();
+    let mut world = World::cluster(3);
+    world.kill(2);
+    share(&mut world, 0, &key, Some(r#"{"by":"ann"}"#));
+    world.kill(0);
+    world.kill(1);
+    world.start(1);
+    world.start(2);
+    world.run_until(30 * SECOND, |world| value(world, 2).is_some());
+    assert_eq!(value(&world, 2).as_deref(), Some(r#"{"by":"ann"}"#));
+
+    share(&mut world, 2, &key, None);
+    world.kill(2);
+    world.start(0);
+    world.run_until(30 * SECOND, |world| value(world, 0).is_none());
+}
+
+#[test]
+fn a_silence_with_an_unknown_field_is_kept_but_silences_nothing() {
+    let key = SpecKey::Silence { id: "s".into() };
+    let end = "2100-01-01T00:00:00Z".parse().expect("a time");
+    let mut silence = serde_json::json!(Silence { topic: "cpu".into(), end, ..Silence::default() });
+    let mut world = World::cluster(2);
+    world.put_handler(0, "cpu", "h", "post");
+    share(&mut world, 0, &key, Some(&silence.to_string()));
+    assert_eq!(world.member(1).silences().count(), 1);
+
+    silence["during"] = "Sat-Sun".into();
+    share(&mut world, 0, &key, Some(&silence.to_string()));
+    assert_eq!(
+        world.member(1).specs().value(&key).map(|text| &**text),
+        Some(&*silence.to_string())
+    );
+    world.raise(&[0, 1], "cpu", "a", 1);
+    world.run(5 * SECOND);
+    assert_eq!(world.sent.len(), 1);
+}
+
+#[test]
+fn a_member_skips_unknown_records_in_its_journal() {
+    let mut world = World::new(1);
+    world.raise(&[0], "cpu", "a", 1);
+    world.run(SECOND);
+    world.kill(0);
+    let unknown = encode(&(99u32, encode(&"its content")));
+    world.nodes[0].journal.insert(0, unknown);
+    world.start(0);
+    assert_eq!(world.member(0).topics().alerts(Level::Info).count(), 1);
+}
