@@ -6,13 +6,15 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{ConnectInfo, Extension, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, header};
 use axum::middleware::from_fn_with_state;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use axum::routing::any;
 use member::{Command, Input};
 use model::{MemberId, Str};
-use rpc::{Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request, WriteKind};
+use rpc::{
+    Call, Header, MAX_INBOUND_CALLS, Question, Refusal, Reply, Request, WireError, WriteKind,
+};
 use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
@@ -55,18 +57,20 @@ async fn answer(
     Extension(connection): Extension<Arc<ConnectionInfo>>,
     request: axum::extract::Request,
 ) -> Response {
-    let Some(call) = Call::of_path(request.uri().path()) else {
-        return StatusCode::NOT_FOUND.into_response();
+    let path = request.uri().path();
+    let Some(call) = Call::of_path(path) else {
+        // An HTTP error would tell a member of a later release that this one is down.
+        return respond(&Err(WireError::UnknownPath(path.to_owned()).into()));
     };
     let caller = Caller { address, connection };
-    let answer = match admitted(&port, &permits, call, &caller, request).await {
+    match admitted(&port, &permits, call, &caller, request).await {
         Ok((_permit, body)) => {
             let answer = match read(&port.app.member, &port.app.rpc_rejections, call, &caller, body)
             {
                 Ok((header, request)) => port.answered(&caller, header, request).await,
                 Err(refusal) => Err(refusal),
             };
-            rpc::encode_answer(&answer)
+            respond(&answer)
         }
         Err(refusal) => {
             let reason = match refusal {
@@ -75,10 +79,13 @@ async fn answer(
                 _ => "key",
             };
             port.app.rpc_rejections.note(reason, &address, call.path());
-            rpc::encode_answer(&Err(refusal))
+            respond(&Err(refusal))
         }
-    };
-    let mut response = Response::new(Body::from(answer));
+    }
+}
+
+fn respond(answer: &rpc::Answer) -> Response {
+    let mut response = Response::new(Body::from(rpc::encode_answer(answer)));
     let kind = HeaderValue::from_static(CONTENT_TYPE);
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
     response
@@ -161,7 +168,7 @@ impl Port {
                 json!(null)
             }
             LOG => json!(self.followers.poll(&app.log, parse(&json)?)),
-            _ => return Err(Refusal::Malformed(format!("unknown query {about:?}").into())),
+            _ => return Err(Refusal::Unsupported(format!("unknown query {about:?}").into())),
         };
         Ok(Reply::Text(answer.to_string().into()))
     }

@@ -25,6 +25,18 @@ fn header() -> Header {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_call_of_a_later_release_gets_a_refusal_and_not_an_http_error() {
+    let member = Daemon::start().await;
+    let url = format!("https://{}/rpc/v1/later", member.rpc());
+    let response = rpc_client(Some(KEY)).post(url).send().await.expect("a response");
+    assert_eq!(response.status(), 200);
+    assert_eq!(response.headers()["content-type"], "application/vnd.kapacitor.rpc");
+    let body = response.bytes().await.expect("the whole response");
+    let refusal = Refusal::Unsupported("no such call: /rpc/v1/later".into());
+    assert_eq!(rpc::decode_answer(rpc::Call::Hello, &body), Ok(Err(refusal)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn adding_a_member_needs_its_key_or_its_code() {
     let stranger = Daemon::with(&[OWN_KEY]).await;
     let mut loaded = Daemon::prepare();
