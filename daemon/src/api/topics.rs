@@ -189,6 +189,12 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
         // A patch could copy them to an option that is shown.
         return Err(ApiError::bad("cannot patch a handler that has secrets: change its resource"));
     }
+    if let Some(field) = later_field(&app, &old).await? {
+        return Err(ApiError::bad(format!(
+            "cannot patch the handler: this release does not know its field {field:?}; \
+             patch it on a member that is upgraded, or replace it"
+        )));
+    }
     let patch = serde_json::from_slice(&body)
         .map_err(|e| ApiError::bad(format!("invalid patch json: {e}")))?;
     let new = patched(
@@ -208,6 +214,16 @@ async fn patch_handler(app: AppState, right: Right, path: InTopic, body: Bytes) 
         return Err(ApiError::failed("failed to update handler: cannot change topic in update"));
     }
     replace(&app, &right.and(old.privileged), &old, new).await
+}
+
+/// Returns a field that a later release has stored in a handler, and that `spec` therefore lacks.
+async fn later_field(app: &App, spec: &HandlerSpec) -> ApiResult<Option<String>> {
+    let key = rpc::SpecKey::handler(&spec.topic, &spec.id);
+    let stored = app.member.look(move |member| member.specs().value(&key).cloned()).await?;
+    let stored: Map<String, Json> =
+        stored.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+    let known = json!(spec);
+    Ok(stored.into_iter().map(|(field, _)| field).find(|field| known.get(field).is_none()))
 }
 
 /// Applies a JSON patch, and checks the limits after each operation: a `copy` can double the size.

@@ -68,6 +68,7 @@ impl Tasks {
             privileged: right.is_full,
             managed: None,
             set: String::new(),
+            later_fields: serde_json::Map::new(),
         })
     }
 

@@ -61,6 +61,9 @@ pub(crate) struct TaskDefinition {
     /// The set of `kapacitor apply` that it belongs to, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) set: String,
+    /// The fields that a later release has added. They have no effect here, but an edit keeps them.
+    #[serde(flatten)]
+    pub(crate) later_fields: Map<String, Json>,
 }
 
 /// Marks a definition that a controller manages (`/managed`).
@@ -135,6 +138,9 @@ pub(crate) struct TaskTemplate {
     /// The set of `kapacitor apply` that it belongs to, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) set: String,
+    /// The fields that a later release has added. They have no effect here, but an edit keeps them.
+    #[serde(flatten)]
+    pub(crate) later_fields: Map<String, Json>,
 }
 
 pub(crate) const TASK_KEYS: &[&str] =
@@ -209,4 +215,24 @@ pub(crate) fn id_or_new(noun: &str, id: &str) -> TaskResult<String> {
 
 pub(crate) fn check_id(noun: &str, id: &str) -> TaskResult {
     model::check_name(&format!("{noun} ID"), id, "-._").map_err(TaskError::Invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::wire::Recording;
+
+    use super::*;
+
+    /// A task as release 0.1.0 stores and shares it.
+    const STORED: &str = r#"{"id":"cpu","template_id":"","kind":"stream","dbrps":[{"db":"d","rp":"r"}],
+        "script":"stream|from()","vars":{"n":{"type":"int","value":1}},"status":"enabled",
+        "created":1,"modified":2,"last_enabled":3,"privileged":false}"#;
+
+    #[test]
+    fn the_task_of_an_earlier_release_is_read_and_has_the_same_version() {
+        let task: TaskDefinition =
+            serde_json::from_str(STORED).expect("new fields have a default: see docs/formats.md");
+        assert!(task.later_fields.is_empty(), "a field was renamed: see docs/formats.md");
+        Recording::new("version: 1837c4b356c4aa9a").check_hash("version", task.version());
+    }
 }

@@ -40,6 +40,7 @@ impl Tasks {
             privileged,
             managed: None,
             set: String::new(),
+            later_fields: serde_json::Map::new(),
         })
     }
 
@@ -81,8 +82,13 @@ impl Tasks {
         }
         if !request.script.is_empty() && request.script != new.script {
             let built = self.build_template(&new.id, &request.script, right)?;
-            new =
-                TaskTemplate { created: new.created, managed: new.managed, set: new.set, ..built };
+            new = TaskTemplate {
+                created: new.created,
+                managed: new.managed,
+                set: new.set,
+                later_fields: new.later_fields,
+                ..built
+            };
         }
         Management::edited(&mut new.managed);
         edits.push(Edit::PutTemplate(new.clone()));
