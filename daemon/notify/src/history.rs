@@ -83,8 +83,8 @@ fn is_zero(n: &u32) -> bool {
     *n == 0
 }
 
-/// The progress of a delivery. When records are merged, the greater state wins. The last three
-/// states are final, and all of them are kept.
+/// The progress of a delivery. When records are merged, the greater state wins. The states from
+/// `GivenUp` on are final, and all of them are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DeliveryState {
@@ -105,6 +105,9 @@ pub enum DeliveryState {
     GivenUp,
     Refused,
     Sent,
+    /// A state that a later release has recorded.
+    #[serde(other)]
+    Unknown,
 }
 
 impl DeliveryRecord {

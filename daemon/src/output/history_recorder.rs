@@ -192,7 +192,8 @@ fn log(update: &AlertUpdate) {
             DeliveryState::Unhandled
             | DeliveryState::Waiting
             | DeliveryState::Failing
-            | DeliveryState::Done => {}
+            | DeliveryState::Done
+            | DeliveryState::Unknown => {}
         }
     }
 }

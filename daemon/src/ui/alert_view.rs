@@ -261,6 +261,7 @@ fn delivery(record: &DeliveryRecord, facts: &AlertFacts) -> Markup {
             ("", html! { "only forwards to topic " (cut(&facts.next_topics.join(", "), LINE)) })
         }
         DeliveryState::Unhandled => ("warning", html! { "not sent: the topic has no handler" }),
+        DeliveryState::Unknown => ("", html! { "recorded at " (at) " by a later release" }),
     };
     html! {
         li .dot .(tone) {

@@ -105,6 +105,7 @@ fn result(of: &DeliveryRecord, zone: &TimeZone) -> String {
         DeliveryState::GivenUp => format!("given up at {at} by {by}"),
         DeliveryState::Refused => format!("refused by the receiver at {at}"),
         DeliveryState::Sent => format!("sent at {at} by {by}"),
+        DeliveryState::Unknown => format!("recorded at {at} by a later release"),
     };
     if of.attempts > 1 {
         let _ = write!(text, " after {} attempts", of.attempts);
