@@ -70,6 +70,8 @@ pub struct Handle {
 
 /// Starts a member and returns once it serves requests.
 pub async fn start(config: Config, log: Log) -> anyhow::Result<Handle> {
+    #[cfg(debug_assertions)]
+    super::later_release::imitate();
     let config = Arc::new(config);
     let (store, stored) = restore::open_store(&config)?;
     let crash_file = CrashFile::open(&config.data_dir, clock::now());
@@ -126,6 +128,8 @@ async fn start_parts(
         tokio::spawn(app.tasks.clone().restart_crashed(crashed_tasks)),
     ];
 
+    #[cfg(debug_assertions)]
+    background.push(tokio::spawn(super::later_release::exchange_specs(member.clone())));
     background.extend(start_catch_up(&app));
     background.extend(start_tasks(&app).await);
     app.tasks.compare_with_shared(Some(written)).await;

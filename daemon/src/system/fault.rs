@@ -22,6 +22,8 @@
 //!
 //! `KAPACITOR_FAULT_CLOCK=FILE`: the file contains a number of seconds to add to the wall clock. It is read
 //! every 50 ms. A missing file means no skew.
+//!
+//! `KAPACITOR_FAULT_LATER_RELEASE=DIR`: see `process/later_release.rs`.
 
 #[cfg(debug_assertions)]
 pub(crate) use armed::{answered, calling, commit, point, received, skew};

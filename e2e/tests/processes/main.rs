@@ -12,6 +12,7 @@ mod influx;
 mod input;
 mod isolation;
 mod kafka;
+mod later_release;
 mod logins;
 mod member;
 mod memory;
