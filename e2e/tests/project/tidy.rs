@@ -29,6 +29,7 @@ const TOP: &[&str] = &[
     "examples",
     "operator",
     "release",
+    "ruff.toml",
     "rust-toolchain.toml",
     "rustfmt.toml",
     "target",
