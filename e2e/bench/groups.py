@@ -6,6 +6,7 @@ groups.py --kapacitord PATH [--data DIR]
 200 000 hosts each send one point to a task with one node, and the daemon's memory growth per host is measured. Then ten
 tasks join two measurements of 25 000 timestamps each, written one after the other. Exits with 1 if a target is missed.
 """
+
 import argparse, os, sys, time
 from influxdb import define, stats
 from measure import BODY, Daemon
@@ -39,7 +40,7 @@ def grown(daemon, node):
     for start in range(0, GROUPS + BODY, BODY):
         write(daemon, ['m,host=host%d value=1.5 %d' % (n, 1_600_000_000 * 10**9) for n in range(start, start + BODY)])
         reached(daemon, 'groups', 'from', start + BODY)
-        before = before or daemon.memory('VmRSS')           # the first points also cause one-time allocations
+        before = before or daemon.memory('VmRSS')  # the first points also cause one-time allocations
     return (daemon.memory('VmRSS') - before) * 2**20 / GROUPS
 
 

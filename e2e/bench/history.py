@@ -8,24 +8,25 @@ them. First, one task computes the count and the mean of each series over the wh
 host each. Their first evaluations and their alerts must be right. The time runs from the first request that defines a task.
 Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a target is missed.
 """
+
 import argparse, collections, datetime, json, math, os, shutil, sys, tempfile, threading, time
 from influxdb import Influxd
 from member import Member, until
 
-EVERY = 10                                  # seconds between two points of a series, and between two evaluations
-READY_WITHIN = 30                           # seconds, for one task
-MAX_READS = 5                               # the many tasks may read this many times as much as the one task
-PATIENCE = 300                              # seconds
+EVERY = 10  # seconds between two points of a series, and between two evaluations
+READY_WITHIN = 30  # seconds, for one task
+MAX_READS = 5  # the many tasks may read this many times as much as the one task
+PATIENCE = 300  # seconds
 LINES_PER_WRITE = 10_000
-BUSY_EVERY = 20                             # every 20th host is busy, and must have an alert
+BUSY_EVERY = 20  # every 20th host is busy, and must have an alert
 OTHER_FIELDS = ['user', 'system', 'nice', 'iowait', 'irq', 'softirq', 'steal', 'guest', 'guest_nice']
-SUBSCRIBER = '''[[influxdb]]
+SUBSCRIBER = """[[influxdb]]
   enabled = true
   urls = ["http://127.0.0.1:%d"]
-'''
-SCRIPT = '''var recent = stream|from().measurement('cpu'){where}.groupBy('host')|window().period({period}s).every({every}s)
+"""
+SCRIPT = """var recent = stream|from().measurement('cpu'){where}.groupBy('host')|window().period({period}s).every({every}s)
 recent|count('usage_idle')|httpOut('count')
-recent|mean('usage_idle')|httpOut('mean')|alert().id('{task}/{{{{ .Group }}}}').crit(lambda: "mean" < 20.0).topic('{topic}')'''
+recent|mean('usage_idle')|httpOut('mean')|alert().id('{task}/{{{{ .Group }}}}').crit(lambda: "mean" < 20.0).topic('{topic}')"""
 
 Result = collections.namedtuple('Result', 'seconds mistakes queries bytes')
 
@@ -42,14 +43,21 @@ class Load(threading.Thread):
         super().__init__(daemon=True)
         self.influxd, self.series, self.stopping = influxd, series, threading.Event()
         self.newest = (int(time.time()) - period) // EVERY * EVERY - 3 * EVERY
-        self.others = [','.join('usage_%s=%r' % (name, (n + k) % 97 / 97) for k, name in enumerate(OTHER_FIELDS)) for n in range(97)]
+        self.others = [
+            ','.join('usage_%s=%r' % (name, (n + k) % 97 / 97) for k, name in enumerate(OTHER_FIELDS))
+            for n in range(97)
+        ]
         self.write_until_now()
 
     def write_until_now(self):
         while self.newest + EVERY <= time.time():
-            due = range(self.newest + EVERY, int(time.time()) + 1, EVERY)[:max(1, LINES_PER_WRITE // self.series)]
-            lines = ['cpu,cpu=cpu-total,host=h%d usage_idle=%r,%s %d' % (host, idle(host, at), self.others[(host + at) % 97], at)
-                     for at in due for host in range(self.series)]
+            due = range(self.newest + EVERY, int(time.time()) + 1, EVERY)[: max(1, LINES_PER_WRITE // self.series)]
+            lines = [
+                'cpu,cpu=cpu-total,host=h%d usage_idle=%r,%s %d'
+                % (host, idle(host, at), self.others[(host + at) % 97], at)
+                for at in due
+                for host in range(self.series)
+            ]
             self.influxd.call('POST', '/write?db=telegraf&precision=s', '\n'.join(lines))
             self.newest = due[-1]
 
@@ -105,8 +113,10 @@ def mistakes_in(first, task, hosts, period):
 
 def critical(member, topic):
     try:
-        events = json.loads(member.call('GET', '/kapacitor/v1/alerts/topics/%s/events?min-level=CRITICAL' % topic))['events']
-    except OSError:                         # a topic may not exist before its first event
+        events = json.loads(member.call('GET', '/kapacitor/v1/alerts/topics/%s/events?min-level=CRITICAL' % topic))[
+            'events'
+        ]
+    except OSError:  # a topic may not exist before its first event
         return set()
     return {event['id'] for event in events}
 
@@ -118,8 +128,11 @@ def measure(member, load, period, topic, tasks):
     for task, hosts in tasks.items():
         where = """.where(lambda: "host" == 'h%d')""" % hosts[0] if len(hosts) == 1 else ''
         script = SCRIPT.format(where=where, period=period, every=EVERY, task=task, topic=topic)
-        member.call('POST', '/kapacitor/v1/tasks',
-                    {'id': task, 'script': script, 'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}], 'status': 'enabled'})
+        member.call(
+            'POST',
+            '/kapacitor/v1/tasks',
+            {'id': task, 'script': script, 'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}], 'status': 'enabled'},
+        )
     first = {task: first_evaluations(member, task, hosts, since, end) for task, hosts in tasks.items()}
     busy = {'%s/host=h%d' % (task, host) for task, hosts in tasks.items() for host in hosts if host % BUSY_EVERY == 0}
     while (differing := critical(member, topic) ^ busy) and time.monotonic() < end:
@@ -134,13 +147,25 @@ def report(one, many, tasks):
     """Prints the table, and returns whether all targets are met."""
     rows = []
     for name, result, limit in ('one task', one, READY_WITHIN), ('%d tasks' % tasks, many, None):
-        rows += [(name + ': wrong first results', len(result.mistakes), '0', not result.mistakes),
-                 (name + ': time until ' + ('evaluated' if result.mistakes else 'right'), '%.1f s' % result.seconds,
-                  '≤ %d s' % limit if limit else '', not limit or result.seconds <= limit),
-                 (name + ': queries; responses', '%d; %.1f MB' % (result.queries, result.bytes / 1e6), '', True)]
+        rows += [
+            (name + ': wrong first results', len(result.mistakes), '0', not result.mistakes),
+            (
+                name + ': time until ' + ('evaluated' if result.mistakes else 'right'),
+                '%.1f s' % result.seconds,
+                '≤ %d s' % limit if limit else '',
+                not limit or result.seconds <= limit,
+            ),
+            (name + ': queries; responses', '%d; %.1f MB' % (result.queries, result.bytes / 1e6), '', True),
+        ]
     for what, base, value in ('queries', one.queries, many.queries), ('bytes', one.bytes, many.bytes):
-        rows.append(('%d tasks: %s, relative to one task' % (tasks, what), '%.1f' % (value / base) if one.queries else 'nothing was read',
-                     '≤ %d' % MAX_READS, one.queries > 0 and value <= MAX_READS * base))
+        rows.append(
+            (
+                '%d tasks: %s, relative to one task' % (tasks, what),
+                '%.1f' % (value / base) if one.queries else 'nothing was read',
+                '≤ %d' % MAX_READS,
+                one.queries > 0 and value <= MAX_READS * base,
+            )
+        )
     print('| measure | value | target | |\n|---|---|---|---|')
     for what, value, target, met in rows:
         print('| %s | %s | %s | %s |' % (what, value, target, '' if not target else 'met' if met else '**missed**'))
@@ -164,7 +189,9 @@ def main():
         influxd.query('CREATE DATABASE telegraf')
         load = Load(influxd, a.series, period)
         load.start()
-        member = Member(os.path.abspath(a.programs), os.path.join(dir, 'member'), 10, 'ERROR', sections=SUBSCRIBER % influxd.port)
+        member = Member(
+            os.path.abspath(a.programs), os.path.join(dir, 'member'), 10, 'ERROR', sections=SUBSCRIBER % influxd.port
+        )
         servers.append(member)
         until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'], 60)
         one = measure(member, load, period, 'one', {'all': range(a.series)})

@@ -9,14 +9,15 @@ daemon starts; for "queried, spread" one starts every 50 ms. Idle: the daemon ha
 the page cache, as after a reboot. Each round uses new daemons and the same influxd, and the median of the rounds is
 reported. CPU is the user and system time of kapacitord alone. Exits with 1 if a target is missed.
 """
+
 import argparse, http.client, json, os, shutil, statistics, sys, tempfile, time, urllib.parse
 from measure import BODY, Daemon, body
 from member import Server, free_ports, until
 
-RATE, REQUESTS = 50_000, 80                 # points per second, requests of BODY points
+RATE, REQUESTS = 50_000, 80  # points per second, requests of BODY points
 TASKS, QUERIED_HOSTS, EVERY, ROUNDS = 200, 50, 10, 3
-IDLE = 10                                   # seconds until a daemon counts as idle
-INFLUXD = '''reporting-disabled = true
+IDLE = 10  # seconds until a daemon counts as idle
+INFLUXD = """reporting-disabled = true
 bind-address = "127.0.0.1:{backup}"
 [meta]
   dir = "{dir}/meta"
@@ -28,22 +29,28 @@ bind-address = "127.0.0.1:{backup}"
 [http]
   bind-address = "127.0.0.1:{port}"
   log-enabled = false
-'''
+"""
 # Without subscriptions: influxd would send the daemon what it has just written.
-INFLUXDB = '''enabled = true
+INFLUXDB = """enabled = true
   name = "default"
   default = true
   urls = ["http://127.0.0.1:%d"]
-  disable-subscriptions = true'''
+  disable-subscriptions = true"""
 WRITE = "stream|from().measurement('cpu')|influxDBOut().database('%s')"
-QUERY = '''batch|query('SELECT mean("usage") AS "usage" FROM "telegraf"."autogen"."cpu"').period(1m).every(%ds).groupBy('host')
-    |alert().crit(lambda: "usage" > 100.0).topic('t')''' % EVERY
+QUERY = (
+    """batch|query('SELECT mean("usage") AS "usage" FROM "telegraf"."autogen"."cpu"').period(1m).every(%ds).groupBy('host')
+    |alert().crit(lambda: "usage" > 100.0).topic('t')"""
+    % EVERY
+)
 # Each measure, its unit and its target.
 TARGETS = {
-    'written: CPU': ('us/point', 1.5), 'written: memory, peak': ('MB', 60),
-    'queried: CPU': ('% of a core', 1), 'queried: memory, peak': ('MB', 40),
+    'written: CPU': ('us/point', 1.5),
+    'written: memory, peak': ('MB', 60),
+    'queried: CPU': ('% of a core', 1),
+    'queried: memory, peak': ('MB', 40),
     'queried, spread: CPU': ('% of a core', 1),
-    'idle: memory': ('MB', 15), 'program': ('MB', 22),
+    'idle: memory': ('MB', 15),
+    'program': ('MB', 22),
 }
 
 
@@ -68,7 +75,9 @@ class Influxd(Server):
         return text
 
     def query(self, text):
-        return json.loads(self.call('POST', '/query?' + urllib.parse.urlencode({'q': text})))['results'][0].get('series', [])
+        return json.loads(self.call('POST', '/query?' + urllib.parse.urlencode({'q': text})))['results'][0].get(
+            'series', []
+        )
 
     def count(self, database):
         series = self.query('SELECT count("value") FROM "%s"."autogen"."cpu"' % database)
@@ -112,13 +121,16 @@ def queried(daemon, influxd, apart=0.0):
     influxd.query('CREATE DATABASE telegraf')
     now = int(time.time())
     # Data for the queries of the whole round: one point per host every 10 s.
-    lines = ['cpu,host=h%d usage=%d.5 %d' % (host, (host + at) % 100, at * 10**9)
-             for at in range(now - 120, now + 120, 10) for host in range(QUERIED_HOSTS)]
+    lines = [
+        'cpu,host=h%d usage=%d.5 %d' % (host, (host + at) % 100, at * 10**9)
+        for at in range(now - 120, now + 120, 10)
+        for host in range(QUERIED_HOSTS)
+    ]
     influxd.call('POST', '/write?db=telegraf', '\n'.join(lines))
     for i in range(TASKS):
         define(daemon, 'query%d' % i, 'batch', 'telegraf', QUERY)
         time.sleep(apart)
-    time.sleep(EVERY + 1)                   # a task's first check of a host costs more
+    time.sleep(EVERY + 1)  # a task's first check of a host costs more
     cpu = daemon.cpu()
     time.sleep(EVERY * ROUNDS)
     cpu = daemon.cpu() - cpu
@@ -157,8 +169,12 @@ def main():
         for n in range(a.rounds):
             seen = {'program': os.path.getsize(path) / 1e6}
             forget_pages(path)
-            for work in (idle, lambda d: written(d, influxd, 'out%d' % n, bodies), lambda d: queried(d, influxd),
-                         lambda d: spread(d, influxd)):
+            for work in (
+                idle,
+                lambda d: written(d, influxd, 'out%d' % n, bodies),
+                lambda d: queried(d, influxd),
+                lambda d: spread(d, influxd),
+            ):
                 daemon = Daemon(path, a.data, influxdb=INFLUXDB % influxd.port)
                 try:
                     seen.update(work(daemon))
@@ -172,8 +188,10 @@ def main():
     for what, (unit, target) in TARGETS.items():
         values = [seen[what] for seen in rounds]
         missed |= statistics.median(values) > target
-        print('%-22s %6.2f %s (target %g; rounds %s)'
-              % (what, statistics.median(values), unit, target, ', '.join('%.2f' % v for v in values)))
+        print(
+            '%-22s %6.2f %s (target %g; rounds %s)'
+            % (what, statistics.median(values), unit, target, ', '.join('%.2f' % v for v in values))
+        )
     return 1 if missed else 0
 
 

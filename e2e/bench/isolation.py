@@ -9,18 +9,23 @@ that never exits. The members take turns of `seconds`, so that both see the same
 events per second) and a task that gets points as fast as it accepts them. Exits with 1 if either keeps less than 90 %
 of its rate.
 """
+
 import argparse, os, shutil, socket, sys, tempfile, threading, time
 import http.client, json
 from member import Member, at, until
 from receiver import Receiver
 
 TARGET = 0.9
-BURST, INTERVAL = 5, 0.01                   # events of the sixth handler per request, one of each other; seconds between requests
+BURST, INTERVAL = 5, 0.01  # events of the sixth handler per request, one of each other; seconds between requests
 KINDS = ['hang', 'refuse', 'closed', 'endless', 'program']
-TASK = ("dbrp \"d\".\"r\"\nstream|from().measurement('{0}').groupBy('host')"
-        "|alert().crit(lambda: \"n\" >= 0).message('{{{{ index .Fields \"n\" }}}}').topic('{0}')")
-BUSY = "dbrp \"busy\".\"r\"\nstream|from().measurement('cpu')|where(lambda: \"value\" > 1000.0)|log()"
-BODY = '\n'.join('cpu,host=h%d value=%d.5 %d' % (i % 200, i % 100, 1_600_000_000_000_000_000 + i) for i in range(5000)).encode()
+TASK = (
+    'dbrp "d"."r"\nstream|from().measurement(\'{0}\').groupBy(\'host\')'
+    '|alert().crit(lambda: "n" >= 0).message(\'{{{{ index .Fields "n" }}}}\').topic(\'{0}\')'
+)
+BUSY = 'dbrp "busy"."r"\nstream|from().measurement(\'cpu\')|where(lambda: "value" > 1000.0)|log()'
+BODY = '\n'.join(
+    'cpu,host=h%d value=%d.5 %d' % (i % 200, i % 100, 1_600_000_000_000_000_000 + i) for i in range(5000)
+).encode()
 
 
 class Side:
@@ -45,11 +50,17 @@ class Side:
             handler = {'id': 'h', 'kind': 'post', 'options': {'url': url}}
             if kind == 'program':
                 # Longer than an attempt may last, but finite, so that it exits after the benchmark.
-                handler = {'id': 'h', 'kind': 'exec', 'options': {'prog': '/bin/sleep', 'args': ['60' if self.misbehave else '0']}}
+                handler = {
+                    'id': 'h',
+                    'kind': 'exec',
+                    'options': {'prog': '/bin/sleep', 'args': ['60' if self.misbehave else '0']},
+                }
             self.member.call('POST', '/kapacitor/v1/alerts/topics/%s/handlers' % kind, handler)
 
     def task(self, id, script):
-        self.member.call('POST', '/kapacitor/v1/tasks', {'id': id, 'type': 'stream', 'script': script, 'status': 'enabled'})
+        self.member.call(
+            'POST', '/kapacitor/v1/tasks', {'id': id, 'type': 'stream', 'script': script, 'status': 'enabled'}
+        )
 
     def collected(self):
         stats = json.loads(self.member.call('GET', '/kapacitor/v1/tasks/busy'))['stats']['node-stats']
@@ -135,8 +146,11 @@ def main():
         shutil.rmtree(dir, ignore_errors=True)
     for side, name in zip(sides, ('all answer', 'five misbehave')):
         took = sorted(side.took)
-        print('%-15s %6.0f events/s delivered, p50 %.1f, p99 %.1f ms; %9.0f points/s of the busy task'
-              % (name, side.delivered / side.time, at(took, .5), at(took, .99), side.points / side.time), flush=True)
+        print(
+            '%-15s %6.0f events/s delivered, p50 %.1f, p99 %.1f ms; %9.0f points/s of the busy task'
+            % (name, side.delivered / side.time, at(took, 0.5), at(took, 0.99), side.points / side.time),
+            flush=True,
+        )
     kept = [sides[1].delivered / sides[0].delivered, sides[1].points / sides[0].points]
     print('kept: %.0f %% of the deliveries, %.0f %% of the points' % (kept[0] * 100, kept[1] * 100))
     return 0 if min(kept) >= TARGET else 1

@@ -7,6 +7,7 @@ Sizes of the images; how long a cluster takes to come, to grow and to shrink; me
 with N clusters (100), of which R (30) have a member that runs; what is written to the API server while nothing changes. Exit
 code 1 when a target is missed.
 """
+
 import argparse, json, os, re, subprocess, sys, tempfile, time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -53,9 +54,12 @@ def resources():
 def ready(resource, n, reason='InSync'):
     status = resource.get('status', {})
     conditions = {c['type']: (c['status'], c['reason']) for c in status.get('conditions', [])}
-    return (status.get('observedGeneration') == resource['metadata']['generation']
-            and conditions.get('Ready', ('?', '?'))[1] == reason and status.get('replicas', 0) == n
-            and (n == 0 or status.get('readyReplicas') == n))
+    return (
+        status.get('observedGeneration') == resource['metadata']['generation']
+        and conditions.get('Ready', ('?', '?'))[1] == reason
+        and status.get('replicas', 0) == n
+        and (n == 0 or status.get('readyReplicas') == n)
+    )
 
 
 def in_sync(n):
@@ -64,6 +68,7 @@ def in_sync(n):
 
 def influx(statement):
     from urllib.parse import urlencode
+
     path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?%s' % (SPACE, urlencode({'q': statement}))
     words = ['get', '--raw', path] if statement.startswith('SHOW') else ['create', '--raw', path, '-f', '/dev/null']
     return json.loads(run('kubectl', *words))['results'][0].get('series', [])
@@ -113,15 +118,28 @@ class Table:
     def row(self, measure, value, text, target, target_text):
         good = target is None or value <= target
         self.missed |= not good
-        print('| %s | %s | %s | %s |' % (measure, text, target_text, '' if target is None else 'holds' if good else '**missed**'), flush=True)
+        print(
+            '| %s | %s | %s | %s |'
+            % (measure, text, target_text, '' if target is None else 'holds' if good else '**missed**'),
+            flush=True,
+        )
 
 
 def images(table, programs):
     with tempfile.TemporaryDirectory() as folder:
         for name, source, target in [('kapacitord', 'daemon', 25), ('kapacitor-operator', 'operator', 20)]:
             archive = os.path.join(folder, name)
-            run('python3', os.path.join(ROOT, 'release', 'mkimage.py'), archive, name + ':bench', '--gzip',
-                '--containerfile', os.path.join(ROOT, source, 'Containerfile'), '--context', 'amd64=' + programs)
+            run(
+                'python3',
+                os.path.join(ROOT, 'release', 'mkimage.py'),
+                archive,
+                name + ':bench',
+                '--gzip',
+                '--containerfile',
+                os.path.join(ROOT, source, 'Containerfile'),
+                '--context',
+                'amd64=' + programs,
+            )
             mb = os.path.getsize(archive) / 1e6
             table.row('image %s, packed' % name, mb, '%.1f MB' % mb, target, '≤ %d MB' % target)
 
@@ -130,8 +148,20 @@ def install(programs):
     run(os.path.join(KUBE, 'images.sh'), programs)
     run('kubectl', 'create', 'namespace', SPACE)
     image = lambda which, name: ['--set', '%s.repository=localhost/%s' % (which, name), '--set', which + '.tag=e2e']
-    run('helm', 'install', 'kapacitor-operator', 'charts/kapacitor-operator', '-n', SYSTEM, '--create-namespace', '--wait', '--timeout', '120s',
-        *image('image', 'kapacitor-operator'), *image('memberImage', 'kapacitord'))
+    run(
+        'helm',
+        'install',
+        'kapacitor-operator',
+        'charts/kapacitor-operator',
+        '-n',
+        SYSTEM,
+        '--create-namespace',
+        '--wait',
+        '--timeout',
+        '120s',
+        *image('image', 'kapacitor-operator'),
+        *image('memberImage', 'kapacitord'),
+    )
     until('an operator leads', lambda: run('kubectl', '-n', SYSTEM, 'get', 'lease', '-o', 'name').strip() != '', 60)
     kubectl('apply', '-f', 'e2e/tests/kube/influxdb.yaml')
     kubectl('rollout', 'status', 'deployment/influxdb', '--timeout=180s')
@@ -165,8 +195,18 @@ def rest(table, minutes):
     time.sleep(minutes * 60)
     new = {key: n - before.get(key, 0) for key, n in writes().items() if n > before.get(key, 0)}
     leases = sum(new.pop(key) for key in list(new) if key[1] == 'leases')
-    text = '%d, and %d of its lease%s' % (sum(new.values()), leases, ''.join('; %d %s %s' % (n, *key) for key, n in sorted(new.items())))
-    table.row('its writes to the API server, %.0f min at rest' % ((time.time() - began) / 60), sum(new.values()), text, 0, '0 beside the lease')
+    text = '%d, and %d of its lease%s' % (
+        sum(new.values()),
+        leases,
+        ''.join('; %d %s %s' % (n, *key) for key, n in sorted(new.items())),
+    )
+    table.row(
+        'its writes to the API server, %.0f min at rest' % ((time.time() - began) / 60),
+        sum(new.values()),
+        text,
+        0,
+        '0 beside the lease',
+    )
 
 
 def many(table, n, running):
@@ -176,11 +216,20 @@ def many(table, n, running):
     def all_well():
         found = {it['metadata']['name']: it for it in resources()}
         want = lambda number: (1, 'InSync') if number < running else (0, 'Stopped')
-        return all(ready(found.get('c%d' % number, {'metadata': {'generation': 1}}), *want(number)) for number in range(n))
+        return all(
+            ready(found.get('c%d' % number, {'metadata': {'generation': 1}}), *want(number)) for number in range(n)
+        )
+
     until('%d clusters are in sync' % n, all_well, 1800)
     time.sleep(30)
     now, most = resident()
-    table.row('operator, resident, %d clusters, %d of them running' % (n + 1, running + 1), now, '%.1f MB, at most %.1f' % (now, most), 60, '≤ 60 MB')
+    table.row(
+        'operator, resident, %d clusters, %d of them running' % (n + 1, running + 1),
+        now,
+        '%.1f MB, at most %.1f' % (now, most),
+        60,
+        '≤ 60 MB',
+    )
 
 
 def main():
@@ -206,7 +255,8 @@ def main():
         now, most = resident()
         table.row('operator, resident, one cluster', now, '%.1f MB, at most %.1f' % (now, most), 20, '≤ 20 MB')
         rest(table, options.rest_minutes)
-        if options.clusters: many(table, options.clusters, min(options.clusters, options.running))
+        if options.clusters:
+            many(table, options.clusters, min(options.clusters, options.running))
     finally:
         run(os.path.join(KUBE, 'down.sh'))
     sys.exit(table.missed)

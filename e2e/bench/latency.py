@@ -10,15 +10,18 @@ arrival of its alert. The script then waits until every member's turn for the la
 Prints a line per number of members, and what three add to one. Exits with 1 if an alert was lost or duplicated, or a target
 is missed.
 """
+
 import argparse, collections, http.client, os, shutil, socket, sys, tempfile, threading, time
 from member import Member, at, form, said
 from receiver import Receiver
 
-TARGET_MS = 30.0                             # p99 with three members
-ADDED_MS = 5.0, 15.0                        # ms that three members may add to the median and p99 of one
-BURST, GROUPS = 10, 1000                    # points per request, groups
-TASK = ("dbrp \"d\".\"r\"\nstream|from().measurement('cpu').groupBy('host')"
-        "|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t')")
+TARGET_MS = 30.0  # p99 with three members
+ADDED_MS = 5.0, 15.0  # ms that three members may add to the median and p99 of one
+BURST, GROUPS = 10, 1000  # points per request, groups
+TASK = (
+    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
+    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
+)
 
 
 def write(members, rate, seconds):
@@ -32,7 +35,10 @@ def write(members, rate, seconds):
         c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for k in range(requests):
             due = start + k * BURST / rate
-            lines = '\n'.join('cpu,host=h%d n=%di %d' % (n % GROUPS, n, wall + n * 1_000_000) for n in range(k * BURST, (k + 1) * BURST))
+            lines = '\n'.join(
+                'cpu,host=h%d n=%di %d' % (n % GROUPS, n, wall + n * 1_000_000)
+                for n in range(k * BURST, (k + 1) * BURST)
+            )
             pause = due - time.monotonic()
             if pause > 0:
                 time.sleep(pause)
@@ -64,7 +70,7 @@ def measure(a, count):
         end = time.monotonic() + 10
         while receiver.ask('/count') < points and time.monotonic() < end:
             time.sleep(0.2)
-        time.sleep(a.delay * (count - 1) + 1)                        # every other member's turn
+        time.sleep(a.delay * (count - 1) + 1)  # every other member's turn
         seen = receiver.ask('/seen')
         return report(a, count, members, begun, points, seen, cpu)
     finally:
@@ -86,24 +92,49 @@ def report(a, count, members, begun, points, seen, cpu):
     late = sorted(x * 1000 for x in seen['late'])
     lost = [n for n in range(points) if n not in arrivals]
     copies = {n: w for n, w in arrivals.items() if len(w) > 1}
-    print('members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; %d alerts, %d lost, %d with copies; '
-          'CPU of all members %.0f us per alert, %.1f of them for the history; the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
-          % (count, at(took, .5), at(took, .99), at(took, .999), took[-1] if took else float('nan'), points, len(lost), len(copies),
-             sum(c.total() for c in cpu) * 1e6 / points, sum(c['history'] for c in cpu) * 1e6 / points, at(late, .99), late[-1] if late else 0,
-             said(members, points)), flush=True)
+    print(
+        'members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; %d alerts, %d lost, %d with copies; '
+        'CPU of all members %.0f us per alert, %.1f of them for the history; the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
+        % (
+            count,
+            at(took, 0.5),
+            at(took, 0.99),
+            at(took, 0.999),
+            took[-1] if took else float('nan'),
+            points,
+            len(lost),
+            len(copies),
+            sum(c.total() for c in cpu) * 1e6 / points,
+            sum(c['history'] for c in cpu) * 1e6 / points,
+            at(late, 0.99),
+            late[-1] if late else 0,
+            said(members, points),
+        ),
+        flush=True,
+    )
     if copies or lost or a.verbose:
         for n, w in list(copies.items())[:10]:
-            print('  copy of %d: %s' % (n, [('%.1f ms' % ((t - begun[n // BURST]) * 1000), 'connection %d' % c) for t, c in w]))
+            print(
+                '  copy of %d: %s'
+                % (n, [('%.1f ms' % ((t - begun[n // BURST]) * 1000), 'connection %d' % c) for t, c in w])
+            )
         print('  lost', lost[:20])
         for m, c in zip(members, cpu):
             print('  us of CPU per alert', {k: round(v * 1e6 / points) for k, v in c.most_common()})
-            print('  ', {k: int(v) for k, v in sorted(m.metrics().items()) if k.startswith(('kapacitor_alert', 'kapacitor_rpc')) and v})
+            print(
+                '  ',
+                {
+                    k: int(v)
+                    for k, v in sorted(m.metrics().items())
+                    if k.startswith(('kapacitor_alert', 'kapacitor_rpc')) and v
+                },
+            )
     if a.series:
         with open(a.series, 'w') as f:
             for n in range(points):
                 for t, c in arrivals.get(n, []):
                     f.write('%d %.3f %.2f %d\n' % (n, begun[n // BURST], (t - begun[n // BURST]) * 1000, c))
-    return not lost and not copies and (count != 3 or at(took, .99) < TARGET_MS), (at(took, .5), at(took, .99))
+    return not lost and not copies and (count != 3 or at(took, 0.99) < TARGET_MS), (at(took, 0.5), at(took, 0.99))
 
 
 def main():

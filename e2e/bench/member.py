@@ -1,7 +1,8 @@
 """A member as a process, for measurements: its configuration, its HTTP API, its metrics and its use of the CPU."""
+
 import collections, contextlib, http.client, json, os, random, socket, subprocess, sys, time
 
-CONF = '''hostname = "{host}"
+CONF = """hostname = "{host}"
 data_dir = "{dir}/data"
 [http]
   bind-address = "{host}:{http}"
@@ -19,7 +20,7 @@ data_dir = "{dir}/data"
   file = "{dir}/log"
   level = "{level}"
 {sections}
-'''
+"""
 NO_INFLUXDB = '[[influxdb]]\n  enabled = false\n'
 
 
@@ -41,6 +42,7 @@ def free_ports(n):
 
 class Server:
     """A process with a command and a directory, which can be killed and started again."""
+
     def start(self):
         with open(os.path.join(self.dir, 'out'), 'ab') as out:
             self.process = subprocess.Popen(self.command, stdout=out, stderr=out)
@@ -51,8 +53,18 @@ class Server:
 
 
 class Member(Server):
-    def __init__(self, programs, dir, delay, level, host='127.0.0.1', ports=None, within=(),
-                 cluster='share-definitions = false', sections=NO_INFLUXDB):
+    def __init__(
+        self,
+        programs,
+        dir,
+        delay,
+        level,
+        host='127.0.0.1',
+        ports=None,
+        within=(),
+        cluster='share-definitions = false',
+        sections=NO_INFLUXDB,
+    ):
         """`within`: a command that runs the program somewhere else, as in a network namespace. `cluster`: options of
         [cluster]. `sections`: the rest of the configuration."""
         os.makedirs(dir, exist_ok=True)
@@ -60,14 +72,25 @@ class Member(Server):
         self.http, self.rpc, gossip = ports or free_ports(3)
         conf = os.path.join(dir, 'kapacitor.conf')
         with open(conf, 'w') as f:
-            f.write(CONF.format(dir=dir, host=host, http=self.http, rpc=self.rpc, gossip=gossip, delay=delay, level=level,
-                                cluster=cluster, sections=sections))
+            f.write(
+                CONF.format(
+                    dir=dir,
+                    host=host,
+                    http=self.http,
+                    rpc=self.rpc,
+                    gossip=gossip,
+                    delay=delay,
+                    level=level,
+                    cluster=cluster,
+                    sections=sections,
+                )
+            )
         self.command = [*self.within, os.path.join(programs, 'kapacitord'), '-config', conf]
         self.start()
 
     def call(self, method, path, data=None):
         c = http.client.HTTPConnection(self.host, self.http, timeout=30)
-        token = os.path.join(self.dir, 'data', 'admin.token')           # this member's token, needed to change the cluster
+        token = os.path.join(self.dir, 'data', 'admin.token')  # this member's token, needed to change the cluster
         headers = {'Authorization': 'Bearer ' + open(token).read().strip()} if os.path.exists(token) else {}
         c.request(method, path, None if data is None else json.dumps(data), headers)
         r = c.getresponse()
@@ -110,7 +133,12 @@ class Member(Server):
 
     def memory(self):
         """Resident megabytes."""
-        return next(int(line.split()[1]) for line in open('/proc/%d/status' % self.process.pid) if line.startswith('VmRSS')) / 1024
+        return (
+            next(
+                int(line.split()[1]) for line in open('/proc/%d/status' % self.process.pid) if line.startswith('VmRSS')
+            )
+            / 1024
+        )
 
     def cpu(self):
         """Seconds of CPU per thread name."""
@@ -155,12 +183,14 @@ def form(members, task, handlers, topics=('t',)):
 
 def settle(members):
     """Waits until all members show all as alive and ready."""
+
     def settled(m):
         seen = json.loads(m.call('GET', '/kapacitor/v1/cluster'))['members']
         return len(seen) == len(members) and all(s['status'] == 'alive' and s['ready'] for s in seen)
+
     for m in members:
         until('all are alive', lambda: settled(m), 60)
-    time.sleep(1.5)                         # a member that has just joined sends nothing for a second
+    time.sleep(1.5)  # a member that has just joined sends nothing for a second
 
 
 def at(values, share):
@@ -173,5 +203,5 @@ def said(members, events):
     counts, name = collections.Counter(), 'kapacitor_rpc_messages_total{message="'
     for metrics in (m.metrics() for m in members):
         counts['calls'] += metrics['kapacitor_rpc_calls_total']
-        counts.update({series[len(name):-2]: n for series, n in metrics.items() if series.startswith(name)})
+        counts.update({series[len(name) : -2]: n for series, n in metrics.items() if series.startswith(name)})
     return {what: round(n / events, 2) for what, n in counts.most_common() if n >= events / 100}

@@ -10,16 +10,19 @@ alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s)
 before the first peer receives an alert to its first arrival, and how many more arrive. Needs root (namespaces).
 Exits with 1 if the members lost an alert, or sent one twice without a fault.
 """
+
 import argparse, collections, http.client, json, os, shutil, subprocess, sys, tempfile, threading, time
 from member import Member, Server, at, form, settle, until
 from receiver import Receiver
 
 NET, OUTSIDE = '10.99.0', '10.99.0.254'
-TASK = ("dbrp \"d\".\"r\"\nstream|from().measurement('cpu').groupBy('host')"
-        "|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t')")
-CONF = '''route: {{receiver: w, group_by: ['...'], group_wait: 0s, group_interval: 1h, repeat_interval: 24h}}
+TASK = (
+    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
+    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
+)
+CONF = """route: {{receiver: w, group_by: ['...'], group_wait: 0s, group_interval: 1h, repeat_interval: 24h}}
 receivers: [{{name: w, webhook_configs: [{{url: '{url}/ok', send_resolved: false}}]}}]
-'''
+"""
 COUNTED = 'kapacitor_alert_primary_handled_total'
 
 
@@ -32,17 +35,35 @@ class Space:
 
     def __init__(self, number):
         self.address = '%s.%d' % (NET, number)
-        self.holder = subprocess.Popen(['unshare', '-n', 'sh', '-c', 'echo; exec sleep infinity'], stdout=subprocess.PIPE)
+        self.holder = subprocess.Popen(
+            ['unshare', '-n', 'sh', '-c', 'echo; exec sleep infinity'], stdout=subprocess.PIPE
+        )
         self.holder.stdout.readline()
         self.within = ['nsenter', '-t', str(self.holder.pid), '-n']
         run('ip', 'link', 'add', 'v%d' % number, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', str(self.holder.pid))
         run('ip', 'link', 'set', 'v%d' % number, 'master', 'bridge0', 'up')
-        for args in (['addr', 'add', self.address + '/24', 'dev', 'eth0'], ['link', 'set', 'eth0', 'up'], ['link', 'set', 'lo', 'up']):
+        for args in (
+            ['addr', 'add', self.address + '/24', 'dev', 'eth0'],
+            ['link', 'set', 'eth0', 'up'],
+            ['link', 'set', 'lo', 'up'],
+        ):
             run(*self.within, 'ip', *args)
 
     def cut(self, other):
         """Sends traffic for the other host to an unused MAC address, so it is dropped silently."""
-        run(*self.within, 'ip', 'neigh', 'replace', other.address, 'lladdr', '02:00:00:00:00:99', 'nud', 'permanent', 'dev', 'eth0')
+        run(
+            *self.within,
+            'ip',
+            'neigh',
+            'replace',
+            other.address,
+            'lladdr',
+            '02:00:00:00:00:99',
+            'nud',
+            'permanent',
+            'dev',
+            'eth0',
+        )
 
     def mend(self, other):
         run(*self.within, 'ip', 'neigh', 'del', other.address, 'dev', 'eth0')
@@ -59,10 +80,18 @@ class Alertmanager(Server):
         with open(conf, 'w') as f:
             f.write(CONF.format(url=url))
         self.dir, self.host = dir, space.address
-        self.command = [*space.within, 'prometheus-alertmanager', '--config.file=' + conf, '--storage.path=' + os.path.join(dir, 'data'),
-                        '--web.listen-address=%s:9093' % space.address, '--cluster.listen-address=%s:9094' % space.address,
-                        '--cluster.advertise-address=%s:9094' % space.address, '--cluster.peer-timeout=%gs' % a.peer_timeout,
-                        '--log.level=warn', *['--cluster.peer=%s:9094' % peer for peer in peers if peer != space.address]]
+        self.command = [
+            *space.within,
+            'prometheus-alertmanager',
+            '--config.file=' + conf,
+            '--storage.path=' + os.path.join(dir, 'data'),
+            '--web.listen-address=%s:9093' % space.address,
+            '--cluster.listen-address=%s:9094' % space.address,
+            '--cluster.advertise-address=%s:9094' % space.address,
+            '--cluster.peer-timeout=%gs' % a.peer_timeout,
+            '--log.level=warn',
+            *['--cluster.peer=%s:9094' % peer for peer in peers if peer != space.address],
+        ]
         self.start()
 
     def cluster(self):
@@ -81,6 +110,7 @@ def settle_alertmanagers(peers):
     def settled(peer):
         cluster = peer.cluster()
         return cluster['status'] == 'ready' and len(cluster['peers']) == len(peers)
+
     for peer in peers:
         until('an Alertmanager has its peers', lambda: settled(peer), 120)
 
@@ -97,8 +127,20 @@ class Clusters:
         self.receivers = [Receiver(host=OUTSIDE), Receiver(host=OUTSIDE)]
         addresses = [space.address for space in self.spaces]
         for n, space in enumerate(self.spaces):
-            self.members.append(Member(a.programs, os.path.join(dir, 'm%d' % n), a.delay, 'WARN', space.address, (9092, 9091, 9090), space.within))
-            self.alertmanagers.append(Alertmanager(a, os.path.join(dir, 'a%d' % n), space, self.receivers[1].url, addresses))
+            self.members.append(
+                Member(
+                    a.programs,
+                    os.path.join(dir, 'm%d' % n),
+                    a.delay,
+                    'WARN',
+                    space.address,
+                    (9092, 9091, 9090),
+                    space.within,
+                )
+            )
+            self.alertmanagers.append(
+                Alertmanager(a, os.path.join(dir, 'a%d' % n), space, self.receivers[1].url, addresses)
+            )
         form(self.members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': self.receivers[0].url + '/ok'}}])
         settle_alertmanagers(self.alertmanagers)
 
@@ -121,7 +163,8 @@ class Clusters:
             try:
                 send(peer)
             except OSError:
-                pass                                                     # it is dead
+                pass  # it is dead
+
         self.begun[which][n] = time.monotonic()
         threads = [threading.Thread(target=one, args=(p,)) for p in peers if p.process.poll() is None]
         [t.start() for t in threads]
@@ -157,9 +200,21 @@ def rows(clusters, phase, numbers):
         took = sorted(min(seen[n]) - clusters.begun[which][n] for n in numbers if n in seen)
         lost = sum(1 for n in numbers if n not in seen)
         more = [len(seen[n]) - 1 for n in numbers if n in seen]
-        print('| %s | %s | %d | %d | %d | %d | %.0f ms | %.2f s | %.2f s |'
-              % (phase, name, len(numbers), lost, sum(m > 0 for m in more), max(more, default=0) + 1,
-                 at(took, .5) * 1000, at(took, .99), took[-1] if took else float('nan')), flush=True)
+        print(
+            '| %s | %s | %d | %d | %d | %d | %.0f ms | %.2f s | %.2f s |'
+            % (
+                phase,
+                name,
+                len(numbers),
+                lost,
+                sum(m > 0 for m in more),
+                max(more, default=0) + 1,
+                at(took, 0.5) * 1000,
+                at(took, 0.99),
+                took[-1] if took else float('nan'),
+            ),
+            flush=True,
+        )
         if which == 0:
             good = not lost and (phase != 'no fault' or not any(more))
     return good
@@ -177,15 +232,17 @@ def main():
     if os.geteuid() != 0:
         sys.exit('needs root, for network namespaces')
     if not shutil.which('prometheus-alertmanager'):
-        sys.exit('needs Debian\'s prometheus-alertmanager')
+        sys.exit("needs Debian's prometheus-alertmanager")
     if os.environ.get('PEERS_INSIDE') is None:
         os.environ['PEERS_INSIDE'] = '1'
         os.execvp('unshare', ['unshare', '-n', sys.executable, os.path.abspath(__file__), *sys.argv[1:]])
     dir = tempfile.mkdtemp(prefix='peers-', dir=a.data)
     clusters = Clusters(a, dir)
-    waits = 2 * max(a.delay, a.peer_timeout) + 5                         # every other peer's turn
+    waits = 2 * max(a.delay, a.peer_timeout) + 5  # every other peer's turn
     try:
-        print('| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n|---|---|---|---|---|---|---|---|---|')
+        print(
+            '| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n|---|---|---|---|---|---|---|---|---|'
+        )
         numbers = clusters.feed(30, [])
         time.sleep(waits)
         good = rows(clusters, 'no fault', numbers)

@@ -4,6 +4,7 @@
 /ok responds 200 after the pause; /refuse responds 500 at once; /hang never responds; /endless responds and its body never ends.
 Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes of a machine share, connection).
 """
+
 import asyncio, json, re, subprocess, sys, time, urllib.request
 
 MESSAGE = re.compile(rb'"message":"([^"]*)"')
@@ -31,7 +32,7 @@ class Connection(asyncio.Protocol):
             size = end + 4 + (int(length.group(1)) if length else 0)
             if len(self.buffer) < size:
                 return
-            body, self.buffer = self.buffer[end + 4:size], self.buffer[size:]
+            body, self.buffer = self.buffer[end + 4 : size], self.buffer[size:]
             self.request(now, head, body)
 
     def request(self, now, head, body):

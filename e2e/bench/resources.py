@@ -4,6 +4,7 @@
 1 000 tasks in 50 namespaces, the operator's writes at rest, and the time until a mistake is shown without the webhook,
 also during a flood in another namespace. Exit code 1 if a goal is missed.
 """
+
 import argparse, base64, concurrent.futures, http.client, json, os, re, ssl, subprocess, sys, tempfile, threading, time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -11,7 +12,9 @@ KUBE = os.path.join(ROOT, 'e2e', 'kube')
 STATE = os.environ.get('KUBE_DIR') or os.path.join(KUBE, 'state')
 GROUP = '/apis/kapacitor.dev/v1alpha1'
 NAMESPACES, TASKS, FLOOD, REST = 50, 20, 1000, 35
-SCRIPT = "var crit float\nstream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: \"v\" > crit).topic('cpu')"
+SCRIPT = (
+    "var crit float\nstream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: \"v\" > crit).topic('cpu')"
+)
 missed = []
 
 
@@ -37,7 +40,9 @@ class Api:
     def call(self, path, body=None):
         if not hasattr(self.local, 'connection'):
             self.local.connection = http.client.HTTPSConnection(self.address, context=self.tls)
-        self.local.connection.request('POST' if body else 'GET', path, body and json.dumps(body), {'Content-Type': 'application/json'})
+        self.local.connection.request(
+            'POST' if body else 'GET', path, body and json.dumps(body), {'Content-Type': 'application/json'}
+        )
         response = self.local.connection.getresponse()
         answer = json.load(response)
         assert response.status < 300, answer
@@ -45,20 +50,27 @@ class Api:
 
     def task(self, namespace, name, script=SCRIPT):
         spec = {'script': script, 'vars': {'crit': 90}, 'dbrps': [{'db': 'telegraf'}]}
-        self.call('%s/namespaces/%s/kapacitortasks' % (GROUP, namespace),
-                  {'apiVersion': 'kapacitor.dev/v1alpha1', 'kind': 'KapacitorTask', 'metadata': {'name': name}, 'spec': spec})
+        self.call(
+            '%s/namespaces/%s/kapacitortasks' % (GROUP, namespace),
+            {'apiVersion': 'kapacitor.dev/v1alpha1', 'kind': 'KapacitorTask', 'metadata': {'name': name}, 'spec': spec},
+        )
 
     def seconds_until(self, namespace, name, script, reason):
         """Creates a task, and returns the time until its status has this reason."""
         self.task(namespace, name, script)
         began, path = time.time(), '%s/namespaces/%s/kapacitortasks/%s' % (GROUP, namespace, name)
-        while not any(c['reason'] == reason for c in self.call(path)['status'].get('conditions', [])) and time.time() - began < 60:
+        while (
+            not any(c['reason'] == reason for c in self.call(path)['status'].get('conditions', []))
+            and time.time() - began < 60
+        ):
             time.sleep(0.05)
         return time.time() - began
 
 
 def report(what, value, unit, goal=None):
-    print('| %s | %.3g%s | %s |' % (what, value, unit, '' if goal is None else 'at most %g%s' % (goal, unit)), flush=True)
+    print(
+        '| %s | %.3g%s | %s |' % (what, value, unit, '' if goal is None else 'at most %g%s' % (goal, unit)), flush=True
+    )
     if goal is not None and value > goal:
         missed.append(what)
 
@@ -66,19 +78,45 @@ def report(what, value, unit, goal=None):
 def writes():
     """The resources that the operator has written to, in order."""
     with open(os.path.join(STATE, 'log', 'audit.log')) as f:
-        events = [json.loads(line) for line in f if 'serviceaccount:kapacitor-system:kapacitor-operator"' in line and line.endswith('\n')]
+        events = [
+            json.loads(line)
+            for line in f
+            if 'serviceaccount:kapacitor-system:kapacitor-operator"' in line and line.endswith('\n')
+        ]
     return [e['objectRef']['resource'] for e in events if e['user']['username'].endswith(':kapacitor-operator')]
 
 
 def measure(programs):
     run(os.path.join(KUBE, 'images.sh'), programs)
-    run('helm', 'install', 'kapacitor-operator', 'charts/kapacitor-operator', '-n', 'kapacitor-system', '--create-namespace', '--wait',
-        '--set', 'image.repository=localhost/kapacitor-operator,image.tag=e2e,memberImage.repository=localhost/kapacitord,memberImage.tag=e2e',
-        '--set', 'sharedClusterNamespaces={default}')
+    run(
+        'helm',
+        'install',
+        'kapacitor-operator',
+        'charts/kapacitor-operator',
+        '-n',
+        'kapacitor-system',
+        '--create-namespace',
+        '--wait',
+        '--set',
+        'image.repository=localhost/kapacitor-operator,image.tag=e2e,memberImage.repository=localhost/kapacitord,memberImage.tag=e2e',
+        '--set',
+        'sharedClusterNamespaces={default}',
+    )
     api, teams = Api(), ['team-%d' % n for n in range(NAMESPACES)]
-    spec = {'namespaceSelector': {'matchLabels': {'alerts': 'shared'}}, 'namespaceDatabases': {'*': ['telegraf']}, 'storage': {'size': '64Mi'}}
-    api.call(GROUP + '/namespaces/default/kapacitorclusters',
-             {'apiVersion': 'kapacitor.dev/v1alpha1', 'kind': 'KapacitorCluster', 'metadata': {'name': 'demo'}, 'spec': spec})
+    spec = {
+        'namespaceSelector': {'matchLabels': {'alerts': 'shared'}},
+        'namespaceDatabases': {'*': ['telegraf']},
+        'storage': {'size': '64Mi'},
+    }
+    api.call(
+        GROUP + '/namespaces/default/kapacitorclusters',
+        {
+            'apiVersion': 'kapacitor.dev/v1alpha1',
+            'kind': 'KapacitorCluster',
+            'metadata': {'name': 'demo'},
+            'spec': spec,
+        },
+    )
     for team in teams + ['flood']:
         api.call('/api/v1/namespaces', {'metadata': {'name': team, 'labels': {'alerts': 'shared'}}})
     run('kubectl', 'wait', '--for=condition=Ready', '--timeout=180s', 'kc/demo')
@@ -89,7 +127,10 @@ def measure(programs):
     report('creating 1 000 tasks in 50 namespaces, with the webhook', time.time() - began, ' s')
     is_ready = lambda task: task['status'].get('members') == '3/3'
     for team in teams:
-        while not all(map(is_ready, api.call('%s/namespaces/%s/kapacitortasks' % (GROUP, team))['items'])) and time.time() - began < 120:
+        while (
+            not all(map(is_ready, api.call('%s/namespaces/%s/kapacitortasks' % (GROUP, team))['items']))
+            and time.time() - began < 120
+        ):
             time.sleep(0.3)
     report('from the first one until all are ready', time.time() - began, ' s', 30)
     report('status writes per task', writes().count('kapacitortasks') / (NAMESPACES * TASKS), '')
@@ -97,23 +138,39 @@ def measure(programs):
     time.sleep(5)
     before = len(writes())
     time.sleep(REST)
-    report('writes in %d s at rest, other than the lease' % REST, sum(it != 'leases' for it in writes()[before:]), '', 0)
+    report(
+        'writes in %d s at rest, other than the lease' % REST, sum(it != 'leases' for it in writes()[before:]), '', 0
+    )
 
     run('kubectl', 'delete', 'service', '-n', 'kapacitor-system', 'kapacitor-operator-webhook')
     time.sleep(1)
     api.local = threading.local()
-    report('a mistake is shown, without the webhook', api.seconds_until(teams[0], 'typo', 'stream|form()', 'InvalidSpec'), ' s', 2)
+    report(
+        'a mistake is shown, without the webhook',
+        api.seconds_until(teams[0], 'typo', 'stream|form()', 'InvalidSpec'),
+        ' s',
+        2,
+    )
     report('a new task is ready', api.seconds_until(teams[0], 'new', SCRIPT, 'InSync'), ' s')
     flood = [pool.submit(api.task, 'flood', 'task-%d' % n) for n in range(FLOOD)]
     flood[FLOOD // 2].result()
-    report('a mistake is shown, during a flood of 1 000 tasks in another namespace', api.seconds_until(teams[1], 'typo', 'stream|form()', 'InvalidSpec'), ' s')
+    report(
+        'a mistake is shown, during a flood of 1 000 tasks in another namespace',
+        api.seconds_until(teams[1], 'typo', 'stream|form()', 'InvalidSpec'),
+        ' s',
+    )
     report('a new task is ready, during that flood', api.seconds_until(teams[1], 'new', SCRIPT, 'InSync'), ' s')
     concurrent.futures.wait(flood)
     time.sleep(3)
     running = run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks', 'flood.*').count('flood.')
     report('tasks of the flood that run', running, '', 200)
     restarts = api.call('/api/v1/namespaces/kapacitor-system/pods')['items']
-    report('restarts of the operator', sum(pod['status']['containerStatuses'][0]['restartCount'] for pod in restarts), '', 0)
+    report(
+        'restarts of the operator',
+        sum(pod['status']['containerStatuses'][0]['restartCount'] for pod in restarts),
+        '',
+        0,
+    )
 
 
 def main():

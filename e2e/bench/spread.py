@@ -8,6 +8,7 @@ queries of a real influxd. 100 hosts send a point of each of 30 measurements eve
 fire. The figures are for the busiest member over one minute, which includes a snapshot of all tasks. Memory is that above an
 idle member's. Exits with 1 if a member of six needs more than 45 % of what a member that runs all tasks needs.
 """
+
 import argparse, json, os, sys, tempfile, threading, time
 from influxdb import INFLUXDB, Influxd
 from member import Member, settle, until
@@ -17,13 +18,18 @@ WARM_UP, SECONDS, QUERY_EVERY = 35, 60, 10
 TARGET = 0.45
 ALERT = """|alert().id('{{ .TaskName }}/{{ .Group }}').crit(lambda: %s).stateChangesOnly().topic('team%%(team)d')"""
 FROM = "stream|from().measurement('m%(measurement)d').groupBy('host')"
-QUERY = """batch|query('SELECT mean("value") AS "value" FROM "d"."r"."load"').period(1h).every(%ds).groupBy('host')""" % QUERY_EVERY
+QUERY = (
+    """batch|query('SELECT mean("value") AS "value" FROM "d"."r"."load"').period(1h).every(%ds).groupBy('host')"""
+    % QUERY_EVERY
+)
 # Of every 12 tasks.
-KINDS = (3 * [FROM + ALERT % '"value" > 90.0']
-         + 3 * [FROM + "|window().period(30s).every(10s)|mean('value')" + ALERT % '"mean" > 90.0']
-         + 2 * [FROM + '|stateDuration(lambda: "value" > 90.0)' + ALERT % '"state_duration" > 5.0']
-         + 2 * [FROM + "|derivative('value')" + ALERT % '"value" > 1000.0']
-         + [FROM + "|deadman(0.0, 20s).topic('team%(team)d')", QUERY + ALERT % '"value" > 90.0'])
+KINDS = (
+    3 * [FROM + ALERT % '"value" > 90.0']
+    + 3 * [FROM + "|window().period(30s).every(10s)|mean('value')" + ALERT % '"mean" > 90.0']
+    + 2 * [FROM + '|stateDuration(lambda: "value" > 90.0)' + ALERT % '"state_duration" > 5.0']
+    + 2 * [FROM + "|derivative('value')" + ALERT % '"value" > 1000.0']
+    + [FROM + "|deadman(0.0, 20s).topic('team%(team)d')", QUERY + ALERT % '"value" > 90.0']
+)
 
 
 def write(members, stopped):
@@ -31,8 +37,11 @@ def write(members, stopped):
     second = int(time.time()) + 1
     while not stopped.wait(max(0, second - time.time())):
         high = second // 10 % (MEASUREMENTS * HOSTS)
-        body = '\n'.join('m%d,host=host%d value=%d %d' % (n // HOSTS, n % HOSTS, 95 if n == high else (n + second) % 50, second * 10**9)
-                         for n in range(MEASUREMENTS * HOSTS))
+        body = '\n'.join(
+            'm%d,host=host%d value=%d %d'
+            % (n // HOSTS, n % HOSTS, 95 if n == high else (n + second) % 50, second * 10**9)
+            for n in range(MEASUREMENTS * HOSTS)
+        )
         for member in members:
             member.write(body)
         second += 1
@@ -46,8 +55,17 @@ def queries(influxd):
 def measure(a, influxd, size):
     """Returns the tasks, CPU share and megabytes of the busiest member, and the requests that InfluxDB gets for each query."""
     sections = '[[influxdb]]\n  ' + INFLUXDB % influxd.port
-    members = [Member(a.programs, os.path.join(a.dir, '%d-%d' % (size, n)), 10, 'WARN', cluster='task-members = 2', sections=sections)
-               for n in range(size)]
+    members = [
+        Member(
+            a.programs,
+            os.path.join(a.dir, '%d-%d' % (size, n)),
+            10,
+            'WARN',
+            cluster='task-members = 2',
+            sections=sections,
+        )
+        for n in range(size)
+    ]
     stopped = threading.Event()
     writer = threading.Thread(target=write, args=(members, stopped))
     try:
@@ -57,7 +75,9 @@ def measure(a, influxd, size):
         settle(members)
         idle = [member.memory() for member in members]
         for n in range(TASKS):
-            members[0].define('task%d' % n, KINDS[n % len(KINDS)] % {'measurement': n // len(KINDS) % MEASUREMENTS, 'team': n % 20})
+            members[0].define(
+                'task%d' % n, KINDS[n % len(KINDS)] % {'measurement': n // len(KINDS) % MEASUREMENTS, 'team': n % 20}
+            )
         running = lambda: [int(member.metrics()['kapacitor_tasks{executing="true"}']) for member in members]
         until('all tasks run', lambda: sum(running()) == TASKS * min(size, 2), 120)
         tasks = max(running())
@@ -81,16 +101,30 @@ def picture(shares):
     x, y = lambda size: 50 + (size - 1) * 60, lambda share: 250 - share * 200
     parts = ['<rect width="620" height="300" fill="#fff"/>']
     for percent in range(0, 101, 25):
-        parts.append('<path d="M50 %dH590" stroke="#ddd"/><text x="44" y="%d" text-anchor="end">%d %%</text>' % (y(percent / 100), y(percent / 100) + 4, percent))
+        parts.append(
+            '<path d="M50 %dH590" stroke="#ddd"/><text x="44" y="%d" text-anchor="end">%d %%</text>'
+            % (y(percent / 100), y(percent / 100) + 4, percent)
+        )
     parts += ['<text x="%d" y="270" text-anchor="middle">%d</text>' % (x(size), size) for size in range(1, 11)]
-    parts.append('<text x="320" y="290" text-anchor="middle">members</text><text x="50" y="20" font-weight="bold">The busiest member, compared with one that runs all 3 000 tasks</text>')
-    lines = [('CPU', '#0969da', {size: it[0] for size, it in shares.items()}), ('memory', '#bc4c00', {size: it[1] for size, it in shares.items()}),
-             ('2 / members', '#888', {size: min(1, 2 / size) for size in range(1, 11)})]
+    parts.append(
+        '<text x="320" y="290" text-anchor="middle">members</text><text x="50" y="20" font-weight="bold">The busiest member, compared with one that runs all 3 000 tasks</text>'
+    )
+    lines = [
+        ('CPU', '#0969da', {size: it[0] for size, it in shares.items()}),
+        ('memory', '#bc4c00', {size: it[1] for size, it in shares.items()}),
+        ('2 / members', '#888', {size: min(1, 2 / size) for size in range(1, 11)}),
+    ]
     for row, (name, colour, values) in enumerate(lines):
         points = ' '.join('%d,%.0f' % (x(size), y(share)) for size, share in values.items())
         dashes = ' stroke-dasharray="4"' if row == 2 else ''
-        parts.append('<polyline points="%s" fill="none" stroke="%s" stroke-width="2"%s/><text x="510" y="%d" fill="%s">%s</text>' % (points, colour, dashes, 66 + 15 * row, colour, name))
-    return '<svg xmlns="http://www.w3.org/2000/svg" width="620" height="300" font-family="sans-serif" font-size="12">\n%s\n</svg>\n' % '\n'.join(parts)
+        parts.append(
+            '<polyline points="%s" fill="none" stroke="%s" stroke-width="2"%s/><text x="510" y="%d" fill="%s">%s</text>'
+            % (points, colour, dashes, 66 + 15 * row, colour, name)
+        )
+    return (
+        '<svg xmlns="http://www.w3.org/2000/svg" width="620" height="300" font-family="sans-serif" font-size="12">\n%s\n</svg>\n'
+        % '\n'.join(parts)
+    )
 
 
 def main():
@@ -101,7 +135,9 @@ def main():
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
     shares, baseline = {}, None
-    print('| members | most tasks on one | CPU, % of a core | share | memory, MB | share | requests per query |\n|---|---|---|---|---|---|---|')
+    print(
+        '| members | most tasks on one | CPU, % of a core | share | memory, MB | share | requests per query |\n|---|---|---|---|---|---|---|'
+    )
     with tempfile.TemporaryDirectory(prefix='spread-', dir=a.data) as a.dir:
         influxd = Influxd(a.dir)
         try:
@@ -111,7 +147,11 @@ def main():
                 tasks, cpu, memory, asked = measure(a, influxd, size)
                 baseline = baseline or (cpu, memory)
                 shares[size] = (cpu / baseline[0], memory / baseline[1])
-                print('| %d | %d | %.1f | %.0f %% | %.0f | %.0f %% | %.2f |' % (size, tasks, cpu * 100, shares[size][0] * 100, memory, shares[size][1] * 100, asked), flush=True)
+                print(
+                    '| %d | %d | %.1f | %.0f %% | %.0f | %.0f %% | %.2f |'
+                    % (size, tasks, cpu * 100, shares[size][0] * 100, memory, shares[size][1] * 100, asked),
+                    flush=True,
+                )
         finally:
             influxd.kill()
     if a.picture:

@@ -7,18 +7,20 @@ state.py --programs DIR [--data DIR]
 difference between a member that takes one every 5 s and one that takes none. A point has waited from the beginning of its
 write until the task has processed it. Exits with 1 if a target is missed.
 """
+
 import argparse, glob, json, os, random, sys, tempfile, time
 from member import NO_INFLUXDB, Member, until
 
 GROUPS, COPIED_GROUPS, POINTS, EVERY = 200_000, 10_000, 10, 10
-BODY = 1_000                                # points per write
-INTERVAL, SECONDS = 5, 40                   # between snapshots; of the measurement
+BODY = 1_000  # points per write
+INTERVAL, SECONDS = 5, 40  # between snapshots; of the measurement
 SCRIPT = """stream|from().measurement('cpu').groupBy('host')|window().period(%ds).every(%ds).align()|mean('value')
     |alert().crit(lambda: "mean" > 90.0).topic('t')""" % (POINTS * EVERY, EVERY)
 
 
 class Hosts:
     """Writes one point for each host per round. After the first round they come in another order, the worst case for a snapshot."""
+
     def __init__(self, count):
         self.count, self.round = count, 0
         hosts = list(range(count))
@@ -27,7 +29,10 @@ class Hosts:
         self.later = self.bodies(hosts)
 
     def bodies(self, hosts):
-        return ['\n'.join('cpu,dc=dc%d,host=host%d value=1.5 @' % (n % 3, n) for n in hosts[at:at + BODY]) for at in range(0, self.count, BODY)]
+        return [
+            '\n'.join('cpu,dc=dc%d,host=host%d value=1.5 @' % (n % 3, n) for n in hosts[at : at + BODY])
+            for at in range(0, self.count, BODY)
+        ]
 
     def next(self):
         self.round += 1
@@ -37,12 +42,19 @@ class Hosts:
 
 def groups(member):
     """The groups in the window, after the task has processed all points so far."""
-    return json.loads(member.call('GET', '/kapacitor/v1/tasks/k'))['stats'].get('node-stats', {}).get('window2', {}).get('working_cardinality')
+    return (
+        json.loads(member.call('GET', '/kapacitor/v1/tasks/k'))['stats']
+        .get('node-stats', {})
+        .get('window2', {})
+        .get('working_cardinality')
+    )
 
 
 def start(a, name, interval=0):
     sections = NO_INFLUXDB + '[task]\n  snapshot-interval = "%ds"' % interval
-    member = Member(a.programs, os.path.join(a.dir, name), 10, 'WARN', cluster='align-windows = false', sections=sections)
+    member = Member(
+        a.programs, os.path.join(a.dir, name), 10, 'WARN', cluster='align-windows = false', sections=sections
+    )
     a.members.append(member)
     until('the member serves', lambda: member.call('GET', '/kapacitor/v1/ping') == '')
     return member
@@ -96,10 +108,20 @@ def measure(a):
     yield 'the same as a share of one core, at one snapshot a minute', each / 60 * 100, '%', 5
     yield 'longest wait of a point, without snapshots', wait_without * 1000, 'ms', None
     yield 'longest wait of a point, with snapshots', wait * 1000, 'ms', 50
-    yield 'planned stop', timed(member.process.terminate, 'it exits', lambda: member.process.poll() is not None), 's', None
+    yield (
+        'planned stop',
+        timed(member.process.terminate, 'it exits', lambda: member.process.poll() is not None),
+        's',
+        None,
+    )
     yield 'size of the snapshot', os.path.getsize(glob.glob(member.dir + '/data/snapshots/k-*')[0]) / 2**20, 'MB', None
     is_ready = lambda: member.call('GET', '/kapacitor/v1/ready') and groups(member) == GROUPS
-    yield 'start, until the member is ready and the task has its state', timed(member.start, 'it is ready', is_ready), 's', 5
+    yield (
+        'start, until the member is ready and the task has its state',
+        timed(member.start, 'it is ready', is_ready),
+        's',
+        5,
+    )
     yield '`member add`, until the new member has the state', copied(a, member, 'copy', GROUPS), 's', None
     member.kill()
     member, _ = filled(a, 'small', COPIED_GROUPS)
@@ -117,7 +139,11 @@ def main():
         try:
             for name, value, unit, target in measure(a):
                 missed |= target is not None and value > target
-                print('| %s | %.*f %s | %s |' % (name, 2 if value < 10 else 0, value, unit, '≤ %g %s' % (target, unit) if target else ''), flush=True)
+                print(
+                    '| %s | %.*f %s | %s |'
+                    % (name, 2 if value < 10 else 0, value, unit, '≤ %g %s' % (target, unit) if target else ''),
+                    flush=True,
+                )
         finally:
             for member in a.members:
                 member.kill()

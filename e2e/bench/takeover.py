@@ -7,13 +7,16 @@ Three members on loopback. A first alert shows which member sends first, and the
 Then that member is killed (-9), and the next alert is raised at once on the two others. Exits with 1 if an alert was lost
 or arrived twice, or if the median added delay is above 50 ms.
 """
+
 import argparse, os, shutil, sys, tempfile, threading, time
 from member import Member, at, form, settle, until
 from receiver import Receiver
 
 TARGET_MS = 50.0
-TASK = ("dbrp \"d\".\"r\"\nstream|from().measurement('cpu').groupBy('host')"
-        "|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t')")
+TASK = (
+    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
+    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
+)
 
 
 def arrivals(receiver, n):
@@ -41,7 +44,7 @@ def main():
     try:
         members = [Member(programs, os.path.join(dir, str(i)), 10, 'WARN') for i in range(3)]
         form(members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': receiver.url + '/ok'}}])
-        time.sleep(2)                           # a newly started member waits until the others know it
+        time.sleep(2)  # a newly started member waits until the others know it
         sent = lambda m: m.metrics()['kapacitor_alert_primary_handled_total']
         for n in range(a.rounds):
             before = {m: sent(m) for m in members}
@@ -60,9 +63,11 @@ def main():
         receiver.close()
         shutil.rmtree(dir, ignore_errors=True)
     added.sort()
-    good = not often and at(added, .5) <= TARGET_MS
-    print('kill -9 of the first in line adds p50 %.1f, max %.1f ms (target %.0f)%s'
-          % (at(added, .5), added[-1], TARGET_MS, '; not once: %s' % often if often else ''))
+    good = not often and at(added, 0.5) <= TARGET_MS
+    print(
+        'kill -9 of the first in line adds p50 %.1f, max %.1f ms (target %.0f)%s'
+        % (at(added, 0.5), added[-1], TARGET_MS, '; not once: %s' % often if often else '')
+    )
     return 0 if good else 1
 
 

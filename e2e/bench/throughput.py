@@ -9,6 +9,7 @@ and all members share the machine. Every member is sent every point, as subscrip
 only; --post: alerts go to a receiver by HTTP), in requests of a thousand, never more than 5 000 events ahead of what has been handled. Prints events per second
 from the first request to the last event done everywhere. Exits with 1 if events were lost or duplicated, or if the target is missed.
 """
+
 import argparse, collections, http.client, json, os, shutil, sys, tempfile, threading, time
 from member import Member, form, said
 from receiver import Receiver
@@ -46,7 +47,10 @@ def feed(a, members, share):
                 continue
             while k * BURST > progress[0] + AHEAD:
                 time.sleep(0.005)
-            lines = '\n'.join('cpu%d,host=h%d n=%di %d' % (n % a.topics, n % HOSTS, n, wall0 + n * 1000) for n in range(k * BURST, (k + 1) * BURST))
+            lines = '\n'.join(
+                'cpu%d,host=h%d n=%di %d' % (n % a.topics, n % HOSTS, n, wall0 + n * 1000)
+                for n in range(k * BURST, (k + 1) * BURST)
+            )
             c.request('POST', '/kapacitor/v1/write?db=d&rp=r', body=lines)
             r = c.getresponse()
             r.read()
@@ -105,9 +109,18 @@ def main():
                 copies = collections.Counter(json.loads(line)['message'] for line in alerts)
         lost, doubled = a.events - len(copies), sum(n > 1 for n in copies.values())
         rate = a.events / took
-        print('%d members, %s: %.0f events/s (target %.0f); %d lost, %d doubled; CPU of all members %.0f us per event'
-              % (a.members, 'each point to one' if a.spread else 'each point to all', rate, TARGET, lost, doubled,
-                 sum(c.total() for c in cpu) * 1e6 / a.events))
+        print(
+            '%d members, %s: %.0f events/s (target %.0f); %d lost, %d doubled; CPU of all members %.0f us per event'
+            % (
+                a.members,
+                'each point to one' if a.spread else 'each point to all',
+                rate,
+                TARGET,
+                lost,
+                doubled,
+                sum(c.total() for c in cpu) * 1e6 / a.events,
+            )
+        )
         print('  said per event', messages)
         for m, c in zip(members, cpu):
             print('  us of CPU per event', {k: round(v * 1e6 / a.events) for k, v in c.most_common(6)})

@@ -1,4 +1,5 @@
 """Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the cluster's."""
+
 import contextlib, http.client, http.server, io, os, threading, urllib.parse
 
 from PIL import Image
@@ -14,7 +15,9 @@ class Browser:
         self.playwright = sync_playwright().start()
         # Only loopback addresses resolve.
         self.chromium = self.playwright.chromium.launch(
-            executable_path='/usr/bin/chromium', args=['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'])
+            executable_path='/usr/bin/chromium',
+            args=['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'],
+        )
         self.complaints = []  # errors of scripts, violations of the content security policy, dialogs
         return self
 
@@ -42,7 +45,9 @@ class Browser:
         """Saves the visible part of a page, with a palette to keep the file small."""
         os.makedirs(PICTURES, exist_ok=True)
         picture = Image.open(io.BytesIO(page.screenshot())).convert('RGB')
-        picture.quantize(256, Image.Quantize.MAXCOVERAGE, kmeans=1, dither=Image.Dither.NONE).save(os.path.join(PICTURES, name + '.png'), optimize=True)
+        picture.quantize(256, Image.Quantize.MAXCOVERAGE, kmeans=1, dither=Image.Dither.NONE).save(
+            os.path.join(PICTURES, name + '.png'), optimize=True
+        )
 
 
 @contextlib.contextmanager

@@ -4,6 +4,7 @@ page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the wo
 
 The tests share one cluster and run in order. Those that change what the others see come last.
 """
+
 import datetime, json, os, re, signal, sys, time, traceback, urllib.error, urllib.parse, urllib.request, zoneinfo
 
 from axe_playwright_python.sync_playwright import Axe
@@ -14,8 +15,17 @@ from browser import DESKTOP, PHONE, ZONE, Browser, other_site
 from world import NAMES, World, check, until
 
 DB_1 = 'ui/alert?topic=servers&id=cpu/db-1'
-VIEWS = ['ui/alerts', 'ui/alerts?tag=switch=sw-07&group=none', DB_1, 'ui/new-silence?tag=switch=sw-07', 'ui/new-silence',
-         'ui/silences', 'ui/tasks', 'ui/task?id=requests', 'ui/members']
+VIEWS = [
+    'ui/alerts',
+    'ui/alerts?tag=switch=sw-07&group=none',
+    DB_1,
+    'ui/new-silence?tag=switch=sw-07',
+    'ui/new-silence',
+    'ui/silences',
+    'ui/tasks',
+    'ui/task?id=requests',
+    'ui/members',
+]
 TESTS = []
 
 
@@ -39,7 +49,9 @@ def deliveries(world, alert):
 def post(url, fields, headers=None):
     """Submits a form without a browser. Returns the status of the last response."""
     try:
-        return urllib.request.urlopen(urllib.request.Request(url, urllib.parse.urlencode(fields).encode(), headers or {})).status
+        return urllib.request.urlopen(
+            urllib.request.Request(url, urllib.parse.urlencode(fields).encode(), headers or {})
+        ).status
     except urllib.error.HTTPError as error:
         return error.code
 
@@ -103,9 +115,12 @@ def an_alert_shows_its_day_its_values_its_notifications_and_its_dashboard(world,
     expect(page.locator('.threshold')).to_have_count(2)
     expect(page.get_by_text('CRITICAL if "usage" > 90.0')).to_be_visible()
     expect(page.get_by_role('link', name='Dashboard')).to_have_attribute(
-        'href', re.compile(r'^https://grafana\.example\.com/d/hosts\?var-host=db-1&from=\d{13}$'))
+        'href', re.compile(r'^https://grafana\.example\.com/d/hosts\?var-host=db-1&from=\d{13}$')
+    )
     browser.picture(page, 'alert')
-    browser.picture(browser.open(world.page('one') + DB_1, {**PHONE, 'height': 690}, color_scheme='dark'), 'alert-phone')
+    browser.picture(
+        browser.open(world.page('one') + DB_1, {**PHONE, 'height': 690}, color_scheme='dark'), 'alert-phone'
+    )
 
 
 @test
@@ -116,7 +131,11 @@ def a_task_is_a_graph_in_which_the_failing_node_stands_out(world, browser):
     expect(page.locator('.node.critical, .node.warning')).to_have_text([re.compile(r'eval6.*errors')])
     expect(page.locator('.losses li')).to_have_text([re.compile(r'eval6: .*errors')])
     graph = page.locator('.graph').bounding_box()
-    for heading, text in [('Last error', '"secs"'), ('Variables', 'slow_ms500.0'), ('Script', '|where(lambda: "status" >= 500)')]:
+    for heading, text in [
+        ('Last error', '"secs"'),
+        ('Variables', 'slow_ms500.0'),
+        ('Script', '|where(lambda: "status" >= 500)'),
+    ]:
         card = page.locator('section').filter(has=page.get_by_role('heading', name=heading))
         expect(card).to_contain_text(text)
         check(heading + ' is beside the graph', card.bounding_box()['x'] > graph['x'] + graph['width'])
@@ -133,22 +152,34 @@ def every_view_is_accessible_and_small_in_both_themes(world, browser):
         page = browser.open(world.page('one'), viewport, color_scheme=theme)
         for view in VIEWS:
             page.goto(world.page('one') + view)
-            loaded = page.evaluate('performance.getEntries().filter(e => e.initiatorType).map(e => [e.name, e.decodedBodySize])')
-            check(view + ' loads only from its member', all(url.startswith(world.page('one')) for url, _ in loaded), loaded)
+            loaded = page.evaluate(
+                'performance.getEntries().filter(e => e.initiatorType).map(e => [e.name, e.decodedBodySize])'
+            )
+            check(
+                view + ' loads only from its member',
+                all(url.startswith(world.page('one')) for url, _ in loaded),
+                loaded,
+            )
             check(view + ' is at most 100 KB', 10_000 < sum(dict(loaded).values()) <= 100_000, loaded)
             page.evaluate('document.querySelectorAll("details").forEach(details => details.open = true)')
             check(view + ' fits the width', page.evaluate('document.documentElement.scrollWidth') <= viewport['width'])
             # The rows of a long list are all alike.
             page.evaluate('document.querySelectorAll(".row:nth-child(n+6)").forEach(row => row.remove())')
             results = Axe().run(page)
-            check('axe finds nothing in %s, %s' % (view, theme), results.violations_count == 0, results.generate_report())
+            check(
+                'axe finds nothing in %s, %s' % (view, theme), results.violations_count == 0, results.generate_report()
+            )
         backgrounds.add(page.evaluate('getComputedStyle(document.body).backgroundColor'))
     check('the themes differ', len(backgrounds) == 2, backgrounds)
 
 
 @test
 def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser):
-    for options, zone in [({}, ZONE), ({'timezone_id': 'Asia/Kathmandu'}, 'Asia/Kathmandu'), ({'java_script_enabled': False}, 'UTC')]:
+    for options, zone in [
+        ({}, ZONE),
+        ({'timezone_id': 'Asia/Kathmandu'}, 'Asia/Kathmandu'),
+        ({'java_script_enabled': False}, 'UTC'),
+    ]:
         page = browser.open(world.page('one') + DB_1, **options)
         since = page.locator('#heading time')
         moment = datetime.datetime.fromisoformat(since.get_attribute('datetime').replace('Z', '+00:00'))
@@ -186,7 +217,9 @@ def two_clicks_silence_a_group_on_all_members(world, browser):
     check('the first click changes nothing', not silences(world, 'two'))
     browser.picture(page, 'silence-phone')
     page.get_by_role('button', name='Silence 300 alerts').tap()
-    expect(page.locator('.row')).to_contain_text(re.compile('ACTIVE.*switch=sw-07.*300 firing alerts.*(2 h|1 h 59 min) left'))
+    expect(page.locator('.row')).to_contain_text(
+        re.compile('ACTIVE.*switch=sw-07.*300 firing alerts.*(2 h|1 h 59 min) left')
+    )
     for name in NAMES:
         until('member %s has the silence' % name, lambda: silences(world, name))
         page.goto(world.page(name))
@@ -238,18 +271,24 @@ def the_keyboard_silences_one_alert_and_its_receivers_get_nothing(world, browser
 def hostile_texts_stay_text(world, browser):
     attack = '"><img/src=x/onerror=alert(1)></svg></title><script>alert(2)</script>'
     field, tag = '<i/id=injected>', '"><img>'
-    script = '''// %s
+    script = """// %s
         var note = '%s'
         stream|from().measurement('evil').groupBy(*)
             |alert().id('{{ index .Tags "host" }}').crit(lambda: "%s" > 0).details('%s').topic('evil')
                 .message('{{ index .Fields "text" }}')
-            |eval(lambda: int("text")).as('n')''' % (attack, attack, field, attack)
+            |eval(lambda: int("text")).as('n')""" % (attack, attack, field, attack)
     sample.define_task(world, 'evil', script)
     escape = lambda text: text.replace('=', r'\=')
     text = attack.replace('"', r'\"') + 'x' * 200_000
-    world.write(['evil,host=%s,%s=%s %s=1e308,text="%s"' % (escape(host), tag, escape(attack), escape(field), text)
-                 for host in ['javascript:alert(3)', attack, '*']])
-    page = browser.open(world.page('one') + '?' + urllib.parse.urlencode({'task': 'evil', 'q': attack, 'group': 'tag:' + tag}))
+    world.write(
+        [
+            'evil,host=%s,%s=%s %s=1e308,text="%s"' % (escape(host), tag, escape(attack), escape(field), text)
+            for host in ['javascript:alert(3)', attack, '*']
+        ]
+    )
+    page = browser.open(
+        world.page('one') + '?' + urllib.parse.urlencode({'task': 'evil', 'q': attack, 'group': 'tag:' + tag})
+    )
 
     def is_harmless():
         expect(page.get_by_role('main')).to_contain_text('<script>' if 'task?' in page.url else 'onerror')
@@ -268,17 +307,25 @@ def hostile_texts_stay_text(world, browser):
         page.goto(world.page('one') + 'ui/alert?' + urllib.parse.urlencode({'topic': 'evil', 'id': host}))
         is_harmless()
         link = page.get_by_role('link', name='Dashboard').get_attribute('href')
-        check('the tag stays one parameter', urllib.parse.parse_qs(urllib.parse.urlsplit(link).query)['var-host'] == [host], link)
+        check(
+            'the tag stays one parameter',
+            urllib.parse.parse_qs(urllib.parse.urlsplit(link).query)['var-host'] == [host],
+            link,
+        )
     page.goto(world.page('one') + 'ui/task?id=evil')
     is_harmless()
     page.goto(world.page('one') + '?task=evil&show=silenced&group=none')
     expect(page.locator('.row')).to_have_count(3)
     # Even if markup got through, the content security policy would not let it run.
-    page.evaluate('''() => { const script = document.createElement("script");
-                             script.textContent = "window.ran = true"; document.body.append(script); }''')
+    page.evaluate("""() => { const script = document.createElement("script");
+                             script.textContent = "window.ran = true"; document.body.append(script); }""")
     check('an inline script does not run', not page.evaluate('window.ran'))
     until('the browser reports it', lambda: page.wait_for_timeout(10) or browser.complaints)
-    check('and nothing else', 'Content Security Policy' in browser.complaints.pop() and not browser.complaints, browser.complaints)
+    check(
+        'and nothing else',
+        'Content Security Policy' in browser.complaints.pop() and not browser.complaints,
+        browser.complaints,
+    )
 
 
 @test
@@ -287,21 +334,33 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
     token = browser.open(member + 'ui/new-silence?task=cpu').locator('[name=token]').get_attribute('value')
     fields = {'token': token, 'task': 'forged', 'for': '1h'}
     inputs = ''.join('<input name="%s" value="%s">' % field for field in fields.items())
-    html = '<a href="{0}">link</a> <form method="post" action="{0}ui/new-silence">{1}<button>submit</button></form>'.format(member, inputs)
+    html = '<a href="{0}">link</a> <form method="post" action="{0}ui/new-silence">{1}<button>submit</button></form>'.format(
+        member, inputs
+    )
     with other_site(html, proxied=member) as site:
         page = browser.open(site)
         with page.expect_response(member + 'ui/alerts') as framed:
-            page.evaluate('src => document.body.append(Object.assign(document.createElement("iframe"), {src}))', member + 'ui/alerts')
+            page.evaluate(
+                'src => document.body.append(Object.assign(document.createElement("iframe"), {src}))',
+                member + 'ui/alerts',
+            )
         check('a frame is refused', framed.value.status == 403, framed.value.status)
-        fetched = page.evaluate('url => fetch(url, {mode: "no-cors"}).then(() => true, () => false)', member + 'ui/alerts')
+        fetched = page.evaluate(
+            'url => fetch(url, {mode: "no-cors"}).then(() => true, () => false)', member + 'ui/alerts'
+        )
         check('a fetch is refused', not fetched)
         page.get_by_role('button').click()  # even with a stolen token
         expect(page.get_by_role('heading')).to_have_text('Forbidden')
         page.goto(site)
         page.get_by_role('link').click()
         expect(page.locator('#headline')).to_be_visible()
-        for change, status in [({'token': ''}, 403), ({'token': '9' + token}, 403), ({'for': '-1h'}, 400), ({'task': ''}, 400),
-                               ({'comment': 'x' * 100_000}, 413)]:
+        for change, status in [
+            ({'token': ''}, 403),
+            ({'token': '9' + token}, 403),
+            ({'for': '-1h'}, 400),
+            ({'task': ''}, 400),
+            ({'comment': 'x' * 100_000}, 413),
+        ]:
             check('%.40s is refused' % change, post(member + 'ui/new-silence', {**fields, **change}) == status)
         check('ending needs the token', post(member + 'ui/end-silence', {'id': 'any'}) == 403)
         check('no silence was made', silences(world, 'one') == before)
@@ -326,10 +385,22 @@ def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
     own.close()
     users = os.path.join(world.dir, 'users.yaml')
     with open(users, 'w') as f:
-        json.dump([{'name': 'ann', 'password': 'secret', 'permissions': ['api']},
-                   {'name': 'telegraf', 'password': 'secret', 'permissions': ['write_points']}], f)
-    world.start_member('three', {'KAPACITOR_AUTH_ENABLED': 'true', 'KAPACITOR_AUTH_USERS_FILE': users, 'KAPACITOR_HTTP_AUTH_ENABLED': 'true',
-                                 'KAPACITOR_AUTH_ANONYMOUS_0': 'default'})
+        json.dump(
+            [
+                {'name': 'ann', 'password': 'secret', 'permissions': ['api']},
+                {'name': 'telegraf', 'password': 'secret', 'permissions': ['write_points']},
+            ],
+            f,
+        )
+    world.start_member(
+        'three',
+        {
+            'KAPACITOR_AUTH_ENABLED': 'true',
+            'KAPACITOR_AUTH_USERS_FILE': users,
+            'KAPACITOR_HTTP_AUTH_ENABLED': 'true',
+            'KAPACITOR_AUTH_ANONYMOUS_0': 'default',
+        },
+    )
     for user, password, status in [('ann', 'wrong', 401), ('telegraf', 'secret', 403), ('ann', 'secret', 200)]:
         page = browser.open('about:blank', http_credentials={'username': user, 'password': password})
         check('%s gets %d' % (user, status), page.goto(world.page('three') + 'ui/alerts').status == status)
@@ -339,7 +410,10 @@ def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
     # No point has arrived since the restart, yet the member knows the tags of its alerts.
     page.get_by_role('link', name='Silence switch=sw-07').click()
     token = page.locator('[name=token]').get_attribute('value')
-    check("ann's token is hers alone", post(world.page('one') + 'ui/new-silence', {'token': token, 'task': 'x', 'for': '1h'}) == 403)
+    check(
+        "ann's token is hers alone",
+        post(world.page('one') + 'ui/new-silence', {'token': token, 'task': 'x', 'for': '1h'}) == 403,
+    )
     page.get_by_role('button', name='Silence 300 alerts').click()
     expect(page.locator('.row').first).to_contain_text(re.compile('switch=sw-07.*by ann'))
     browser.complaints.clear()

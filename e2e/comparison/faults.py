@@ -3,6 +3,7 @@
 In a fault, one member of each task still gets every point. In a gap, no member does, but InfluxDB has the points.
 A scenario is a case in which keeping quiet could go too far.
 """
+
 import collections, functools, os, random, shutil, subprocess, time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,7 +14,7 @@ from world import check, until
 COPIES = 'kapacitor_task_copies_total'
 BUSY_LOOPS_PER_CORE = 8
 EDITS_AT_A_TIME = 8
-MAX_COPIES_WHEN_SATURATED = 3               # for each task on each member, in a minute
+MAX_COPIES_WHEN_SATURATED = 3  # for each task on each member, in a minute
 
 
 class Stage:
@@ -22,7 +23,7 @@ class Stage:
     def __init__(self, lab, load, seed):
         self.lab, self.load, self.dice = lab, load, random.Random(seed)
         self.state_count_limit = 5
-        self.checks = []                    # a scenario's own: (what must be true, whether it is, what was seen)
+        self.checks = []  # a scenario's own: (what must be true, whether it is, what was seen)
 
     def victim(self):
         victim = self.dice.choice(self.lab.members)
@@ -108,7 +109,11 @@ def redefine(stage):
     with stage.load.writing:
         tasks.wait_until_processed(lab, ['state_count'])
         for side, member in ('undisturbed', lab.undisturbed), ('cluster', victim):
-            for change in {'script': tasks.script(lab, side, 'state_count', task)}, {'status': 'disabled'}, {'status': 'enabled'}:
+            for change in (
+                {'script': tasks.script(lab, side, 'state_count', task)},
+                {'status': 'disabled'},
+                {'status': 'enabled'},
+            ):
                 member.api('PATCH', '/tasks/state_count', change)
 
 
@@ -150,7 +155,7 @@ def remove(stage):
     victim = stage.victim()
     members.remove(victim)
     members[0].api('DELETE', '/cluster/members/' + victim.id())
-    time.sleep(20)                          # it runs on, and must not send what the cluster sends
+    time.sleep(20)  # it runs on, and must not send what the cluster sends
     victim.stop()
 
 
@@ -159,7 +164,7 @@ FAULTS = {
     'pause-20s': functools.partial(pause, seconds=20),
     'refused-writes': refused_writes,
     'no-network-4s': functools.partial(no_network, seconds=4),
-    'no-network-40s': functools.partial(no_network, seconds=40),      # InfluxDB gives a write up after 30 s
+    'no-network-40s': functools.partial(no_network, seconds=40),  # InfluxDB gives a write up after 30 s
     'dropped-subscription': dropped_subscription,
     'join': join,
     'rolling-restart': rolling_restart,
@@ -266,11 +271,13 @@ def direct_write(stage):
     with stage.load.writing:
         lab.undisturbed.write_directly(line)
         stage.load.written += 1
-    time.sleep(DELAY * len(lab.members))    # by then each member has had its turn to send
+    time.sleep(DELAY * len(lab.members))  # by then each member has had its turn to send
     arrivals = sum(alert.id.startswith('direct/') for alert in lab.receivers['cluster'].alerts())
     copies = stage.copies() - copies
-    stage.checks += [('the alert of the point arrives once', arrivals == 1, '%d times' % arrivals),
-                     ('no member copies state', copies == 0, '%d copies' % copies)]
+    stage.checks += [
+        ('the alert of the point arrives once', arrivals == 1, '%d times' % arrivals),
+        ('no member copies state', copies == 0, '%d copies' % copies),
+    ]
 
 
 def saturated(stage):
@@ -285,12 +292,18 @@ def saturated(stage):
     finally:
         for loop in loops:
             loop.terminate()
-    until('no task is behind', lambda: not any(member.metric('kapacitor_tasks_behind') for member in lab.members), 2 * DELAY)
+    until(
+        'no task is behind',
+        lambda: not any(member.metric('kapacitor_tasks_behind') for member in lab.members),
+        2 * DELAY,
+    )
     during = stage.copies() - before
     time.sleep(2 * DELAY)
     later = stage.copies() - before - during
-    stage.checks += [('members copy state at most %d times' % limit, during <= limit, '%d copies' % during),
-                     ('the copying ends with the load', later == 0, '%d copies after it' % later)]
+    stage.checks += [
+        ('members copy state at most %d times' % limit, during <= limit, '%d copies' % during),
+        ('the copying ends with the load', later == 0, '%d copies after it' % later),
+    ]
 
 
 # `complete`: some member gets all points in order, so the cluster must also send exactly the right alerts.

@@ -1,4 +1,5 @@
 """The processes of a comparison: one influxd, a cluster, an undisturbed member, and a receiver for each of the two sides."""
+
 import collections, datetime, json, os, shutil, signal, sys, tempfile, time, urllib.parse
 
 E2E = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -8,12 +9,12 @@ import member
 from network import HERE, Network, address, within
 from world import check, http, until
 
-UNDISTURBED, INFLUXD = 90, 99               # hosts; those of the cluster are 1, 2, …
+UNDISTURBED, INFLUXD = 90, 99  # hosts; those of the cluster are 1, 2, …
 HTTP, RPC, GOSSIP = 9092, 9091, 9090
-DELAY = 10                                  # seconds: delay-per-member, the default
-PATIENCE = 90                               # seconds for a step that only a busy machine makes slow
-SIDES = ['undisturbed', 'cluster']          # each has a receiver, and a database for influxDBOut
-INFLUXD_CONF = '''reporting-disabled = true
+DELAY = 10  # seconds: delay-per-member, the default
+PATIENCE = 90  # seconds for a step that only a busy machine makes slow
+SIDES = ['undisturbed', 'cluster']  # each has a receiver, and a database for influxDBOut
+INFLUXD_CONF = """reporting-disabled = true
 [meta]
   dir = "{dir}/data/meta"
 [data]
@@ -24,14 +25,14 @@ INFLUXD_CONF = '''reporting-disabled = true
   store-enabled = false
 [http]
   log-enabled = false
-'''
-SUBSCRIBER = '''[[influxdb]]
+"""
+SUBSCRIBER = """[[influxdb]]
   enabled = true
   urls = ["%s"]
   subscriptions-sync-interval = "15s"
   [influxdb.subscriptions]
     lab = ["autogen"]
-'''
+"""
 
 Alert = collections.namedtuple('Alert', 'id time level message arrived')
 
@@ -84,8 +85,17 @@ class Receiver(member.Server):
 class Member(member.Member):
     def __init__(self, programs, dir, number, influxd, task_members):
         self.number = number
-        super().__init__(programs, dir, DELAY, 'INFO', address(number), (HTTP, RPC, GOSSIP), within(number),
-                         cluster='task-members = %d' % task_members, sections=SUBSCRIBER % influxd.url)
+        super().__init__(
+            programs,
+            dir,
+            DELAY,
+            'INFO',
+            address(number),
+            (HTTP, RPC, GOSSIP),
+            within(number),
+            cluster='task-members = %d' % task_members,
+            sections=SUBSCRIBER % influxd.url,
+        )
 
     def __str__(self):
         return 'member %d' % self.number
@@ -124,7 +134,11 @@ class Member(member.Member):
 
     def running_tasks(self):
         id = self.id()
-        return {task['id'] for task in self.api('GET', '/cluster')['tasks'] if any(run['member'] == id for run in task['runs'])}
+        return {
+            task['id']
+            for task in self.api('GET', '/cluster')['tasks']
+            if any(run['member'] == id for run in task['runs'])
+        }
 
     def state(self, task):
         """What the task's httpOut serves: the newest values of each group."""
@@ -140,7 +154,7 @@ class Lab:
         self.dir, self.began = tempfile.mkdtemp(prefix='kapacitor-comparison-'), time.time()
         self.network = Network()
         self.servers = []
-        self.members = []                   # those that belong to the cluster now
+        self.members = []  # those that belong to the cluster now
 
     def say(self, text):
         print('%5.0f s  %s' % (time.time() - self.began, text), flush=True)
@@ -148,8 +162,10 @@ class Lab:
     def start(self, members):
         self.network.add(INFLUXD)
         self.influxd = self.own(Influxd(os.path.join(self.dir, 'influxd')))
-        self.receivers = {side: self.own(Receiver(os.path.join(self.dir, 'receiver-' + side), 8000 + n))
-                          for n, side in enumerate(SIDES)}
+        self.receivers = {
+            side: self.own(Receiver(os.path.join(self.dir, 'receiver-' + side), 8000 + n))
+            for n, side in enumerate(SIDES)
+        }
         until('influxd answers', lambda: http(self.influxd.url + '/ping') == '', PATIENCE)
         until('the receivers listen', lambda: all(os.path.exists(r.file) for r in self.receivers.values()), PATIENCE)
         for database in ['lab', *SIDES]:
@@ -167,7 +183,10 @@ class Lab:
 
     def start_member(self, number):
         self.network.add(number)
-        dir, task_members = os.path.join(self.dir, 'member-%d' % number), 0 if number == UNDISTURBED else self.task_members
+        dir, task_members = (
+            os.path.join(self.dir, 'member-%d' % number),
+            0 if number == UNDISTURBED else self.task_members,
+        )
         return self.own(Member(self.programs, dir, number, self.influxd, task_members))
 
     def join(self, new):

@@ -1,11 +1,12 @@
 """The points: each second, one write to InfluxDB for all hosts. The seed decides which host is in trouble when."""
+
 import collections, random, threading, time
 
 from lab import PATIENCE
 from world import until
 
 HOSTS = ['h%02d' % n for n in range(50)]
-HISTORY = 45                                # seconds of healthy points that fill all windows before the run begins
+HISTORY = 45  # seconds of healthy points that fill all windows before the run begins
 # These hosts collect their points, as Telegraf does, and send them together. Host -> seconds between two flushes.
 LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
 
@@ -13,8 +14,8 @@ LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
 class Points:
     def __init__(self, seed):
         self.seed, self.counters = seed, collections.Counter()
-        self.frozen_at = None               # from this second on, each host stays as it is
-        self.unsent = collections.defaultdict(list)         # lines of each late host
+        self.frozen_at = None  # from this second on, each host stays as it is
+        self.unsent = collections.defaultdict(list)  # lines of each late host
 
     def in_episode(self, kind, host, second, cycle, shortest, longest):
         """Each host has one episode of each kind in each cycle. All times are in seconds."""
@@ -38,7 +39,15 @@ class Points:
             self.counters[host] += value
             direction = 1 if (second + HISTORY) % 40 < 20 else -1
             yield 'cpu,host=%s,dc=d%d value=%d,counter=%d,direction=%d,flag=%d,status="%s" %d' % (
-                host, n % 5, value, self.counters[host], direction, bad or flaps, 'bad' if bad else 'good', timestamp)
+                host,
+                n % 5,
+                value,
+                self.counters[host],
+                direction,
+                bad or flaps,
+                'bad' if bad else 'good',
+                timestamp,
+            )
             yield 'mem,host=%s value=%d %d' % (host, dice.randint(45, 55), timestamp)
             if not self.in_episode('dead', host, moment, 300, 16, 25):
                 yield 'beat,host=%s value=1 %d' % (host, timestamp)
@@ -62,8 +71,8 @@ class Load(threading.Thread):
         super().__init__(daemon=True)
         self.lab, self.points = lab, Points(seed)
         self.began, self.second = int(time.time()) + 1, 0
-        self.written = 0                    # points
-        self.writing = threading.Lock()     # held during a write; hold it to act between two writes
+        self.written = 0  # points
+        self.writing = threading.Lock()  # held during a write; hold it to act between two writes
         self.stopping, self.error = threading.Event(), None
 
     def run(self):

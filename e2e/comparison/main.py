@@ -9,6 +9,7 @@ the missing points from InfluxDB, and may leave out only the alerts of that time
 Prints a table in Markdown (verdict.py explains the columns), then the checks. Exits with 1 if one fails.
 Each run has its own network, so several can go in parallel.
 """
+
 import argparse, os, signal, sys, time
 
 import network, tasks
@@ -18,11 +19,11 @@ from load import Load
 from verdict import Comparison, Phase
 from world import CheckFailed, until
 
-START = 5                                   # writes before the first fault
-END = 10                                    # seconds of unchanging points after the last rest
-END_IF_INCOMPLETE = 45                      # the same if all members have missed points, which must leave the longest window
-LAST_TURN = 2 * DELAY                       # seconds that the cluster may take after the last point
-CHOICES = {**FAULTS, **GAPS}                # for --faults
+START = 5  # writes before the first fault
+END = 10  # seconds of unchanging points after the last rest
+END_IF_INCOMPLETE = 45  # the same if all members have missed points, which must leave the longest window
+LAST_TURN = 2 * DELAY  # seconds that the cluster may take after the last point
+CHOICES = {**FAULTS, **GAPS}  # for --faults
 
 
 def parse_options():
@@ -31,14 +32,21 @@ def parse_options():
     p.add_argument('--members', type=int, default=3)
     p.add_argument('--task-members', type=int, default=0, help='members that run each task; default: all')
     what = p.add_mutually_exclusive_group()
-    what.add_argument('--faults', type=lambda text: text.split(','), default=[name for name in FAULTS if name != 'none'],
-                      metavar='A,B,…', help='each happens once, in order; default: all of %s. Gaps happen only if named: %s'
-                      % (', '.join(FAULTS), ', '.join(GAPS)))
+    what.add_argument(
+        '--faults',
+        type=lambda text: text.split(','),
+        default=[name for name in FAULTS if name != 'none'],
+        metavar='A,B,…',
+        help='each happens once, in order; default: all of %s. Gaps happen only if named: %s'
+        % (', '.join(FAULTS), ', '.join(GAPS)),
+    )
     what.add_argument('--scenario', choices=SCENARIOS, metavar='NAME', help='one of ' + ', '.join(SCENARIOS))
     p.add_argument('--rest', type=int, default=15, help='seconds after each fault; default: 15')
     p.add_argument('--seed', type=int, default=1, help='chooses the points, and the members that faults hit')
     p.add_argument('--keep', metavar='DIR', help='keeps the logs and the alerts there')
-    p.add_argument('-v', '--verbose', action='store_true', help='lists each difference, and the problems that members report')
+    p.add_argument(
+        '-v', '--verbose', action='store_true', help='lists each difference, and the problems that members report'
+    )
     options = p.parse_args()
     for name in options.faults:
         if name not in CHOICES:
@@ -91,7 +99,10 @@ def run(lab, options):
         steps, complete = [(name, CHOICES[name]) for name in options.faults], True
     lab.start(options.members)
     tasks.define(lab, defined)
-    lab.say('%d members run %d tasks, each on %d; seed %d' % (options.members, len(defined), lab.members_per_task(), options.seed))
+    lab.say(
+        '%d members run %d tasks, each on %d; seed %d'
+        % (options.members, len(defined), lab.members_per_task(), options.seed)
+    )
     stage = Stage(lab, Load(lab, options.seed), options.seed)
     phases = play(stage, steps, complete, options)
     comparison = compare_when_done(lab, defined, phases, complete)

@@ -2,9 +2,10 @@
 
 A host is a number: the last part of its address. Each has a network namespace, and a bridge connects them.
 """
+
 import os, subprocess, sys
 
-HERE = 100                                  # the host of this program and of the receivers
+HERE = 100  # the host of this program and of the receivers
 
 
 def isolate():
@@ -12,7 +13,7 @@ def isolate():
     if os.environ.get('COMPARISON_ISOLATED'):
         return
     os.environ['COMPARISON_ISOLATED'] = '1'
-    os.environ['PATH'] += ':/usr/sbin'      # for nft
+    os.environ['PATH'] += ':/usr/sbin'  # for nft
     as_root = [] if os.getuid() == 0 else ['--user', '--map-root-user']
     os.execvp('unshare', ['unshare', *as_root, '--mount', '--net', sys.executable, *sys.argv])
 
@@ -34,23 +35,37 @@ class Network:
     def __init__(self):
         self.hosts, self.filtering = [HERE], set()
         run(HERE, 'mount -t tmpfs tmpfs /run')
-        run(HERE, 'ip -batch -', 'link set lo up', 'link add name bridge type bridge',
+        run(
+            HERE,
+            'ip -batch -',
+            'link set lo up',
+            'link add name bridge type bridge',
             'address add %s/24 dev bridge' % address(HERE),
             # Otherwise the bridge takes the address of one of its ports, and changes it when a host is added.
-            'link set bridge address 02:00:00:00:00:01 up')
+            'link set bridge address 02:00:00:00:00:01 up',
+        )
 
     def add(self, host):
-        run(HERE, 'ip -batch -', 'netns add host%d' % host,
+        run(
+            HERE,
+            'ip -batch -',
+            'netns add host%d' % host,
             'link add name port%d type veth peer name eth0 netns host%d' % (host, host),
-            'link set port%d master bridge up' % host)
+            'link set port%d master bridge up' % host,
+        )
         run(host, 'ip -batch -', 'link set lo up', 'address add %s/24 dev eth0' % address(host), 'link set eth0 up')
         self.hosts.append(host)
 
     def filter(self, host, senders, rule):
         """Applies an nftables rule to the packets that a host gets from these senders."""
         self.filtering.add(host)
-        run(host, 'nft -f -', 'add table ip faults', 'add chain ip faults input { type filter hook input priority 0; }',
-            'add rule ip faults input ip saddr { %s } %s' % (', '.join(map(address, senders)), rule))
+        run(
+            host,
+            'nft -f -',
+            'add table ip faults',
+            'add chain ip faults input { type filter hook input priority 0; }',
+            'add rule ip faults input ip saddr { %s } %s' % (', '.join(map(address, senders)), rule),
+        )
 
     def cut(self, host, others):
         """Drops all packets between a host and the others, in both directions."""

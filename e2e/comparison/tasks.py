@@ -1,4 +1,5 @@
 """The tasks that both sides run. Nearly all have state, and some change their alerts when a single point is missing."""
+
 import collections
 
 from lab import PATIENCE
@@ -18,7 +19,12 @@ def window(period, every):
 
 
 def alert(field, condition, options=CHANGES):
-    return """|alert().crit(lambda: "%s" %s).message('{{ index .Fields "%s" }}')%s""" % (field, condition, field, options)
+    return """|alert().crit(lambda: "%s" %s).message('{{ index .Fields "%s" }}')%s""" % (
+        field,
+        condition,
+        field,
+        options,
+    )
 
 
 def state_count(limit):
@@ -36,16 +42,24 @@ ALERTING = {
     'state_count': state_count(5),
     'derivative': Task(stream() + "|derivative('counter').unit(1s).nonNegative().as('rate')", alert('rate', '> 80')),
     'difference': Task(stream() + "|difference('counter').as('step')", alert('step', '> 98')),
-    'cumulative': Task(stream() + """|where(lambda: "host" < 'h05')|cumulativeSum('direction').as('sum')""", alert('sum', '> 15')),
+    'cumulative': Task(
+        stream() + """|where(lambda: "host" < 'h05')|cumulativeSum('direction').as('sum')""", alert('sum', '> 15')
+    ),
     'sigma': Task(stream() + """|eval(lambda: sigma("value")).as('sigma')""", alert('sigma', '> 3.5')),
     'average': Task(stream() + "|movingAverage('value', 8).as('average')", alert('average', '> 70')),
-    'join': Task('var cpu = %s\nvar mem = %s\n' % (stream(), stream('mem'))
-                 + """cpu|join(mem).as('cpu', 'mem')|eval(lambda: "cpu.value" + "mem.value").as('sum')""", alert('sum', '> 120')),
+    'join': Task(
+        'var cpu = %s\nvar mem = %s\n' % (stream(), stream('mem'))
+        + """cpu|join(mem).as('cpu', 'mem')|eval(lambda: "cpu.value" + "mem.value").as('sum')""",
+        alert('sum', '> 120'),
+    ),
     'deadman': Task(stream('beat'), "|deadman(0.0, 5s).message('-')" + CHANGES),
     'flapping': Task(stream(), alert('flag', '> 0', '.flapping(0.25, 0.5).history(11)' + CHANGES)),
     'change': Task(stream() + "|changeDetect('status')", alert('status', "== 'bad'", '')),
-    'batch': Task("""batch|query('SELECT mean("value") FROM "lab"."autogen"."cpu"')"""
-                  ".period(10s).every(5s).offset(5s).align().groupBy('host')", alert('mean', '> 60')),
+    'batch': Task(
+        """batch|query('SELECT mean("value") FROM "lab"."autogen"."cpu"')"""
+        ".period(10s).every(5s).offset(5s).align().groupBy('host')",
+        alert('mean', '> 60'),
+    ),
     # Only integers have a remainder, so this also shows a point that has become a float.
     'late_sum': Task(stream('late') + "|cumulativeSum('value').as('sum')", alert('sum', '% 140 >= 70')),
 }
@@ -83,7 +97,11 @@ def with_idle_node(task):
 def script(lab, side, name, task):
     text = task.nodes + ('' if name in WITHOUT_SHARED_STATE else "|httpOut('state')") + task.output
     if name in STORING:
-        return text + ".database('%s').retentionPolicy('autogen').measurement('%s').precision('s').flushInterval(2s)" % (side, name)
+        return (
+            text
+            + ".database('%s').retentionPolicy('autogen').measurement('%s').precision('s').flushInterval(2s)"
+            % (side, name)
+        )
     handler = ".topic('%s')" % name if name in WITH_TOPIC else ".post('%s')" % lab.receivers[side].url
     return text + ".id('%s/{{ .Group }}')" % name + handler
 
@@ -94,12 +112,21 @@ def define(lab, tasks):
             if name in WITH_TOPIC:
                 handler = {'id': 'receiver', 'kind': 'post', 'options': {'url': lab.receivers[side].url}}
                 member.api('POST', '/alerts/topics/%s/handlers' % name, handler)
-            member.api('POST', '/tasks', {'id': name, 'script': script(lab, side, name, task), 'status': 'enabled',
-                                          'dbrps': [{'db': 'lab', 'rp': 'autogen'}]})
+            member.api(
+                'POST',
+                '/tasks',
+                {
+                    'id': name,
+                    'script': script(lab, side, name, task),
+                    'status': 'enabled',
+                    'dbrps': [{'db': 'lab', 'rp': 'autogen'}],
+                },
+            )
 
     def all_run():
         runners = lab.runners()
         return all(len(runners[name]) == lab.members_per_task() for name in tasks)
+
     until('each task runs on its members', all_run, PATIENCE)
 
 
@@ -109,5 +136,8 @@ def wait_until_processed(lab, names):
     newest = lambda member, name: max((rows[-1]['time'] for rows in member.state(name).values()), default='')
     for name in names:
         for member in runners[name]:
-            until('%s has processed the points of %s' % (member, name),
-                  lambda: newest(member, name) >= newest(lab.undisturbed, name), PATIENCE)
+            until(
+                '%s has processed the points of %s' % (member, name),
+                lambda: newest(member, name) >= newest(lab.undisturbed, name),
+                PATIENCE,
+            )

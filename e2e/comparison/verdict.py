@@ -12,6 +12,7 @@ points missing, points wrong      the same for the points of influxDBOut
 One kind of difference is by design. It has its own column, and fails no check:
 repeats        an alert from the time of a gap was not sent, and has the same level as the one before it
 """
+
 import collections
 
 import tasks
@@ -20,15 +21,27 @@ from lab import DELAY, SIDES
 from load import LATE_HOSTS
 
 ALERTS_PER_FALSE_ONE = 1000
-LATE = 5                                    # seconds
-DEADMAN_INTERVAL = 5                        # seconds
-MAX_SILENCE = 2 * DELAY                     # seconds
-UNDER_WAY = 2                               # seconds before a fault whose points may not have been handled yet
-CATCHING_UP = 5                             # seconds after a gap whose points may still be read from InfluxDB
-NEVER_FALSE = {*GAPS, 'edit'}               # phases in which a single false alert is too many
-BEFORE_ANY_POINT = 'deadman/nil'            # raised if an interval ends between the task's definition and the first write
-COLUMNS = ['alerts', 'lost', 'false', 'duplicates', 'stuck', 'late', 'out of order', 'other text',
-           'points', 'points missing', 'points wrong', 'repeats']
+LATE = 5  # seconds
+DEADMAN_INTERVAL = 5  # seconds
+MAX_SILENCE = 2 * DELAY  # seconds
+UNDER_WAY = 2  # seconds before a fault whose points may not have been handled yet
+CATCHING_UP = 5  # seconds after a gap whose points may still be read from InfluxDB
+NEVER_FALSE = {*GAPS, 'edit'}  # phases in which a single false alert is too many
+BEFORE_ANY_POINT = 'deadman/nil'  # raised if an interval ends between the task's definition and the first write
+COLUMNS = [
+    'alerts',
+    'lost',
+    'false',
+    'duplicates',
+    'stuck',
+    'late',
+    'out of order',
+    'other text',
+    'points',
+    'points missing',
+    'points wrong',
+    'repeats',
+]
 
 # A fault, which ends at `recovered`, and the rest after it. Alerts and points belong to a phase by their own time, not by their arrival.
 Phase = collections.namedtuple('Phase', 'name first recovered last')
@@ -73,7 +86,7 @@ def compare_alerts(sent, right):
             yield Finding('lost', id, time, level)
     for (id, time, level), arrivals in sent.items():
         expected = right.get((id, time, level), [])
-        for _ in arrivals[max(1, len(expected)):]:
+        for _ in arrivals[max(1, len(expected)) :]:
             yield Finding('duplicates', id, time, level)
         if time < newest.get(id, time):
             yield Finding('out of order', id, time, level)
@@ -141,7 +154,9 @@ def repeats_in(alerts):
 def excuse(finding, phases, repeats):
     """Moves a difference that is by design to its own column."""
     column, id, time, detail = finding
-    is_in_gap = any(is_between(finding, phase.first, phase.recovered + CATCHING_UP) for phase in phases if phase.name in GAPS)
+    is_in_gap = any(
+        is_between(finding, phase.first, phase.recovered + CATCHING_UP) for phase in phases if phase.name in GAPS
+    )
     if column == 'lost' and (id, time, detail) in repeats and is_in_gap:
         return finding._replace(column='repeats')
     return finding
@@ -180,8 +195,10 @@ class Comparison:
         first, last = phases[0].first, phases[-1].last
         right, sent = (lab.receivers[side].alerts() for side in SIDES)
         repeats = set(repeats_in(right))
-        right, sent = ([a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
-                       for alerts in (right, align_deadman(sent, right)))
+        right, sent = (
+            [a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]
+            for alerts in (right, align_deadman(sent, right))
+        )
         findings = [*compare_alerts(sent, right), *compare_points(lab)]
         for phase in phases if complete else phases[-1:]:
             stuck = compare_levels(sent, right, phase.last)
@@ -194,26 +211,44 @@ class Comparison:
     def checks(self):
         """(what must be true, whether it is, what was seen)."""
         n = self.total
-        yield 'the undisturbed member has sent alerts and points', n['alerts'] and n['points'], '%d, %d' % (n['alerts'], n['points'])
+        yield (
+            'the undisturbed member has sent alerts and points',
+            n['alerts'] and n['points'],
+            '%d, %d' % (n['alerts'], n['points']),
+        )
         if self.silence is not None:
-            yield 'the cluster is never silent for more than %d s' % MAX_SILENCE, self.silence <= MAX_SILENCE, '%.1f s' % self.silence
+            yield (
+                'the cluster is never silent for more than %d s' % MAX_SILENCE,
+                self.silence <= MAX_SILENCE,
+                '%.1f s' % self.silence,
+            )
         if self.complete:
             yield 'no alert is lost', not n['lost'], '%d lost' % n['lost']
-            yield ('at most 1 alert in %d is false' % ALERTS_PER_FALSE_ONE, n['false'] * ALERTS_PER_FALSE_ONE <= n['alerts'],
-                   '%d in %d' % (n['false'], n['alerts']))
+            yield (
+                'at most 1 alert in %d is false' % ALERTS_PER_FALSE_ONE,
+                n['false'] * ALERTS_PER_FALSE_ONE <= n['alerts'],
+                '%d in %d' % (n['false'], n['alerts']),
+            )
             strict = [phase for phase in self.phases if phase.name in NEVER_FALSE]
             if strict:
-                false = sum(f.column == 'false' and any(is_between(f, p.first, p.last) for p in strict) for f in self.findings)
+                false = sum(
+                    f.column == 'false' and any(is_between(f, p.first, p.last) for p in strict) for f in self.findings
+                )
                 yield 'no gap or edit causes a false alert', not false, '%d false' % false
-            yield ('no point of influxDBOut is missing or wrong', not n['points missing'] and not n['points wrong'],
-                   '%d missing, %d wrong' % (n['points missing'], n['points wrong']))
+            yield (
+                'no point of influxDBOut is missing or wrong',
+                not n['points missing'] and not n['points wrong'],
+                '%d missing, %d wrong' % (n['points missing'], n['points wrong']),
+            )
         yield 'no alert is stuck at a wrong level', not n['stuck'], '%d stuck' % n['stuck']
         yield 'all members of a task have the same state', not self.states, '; '.join(self.states) or 'no difference'
 
     def table(self):
         """In Markdown, one row for each phase."""
-        counts = [(phase.name, collections.Counter(f.column for f in self.findings if phase.first <= f.time <= phase.last))
-                  for phase in self.phases]
+        counts = [
+            (phase.name, collections.Counter(f.column for f in self.findings if phase.first <= f.time <= phase.last))
+            for phase in self.phases
+        ]
         rows = [['fault', *COLUMNS]]
         rows += [[name, *(str(n[column]) for column in COLUMNS)] for name, n in [*counts, ('all', self.total)]]
         widths = [max(map(len, column)) for column in zip(*rows)]
@@ -228,4 +263,7 @@ class Comparison:
         counts = collections.defaultdict(collections.Counter)
         for finding in self.differences():
             counts[task_of(finding.id)][finding.column] += 1
-        return ['%-12s %s' % (task, ', '.join('%s %d' % count for count in sorted(n.items()))) for task, n in sorted(counts.items())]
+        return [
+            '%-12s %s' % (task, ', '.join('%s %d' % count for count in sorted(n.items())))
+            for task, n in sorted(counts.items())
+        ]

@@ -4,6 +4,7 @@ A corpus is a folder of AREA.json files, each a list of cases; a case is called 
 A list has a line per case, `AREA__NAME  reason`; `#` starts a comment. A listed case that passes is a failure of
 the list: it keeps the list honest.
 """
+
 import glob, json, os, re
 
 
@@ -37,10 +38,15 @@ def verdict(results, listed):
             print('FAIL %s :: %s' % (called, difference.replace('\n', '\\n')), flush=True)
             bad += 1
         if not difference and called in listed:
-            print('FAIL %s :: passes, but is listed as "%s": take it off the list' % (called, listed[called]), flush=True)
+            print(
+                'FAIL %s :: passes, but is listed as "%s": take it off the list' % (called, listed[called]), flush=True
+            )
             bad += 1
     skipped = sum(d == 'skip' for d in results.values())
     differ = sum(bool(d) and d != 'skip' and c in listed for c, d in results.items())
-    print('%d as recorded, %d as listed, %d of %d cases' % (sum(not d for d in results.values()), differ, len(results) - skipped, len(results)))
+    print(
+        '%d as recorded, %d as listed, %d of %d cases'
+        % (sum(not d for d in results.values()), differ, len(results) - skipped, len(results))
+    )
     print('%d passed, %d failed, %d skipped' % (len(results) - skipped - bad, bad, skipped))
     return 1 if bad or not results else 0

@@ -9,13 +9,14 @@ Case keys read here: db rp dbrps no_dbrp vars template script outputs input writ
 define_error node_stats expect. "ordered": the results of each group (measurement + tags) in order;
 "multiset": all results of an output in any order. Floats are equal within 1e-9 relative.
 """
+
 import argparse, http.client, http.server, json, math, re, sys, threading, time, urllib.parse
 import cases as corpus
 from concurrent.futures import ThreadPoolExecutor
 
 LOCK, LOCAL, SEQ = threading.Lock(), threading.local(), [0]
-CAPTURED = {}          # task id -> [(output name, body)]
-RUN = 'c%x' % (int(time.time() * 1000) & 0xffffffff)
+CAPTURED = {}  # task id -> [(output name, body)]
+RUN = 'c%x' % (int(time.time() * 1000) & 0xFFFFFFFF)
 SENTINEL = 'conf_sentinel_' + RUN
 
 
@@ -156,7 +157,9 @@ def close(a, b):
 
 
 clean = lambda s: {k: v for k, v in s.items() if v not in (None, {}, [])} if isinstance(s, dict) else s
-gkey = lambda result: json.dumps([[s.get('name', ''), s.get('tags') or {}] for s in result if isinstance(s, dict)], sort_keys=True)
+gkey = lambda result: json.dumps(
+    [[s.get('name', ''), s.get('tags') or {}] for s in result if isinstance(s, dict)], sort_keys=True
+)
 
 
 def match(want, got, what):
@@ -181,7 +184,9 @@ def compare(case, got):
                 return '%s: want %s, have %s' % (k, json.dumps(w)[:600], json.dumps(g)[:600])
             continue
         for n in sorted(set(w or {}) | set(g or {})):
-            a, b = ([[clean(s) for s in r] if k == 'emitted' else clean(r) for r in (x or {}).get(n, [])] for x in (w, g))
+            a, b = (
+                [[clean(s) for s in r] if k == 'emitted' else clean(r) for r in (x or {}).get(n, [])] for x in (w, g)
+            )
             if k == 'final' or case['compare'] == 'multiset':
                 d = match(a, b, '%s.%s' % (k, n))
                 if d:
@@ -190,9 +195,16 @@ def compare(case, got):
             for grp in dict.fromkeys(map(gkey, a + b)):
                 x, y = [r for r in a if gkey(r) == grp], [r for r in b if gkey(r) == grp]
                 for i in range(max(len(x), len(y))):
-                    u, v = x[i:i + 1], y[i:i + 1]
+                    u, v = x[i : i + 1], y[i : i + 1]
                     if not close(u, v):
-                        return '%s.%s group %s #%d: want %s, have %s' % (k, n, grp, i, json.dumps(u)[:400], json.dumps(v)[:400])
+                        return '%s.%s group %s #%d: want %s, have %s' % (
+                            k,
+                            n,
+                            grp,
+                            i,
+                            json.dumps(u)[:400],
+                            json.dumps(v)[:400],
+                        )
     return ''
 
 
@@ -214,8 +226,13 @@ def one(item):
 def main():
     global ARGS
     p = argparse.ArgumentParser()
-    for name, kw in {'--url': {'required': True}, '--filter': {'default': ''}, '--expected': {'action': 'append'},
-                     '--jobs': {'type': int, 'default': 4}, 'dir': {}}.items():
+    for name, kw in {
+        '--url': {'required': True},
+        '--filter': {'default': ''},
+        '--expected': {'action': 'append'},
+        '--jobs': {'type': int, 'default': 4},
+        'dir': {},
+    }.items():
         p.add_argument(name, **kw)
     ARGS = p.parse_args()
     ARGS.host = urllib.parse.urlparse(ARGS.url).netloc
@@ -226,7 +243,11 @@ def main():
     named = corpus.load(ARGS.dir, ARGS.filter)
     cases = [(i, case) for i, (_, case) in enumerate(named)]
     t0, where = time.time(), [{'db': SENTINEL, 'rp': 'autogen'}]
-    call('POST', '/tasks', {'id': SENTINEL, 'type': 'stream', 'status': 'enabled', 'dbrps': where, 'script': "stream|from()|httpOut('s')"})
+    call(
+        'POST',
+        '/tasks',
+        {'id': SENTINEL, 'type': 'stream', 'status': 'enabled', 'dbrps': where, 'script': "stream|from()|httpOut('s')"},
+    )
     with ThreadPoolExecutor(ARGS.jobs) as pool:
         results = dict(zip([called for called, _ in named], pool.map(one, cases)))
     call('DELETE', '/tasks/' + SENTINEL)

@@ -7,6 +7,7 @@ Starts three kapacitord processes (127.0.1.1 to 127.0.1.3), an alert receiver an
 feeds them through subscriptions. The receiver's file shows how many copies of each alert arrived. Afterwards the
 cluster keeps running with sample data until Ctrl-C, or stops at once with --exit. Exit code 0 if all checks passed.
 """
+
 import argparse, json, os, signal, sys, time
 
 import sample
@@ -97,7 +98,10 @@ def fail_over(world):
     say('A point above the threshold reaches every member.')
     took = point(world)
     raised = [world.metric(name, 'kapacitor_alert_events_raised_total') for name in NAMES]
-    until('every member has raised it', lambda: all(world.metric(n, 'kapacitor_alert_events_raised_total') == 1 for n in NAMES))
+    until(
+        'every member has raised it',
+        lambda: all(world.metric(n, 'kapacitor_alert_events_raised_total') == 1 for n in NAMES),
+    )
     nothing_more(world)
     say('Three alerts were raised, one was delivered, after %.0f ms.' % (took * 1000))
     actor = [name for name in NAMES if world.metric(name, 'kapacitor_alert_primary_handled_total') > 0]
@@ -119,7 +123,9 @@ def fail_over(world):
     world.user(actor, 'kapacitorctl', 'member', 'list')
     took = point(world)
     nothing_more(world)
-    say('It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000))
+    say(
+        'It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000)
+    )
     until('the crash is reported', lambda: 'member-crashed' in world.api(others[0], '/problems'))
     say('The crash stays in the list of problems for a day, or until a planned restart of member %s.' % actor)
 
@@ -152,7 +158,8 @@ def start_playground(world, receiver):
     world.write(sample.last_day(time.time()) + sample.switch_failure(time.time()))
     for name in NAMES:
         until('the page of member %s shows the failures' % name, lambda: sample.HEADLINE in http(world.page(name)))
-    print("""
+    print(
+        """
     The status page:  %s
 
     Host db-1 is overloaded, a switch has failed with 300 hosts behind it, and one task has a bug.
@@ -162,7 +169,10 @@ def start_playground(world, receiver):
         kapacitor list tasks
         kapacitor history -tag host=db-1
         kapacitorctl doctor
-""" % (world.page('one'), world.programs, world.page('one').rstrip('/')), flush=True)
+"""
+        % (world.page('one'), world.programs, world.page('one').rstrip('/')),
+        flush=True,
+    )
 
 
 def keep_running(world):
@@ -171,7 +181,9 @@ def keep_running(world):
         say('The cluster keeps running. Press Ctrl-C to stop it.')
         while True:
             time.sleep(sample.INTERVAL)
-            for name in [name for name in NAMES if name in world.processes and world.processes[name].poll() is not None]:
+            for name in [
+                name for name in NAMES if name in world.processes and world.processes[name].poll() is not None
+            ]:
                 say('Member %s has stopped.' % name)
                 del world.processes[name]
             try:
@@ -194,7 +206,7 @@ def tell(world, exits):
     remove(world)
     n = nothing_more(world)
     check('four alerts', n == 4, n)
-    say('Result: %d alerts in the receiver\'s file, one copy of each.' % n)
+    say("Result: %d alerts in the receiver's file, one copy of each." % n)
     start_playground(world, receiver)
     if not exits:
         keep_running(world)

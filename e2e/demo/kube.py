@@ -6,6 +6,7 @@ passed. Without KUBECONFIG it starts a one-node Kubernetes on this machine (as r
 it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY
 is where it finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
+
 import argparse, http.server, json, os, re, shutil, signal, subprocess, sys, tempfile, threading, time, urllib.parse
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -59,7 +60,7 @@ def user(*words, show=True):
     print('        $ ' + shown, flush=True)
     out = run(*words)
     lines = out.rstrip().splitlines()
-    for line in lines if show is True else lines[:show or 0]:
+    for line in lines if show is True else lines[: show or 0]:
         print('        ' + line, flush=True)
     return out
 
@@ -86,11 +87,16 @@ def condition(resource, kind):
 
 def in_sync(n):
     """Waits until the resource says that its `n` members are in sync, and each member lists the same."""
+
     def ask():
         it = get('kc', 'demo')
-        seen = (it.get('status', {}).get('observedGeneration') == it.get('metadata', {}).get('generation'),
-                it.get('status', {}).get('readyReplicas'), condition(it, 'Ready'))
+        seen = (
+            it.get('status', {}).get('observedGeneration') == it.get('metadata', {}).get('generation'),
+            it.get('status', {}).get('readyReplicas'),
+            condition(it, 'Ready'),
+        )
         return seen == (True, n, ('True', 'InSync')), seen
+
     _, took = until('%d members in sync' % n, ask, 240)
     for m in range(n):
         rows = members(run('kubectl', 'exec', 'demo-%d' % m, '--', 'kapacitorctl', 'member', 'list'))
@@ -111,12 +117,16 @@ def members(text):
 
 def identities():
     status = get('kc', 'demo').get('status', {})
-    return status.get('clusterID'), {int(m['name'].rpartition('-')[2]): m['memberID'] for m in status.get('members', [])}
+    return status.get('clusterID'), {
+        int(m['name'].rpartition('-')[2]): m['memberID'] for m in status.get('members', [])
+    }
 
 
 def influx(statement):
     """Queries InfluxDB through the API server, which can reach it wherever the demo runs."""
-    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?' % SPACE + urllib.parse.urlencode({'q': statement})
+    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?' % SPACE + urllib.parse.urlencode(
+        {'q': statement}
+    )
     change = not statement.startswith('SHOW')
     out = run('kubectl', 'create', '--raw', path, '-f', '/dev/null') if change else run('kubectl', 'get', '--raw', path)
     answer = json.loads(out)['results'][0]
@@ -125,7 +135,9 @@ def influx(statement):
 
 
 def subscriptions():
-    return sorted(to for s in influx('SHOW SUBSCRIPTIONS') if s['name'] == 'telegraf' for row in s['values'] for to in row[3])
+    return sorted(
+        to for s in influx('SHOW SUBSCRIPTIONS') if s['name'] == 'telegraf' for row in s['values'] for to in row[3]
+    )
 
 
 def subscribed(n):
@@ -136,14 +148,27 @@ def subscribed(n):
 def events():
     """(time, reason, note) of the resource's events, in order."""
     ours = [e for e in items('events.events.k8s.io') if e['regarding'].get('kind') == 'KapacitorCluster']
-    return sorted((e.get('eventTime') or e.get('deprecatedFirstTimestamp'), e['reason'], e.get('note', '')) for e in ours)
+    return sorted(
+        (e.get('eventTime') or e.get('deprecatedFirstTimestamp'), e['reason'], e.get('note', '')) for e in ours
+    )
 
 
 # --- the story ---------------------------------------------------------------------------------------------------------
 
+
 def install(helm_set):
     say('The operator is installed, with the definition of its resource.')
-    user('helm', 'install', 'kapacitor-operator', 'charts/kapacitor-operator', '-n', SYSTEM, '--create-namespace', *helm_set, show=4)
+    user(
+        'helm',
+        'install',
+        'kapacitor-operator',
+        'charts/kapacitor-operator',
+        '-n',
+        SYSTEM,
+        '--create-namespace',
+        *helm_set,
+        show=4,
+    )
     run('kubectl', 'label', '--overwrite', 'namespace', SYSTEM, *RESTRICTED)
     run('kubectl', '-n', SYSTEM, 'rollout', 'status', 'deployment/kapacitor-operator', '--timeout=180s')
     say('Two replicas run under Pod Security `restricted`; one is the leader.')
@@ -153,12 +178,22 @@ def begin_influxdb(image):
     with open(os.path.join(ROOT, 'e2e', 'tests', 'kube', 'influxdb.yaml')) as f:
         manifest = f.read()
     if image:
-        manifest = manifest.replace('localhost/influxd:e2e', image).replace('imagePullPolicy: Never', 'imagePullPolicy: IfNotPresent')
+        manifest = manifest.replace('localhost/influxd:e2e', image).replace(
+            'imagePullPolicy: Never', 'imagePullPolicy: IfNotPresent'
+        )
     run('kubectl', 'apply', '-f', '-', stdin=manifest)
     run('kubectl', 'rollout', 'status', 'deployment/influxdb', '--timeout=180s')
     influx('CREATE DATABASE telegraf')
     say('An InfluxDB runs beside it, with a database `telegraf`. Its login is stored in a Secret:')
-    user('kubectl', 'create', 'secret', 'generic', 'influxdb', '--from-literal=influxdb-user=kapacitor', '--from-literal=influxdb-password=demo')
+    user(
+        'kubectl',
+        'create',
+        'secret',
+        'generic',
+        'influxdb',
+        '--from-literal=influxdb-user=kapacitor',
+        '--from-literal=influxdb-password=demo',
+    )
 
 
 def make():
@@ -189,6 +224,7 @@ def slack(host):
 
         def log_message(self, *_):
             pass
+
     server = http.server.ThreadingHTTPServer((host, 0), Slack)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return 'http://%s:%d/services/hunter2' % (host, server.server_port), messages
@@ -243,13 +279,22 @@ def shrink():
         it = get('kc', 'demo')
         left = len(it['status'].get('members', []))
         return (n, left, condition(it, 'Ready')) == (2, 2, ('True', 'InSync')), (n, left, condition(it, 'Ready'))
+
     _, took = until('three have left', have_left, 240)
     in_sync(2)
-    check('no subscription is left behind', subscriptions() == ['http://%s:9092/subscription' % host(o) for o in range(2)], subscriptions())
+    check(
+        'no subscription is left behind',
+        subscriptions() == ['http://%s:9092/subscription' % host(o) for o in range(2)],
+        subscriptions(),
+    )
     removed = [note for _, reason, note in events() if reason == 'MemberRemoved']
     check('the highest goes first', removed == ['member %s in pod demo-%d' % (ids[o], o) for o in [4, 3, 2]], removed)
     claims = lambda: sorted(c['metadata']['name'] for c in items('pvc'))
-    until('their volumes are deleted, the others are not', lambda: (claims() == ['data-demo-0', 'data-demo-1'], claims()), 30)
+    until(
+        'their volumes are deleted, the others are not',
+        lambda: (claims() == ['data-demo-0', 'data-demo-1'], claims()),
+        30,
+    )
     say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events:' % took)
     for note in removed:
         print('        MemberRemoved  ' + note, flush=True)
@@ -274,7 +319,7 @@ def stop():
 def describe():
     say('The resource shows what happened, and why.')
     text = user('kubectl', 'describe', 'kc', 'demo', show=False)
-    reported = text[text.index('Events:'):].splitlines()
+    reported = text[text.index('Events:') :].splitlines()
     for line in reported[:3] + ['  …'] + reported[-3:]:
         print('        ' + line[:150], flush=True)
     for word in ['ProblemFree', 'SubscriptionsClean', 'MemberAdded', 'MemberRemoved']:
@@ -297,7 +342,11 @@ def by_chart(before):
     user('helm', 'install', 'demo', 'charts/kapacitor', '--set', 'influxdb.urls={http://influxdb:8086}', show=4)
     took = in_sync(3)
     now = identities()
-    check('the members found their volumes again', now[0] == before[0] and all(now[1][o] == before[1][o] for o in range(2)), (before, now))
+    check(
+        'the members found their volumes again',
+        now[0] == before[0] and all(now[1][o] == before[1][o] for o in range(2)),
+        (before, now),
+    )
     subscribed(3)
     say('Three members after %.0f s: two reused their volumes, so it is the same cluster as before.' % took)
     user('helm', 'uninstall', 'demo', show=1)
@@ -313,6 +362,7 @@ def leave():
 
 # --- the Kubernetes to use ---------------------------------------------------------------------------------------------
 
+
 class Here:
     """A one-node Kubernetes on this machine, with the images that a release would have published."""
 
@@ -323,8 +373,13 @@ class Here:
         self.started = False
 
     def begin(self):
-        check('no other Kubernetes is running on this machine (`make kube-down` stops it)', not os.path.exists(RUN + '/kubelet.pid'))
-        say('A one-node Kubernetes is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.')
+        check(
+            'no other Kubernetes is running on this machine (`make kube-down` stops it)',
+            not os.path.exists(RUN + '/kubelet.pid'),
+        )
+        say(
+            'A one-node Kubernetes is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.'
+        )
         run(os.path.join(KUBE, 'build.sh'), 'helm')
         self.started = True
         run(os.path.join(KUBE, 'up.sh'))
@@ -332,8 +387,18 @@ class Here:
         with open(os.path.join(ROOT, 'charts', 'kapacitor-operator', 'Chart.yaml')) as f:
             version = re.search(r'^appVersion: (\S+)', f.read(), re.M).group(1)
         for name in ['kapacitord', 'kapacitor-operator']:
-            run('ctr', '-a', RUN + '/containerd.sock', '-n', 'k8s.io', 'images', 'tag', '--force',
-                'localhost/%s:e2e' % name, 'docker.io/kapacitor/%s:%s' % (name, version))
+            run(
+                'ctr',
+                '-a',
+                RUN + '/containerd.sock',
+                '-n',
+                'k8s.io',
+                'images',
+                'tag',
+                '--force',
+                'localhost/%s:e2e' % name,
+                'docker.io/kapacitor/%s:%s' % (name, version),
+            )
 
     def end(self):
         if self.started and not os.environ.get('KUBE_KEEP'):
@@ -348,7 +413,12 @@ class There:
 
     def __init__(self, config):
         self.config, registry = config, os.environ.get('REGISTRY')
-        self.helm_set = ['--set', 'image.repository=%s/kapacitor-operator' % registry, '--set', 'memberImage.repository=%s/kapacitord' % registry]
+        self.helm_set = [
+            '--set',
+            'image.repository=%s/kapacitor-operator' % registry,
+            '--set',
+            'memberImage.repository=%s/kapacitord' % registry,
+        ]
         self.helm_set = self.helm_set if registry else []
         self.host = None
         self.influxdb_image = os.environ.get('INFLUXDB_IMAGE') or 'docker.io/library/influxdb:1.8'
@@ -392,9 +462,12 @@ def tell(place, work):
 
 def diagnose():
     """Prints diagnostics after a failure."""
-    for words in [['get', 'kc,sts,pods,pvc', '-A', '-o', 'wide'], ['get', 'kc', '-o', 'jsonpath={.items[*].status}'],
-                  ['get', 'events', '--sort-by=.metadata.creationTimestamp'],
-                  ['-n', SYSTEM, 'logs', '-l', 'app.kubernetes.io/name=kapacitor-operator', '--tail=20']]:
+    for words in [
+        ['get', 'kc,sts,pods,pvc', '-A', '-o', 'wide'],
+        ['get', 'kc', '-o', 'jsonpath={.items[*].status}'],
+        ['get', 'events', '--sort-by=.metadata.creationTimestamp'],
+        ['-n', SYSTEM, 'logs', '-l', 'app.kubernetes.io/name=kapacitor-operator', '--tail=20'],
+    ]:
         print('--- kubectl %s\n%s' % (' '.join(words), run('kubectl', *words, may_fail=True)[-6000:]), file=sys.stderr)
 
 

@@ -3,6 +3,7 @@
 
 receiver.py FILE [--address HOST:PORT]      prints the URL it listens on, then serves until it is stopped
 """
+
 import argparse, http.server, json, time
 
 
@@ -19,15 +20,20 @@ def main():
         def do_POST(self):
             arrived = time.time()
             alert = json.loads(self.rfile.read(int(self.headers.get('Content-Length') or 0)))
-            with open(a.file, 'a') as f:      # one write: lines of two deliveries never mix
-                f.write(json.dumps({'arrived': arrived, **{k: alert[k] for k in ('id', 'time', 'level', 'message', 'details')}}) + '\n')
+            with open(a.file, 'a') as f:  # one write: lines of two deliveries never mix
+                f.write(
+                    json.dumps(
+                        {'arrived': arrived, **{k: alert[k] for k in ('id', 'time', 'level', 'message', 'details')}}
+                    )
+                    + '\n'
+                )
             self.send_response(200)
             self.send_header('Content-Length', '0')
             self.end_headers()
 
         log_message = lambda self, *_: None
 
-    http.server.ThreadingHTTPServer.request_queue_size = 1024       # many alerts can arrive at the same moment
+    http.server.ThreadingHTTPServer.request_queue_size = 1024  # many alerts can arrive at the same moment
     server = http.server.ThreadingHTTPServer((host, int(port)), Receive)
     open(a.file, 'a').close()
     print('http://%s:%d/alerts' % server.server_address, flush=True)

@@ -1,16 +1,23 @@
 """Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
+
 import json, math, os, random, re, subprocess
 
 from world import HERE, NAMES, check, until
 
-INTERVAL = 5                                  # seconds between two points of a host
-HEADLINE = '301 critical, 2 warnings'         # of the status page, once all data has arrived
-HOSTS = ['host=web-1,dc=lon,switch=sw-01', 'host=web-2,dc=lon,switch=sw-01', 'host=web-3,dc=lon,switch=sw-02',
-         'host=db-1,dc=fra,switch=sw-03', 'host=db-2,dc=fra,switch=sw-03', 'host=cache-1,dc=fra,switch=sw-04']
+INTERVAL = 5  # seconds between two points of a host
+HEADLINE = '301 critical, 2 warnings'  # of the status page, once all data has arrived
+HOSTS = [
+    'host=web-1,dc=lon,switch=sw-01',
+    'host=web-2,dc=lon,switch=sw-01',
+    'host=web-3,dc=lon,switch=sw-02',
+    'host=db-1,dc=fra,switch=sw-03',
+    'host=db-2,dc=fra,switch=sw-03',
+    'host=cache-1,dc=fra,switch=sw-04',
+]
 MINUTE, HOUR = 60, 3600
 
 TASKS = {
-    'cpu': '''var warn = 80.0
+    'cpu': """var warn = 80.0
 var crit = 90.0
 
 stream
@@ -24,8 +31,8 @@ stream
         .crit(lambda: "usage" > crit)
         .stateChangesOnly()
         .topic('servers')
-''',
-    'disk': '''stream
+""",
+    'disk': """stream
     |from()
         .measurement('disk')
         .groupBy(*)
@@ -35,8 +42,8 @@ stream
         .warn(lambda: "used" > 85.0)
         .stateChangesOnly()
         .topic('servers')
-''',
-    'requests': '''var slow_ms = 500.0
+""",
+    'requests': """var slow_ms = 500.0
 var period = 1m
 
 var requests = stream
@@ -60,7 +67,7 @@ requests
     |alert()
         .warn(lambda: "ms" > slow_ms)
         .topic('servers')
-''',
+""",
 }
 
 
@@ -79,23 +86,40 @@ def define(world, receiver):
 
 
 def define_task(world, task, script, vars=None):
-    request = {'id': task, 'script': script, 'vars': vars or {}, 'status': 'enabled', 'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}]}
+    request = {
+        'id': task,
+        'script': script,
+        'vars': vars or {},
+        'status': 'enabled',
+        'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}],
+    }
     world.api('one', '/tasks', json.dumps(request).encode())
     wait_for_task(world, task)
 
 
 def wait_for_task(world, task):
     for name in NAMES:
-        until('member %s runs task %s' % (name, task), lambda: json.loads(world.api(name, '/tasks/' + task))['executing'])
+        until(
+            'member %s runs task %s' % (name, task), lambda: json.loads(world.api(name, '/tasks/' + task))['executing']
+        )
 
 
 def run_flood_recipe(world, receiver):
     """Runs the commands that the documentation gives, with only the receiver's address replaced."""
     with open(os.path.join(HERE, '../../docs/operate.md')) as f:
         recipe = re.search(r'## One message for a flood\n.*?```sh\n(.*?)```', f.read(), re.S).group(1)
-    environment = {**os.environ, 'PATH': world.programs + ':' + os.environ['PATH'], 'KAPACITOR_URL': world.page('one').rstrip('/')}
-    done = subprocess.run(['sh', '-ec', recipe.replace('https://pager.example.com/alerts', receiver)],
-                          cwd=world.dir, env=environment, capture_output=True, text=True)
+    environment = {
+        **os.environ,
+        'PATH': world.programs + ':' + os.environ['PATH'],
+        'KAPACITOR_URL': world.page('one').rstrip('/'),
+    }
+    done = subprocess.run(
+        ['sh', '-ec', recipe.replace('https://pager.example.com/alerts', receiver)],
+        cwd=world.dir,
+        env=environment,
+        capture_output=True,
+        text=True,
+    )
     check('the recipe for a flood succeeds', done.returncode == 0, done.stderr)
 
 
@@ -116,9 +140,11 @@ def current(time, age=0):
     lines = []
     for host in HOSTS:
         fills = ('web-3' in host and age < 3 * HOUR) or ('cache-1' in host and age < 0.7 * HOUR)
-        lines += ['cpu,%s usage=%.1f' % (host, cpu_usage(host, time, age)),
-                  'disk,%s used=%.1f' % (host, 88.4 - age / HOUR if fills else 41),
-                  'requests,%s status=%di,seconds=%.3f' % (host, 503 if random.random() < 0.1 else 200, random.random() / 4)]
+        lines += [
+            'cpu,%s usage=%.1f' % (host, cpu_usage(host, time, age)),
+            'disk,%s used=%.1f' % (host, 88.4 - age / HOUR if fills else 41),
+            'requests,%s status=%di,seconds=%.3f' % (host, 503 if random.random() < 0.1 else 200, random.random() / 4),
+        ]
     return ['%s %d' % (line, time * 1e9) for line in lines]
 
 
@@ -129,5 +155,8 @@ def last_day(now):
 
 def switch_failure(now):
     """300 hosts behind one switch have been unreachable for two minutes."""
-    return ['ping,host=app-%03d,dc=fra,switch=sw-07,rack=r%d percent_packet_loss=100 %d' % (n, (n + 29) // 30, (now - 2 * MINUTE) * 1e9)
-            for n in range(1, 301)]
+    return [
+        'ping,host=app-%03d,dc=fra,switch=sw-07,rack=r%d percent_packet_loss=100 %d'
+        % (n, (n + 29) // 30, (now - 2 * MINUTE) * 1e9)
+        for n in range(1, 301)
+    ]

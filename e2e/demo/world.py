@@ -1,8 +1,9 @@
 """Three kapacitord processes on this machine, an alert receiver and optionally an influxd, for the demo and the browser tests."""
+
 import collections, contextlib, json, os, shutil, signal, socket, subprocess, sys, tempfile, time, urllib.parse, urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-DELAY = 2.0                                   # seconds: delay-per-member
+DELAY = 2.0  # seconds: delay-per-member
 NAMES = ['one', 'two', 'three']
 CONF = """hostname = "{host}"
 data_dir = "{dir}/data"
@@ -99,8 +100,9 @@ class World:
 
     def start(self, name, *command, environment=None):
         log = open(os.path.join(self.dir, name + '.log'), 'ab')
-        self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True,
-                                                env={**os.environ, **(environment or {})})
+        self.processes[name] = subprocess.Popen(
+            command, stdout=log, stderr=log, start_new_session=True, env={**os.environ, **(environment or {})}
+        )
 
     def end(self, name, how=signal.SIGTERM):
         process = self.processes.pop(name)
@@ -150,8 +152,18 @@ class World:
     def start_member(self, name, environment=None):
         os.makedirs(os.path.dirname(self.conf(name)), exist_ok=True)
         with open(self.conf(name), 'w') as f:
-            f.write(CONF.format(dir=os.path.dirname(self.conf(name)), host=self.host(name), delay=DELAY, port0=self.base,
-                                port1=self.base + 1, port2=self.base + 2, influx=str(self.influx).lower(), influx_port=self.base + 1000))
+            f.write(
+                CONF.format(
+                    dir=os.path.dirname(self.conf(name)),
+                    host=self.host(name),
+                    delay=DELAY,
+                    port0=self.base,
+                    port1=self.base + 1,
+                    port2=self.base + 2,
+                    influx=str(self.influx).lower(),
+                    influx_port=self.base + 1000,
+                )
+            )
         self.start(name, os.path.join(self.programs, 'kapacitord'), '-config', self.conf(name), environment=environment)
         until('member %s serves' % name, lambda: self.api(name, '/live') == '')
 
@@ -170,10 +182,16 @@ class World:
 
     def user(self, at, *words, show=True):
         """Runs a command as a user would on the host of member `at`."""
-        environment = {**os.environ, 'KAPACITOR_URL': 'http://' + self.address(at, 'http'), 'KAPACITOR_CONFIG_PATH': self.conf(at)}
+        environment = {
+            **os.environ,
+            'KAPACITOR_URL': 'http://' + self.address(at, 'http'),
+            'KAPACITOR_CONFIG_PATH': self.conf(at),
+        }
         shown = ' '.join(w.replace(self.dir + '/', '') for w in words)
         print('        %s$ %s' % (at, shown), flush=True)
-        done = subprocess.run([os.path.join(self.programs, words[0]), *words[1:]], env=environment, capture_output=True, text=True)
+        done = subprocess.run(
+            [os.path.join(self.programs, words[0]), *words[1:]], env=environment, capture_output=True, text=True
+        )
         if show:
             for line in done.stdout.splitlines():
                 print('        ' + line, flush=True)
@@ -196,6 +214,7 @@ class World:
                 if len(members) != len(names) or any(m['status'] != 'alive' or not m['ready'] for m in members):
                     return False
             return True
+
         until('%s see each other alive and ready' % ', '.join(names), ask)
 
     def write(self, lines):
