@@ -4,7 +4,9 @@
 sbom.py NAME VERSION ARCH PACKAGE...    ARCH: amd64 or arm64; what is linked into the packages, from Cargo.lock; no test and build tools
 """
 
-import json, subprocess, sys
+import json
+import subprocess
+import sys
 
 name, version, arch, *packages = sys.argv[1:]
 target = {'amd64': 'x86_64', 'arm64': 'aarch64'}[arch] + '-unknown-linux-musl'

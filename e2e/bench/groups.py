@@ -7,7 +7,11 @@ groups.py --kapacitord PATH [--data DIR]
 tasks join two measurements of 25 000 timestamps each, written one after the other. Exits with 1 if a target is missed.
 """
 
-import argparse, os, sys, time
+import argparse
+import os
+import sys
+import time
+
 from influxdb import define, stats
 from measure import BODY, Daemon
 from member import until

@@ -9,7 +9,18 @@ host each. Their first evaluations and their alerts must be right. The time runs
 Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a target is missed.
 """
 
-import argparse, collections, datetime, json, math, os, shutil, sys, tempfile, threading, time
+import argparse
+import collections
+import datetime
+import json
+import math
+import os
+import shutil
+import sys
+import tempfile
+import threading
+import time
+
 from influxdb import Influxd
 from member import Member, until
 

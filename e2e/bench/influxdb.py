@@ -10,7 +10,17 @@ the page cache, as after a reboot. Each round uses new daemons and the same infl
 reported. CPU is the user and system time of kapacitord alone. Exits with 1 if a target is missed.
 """
 
-import argparse, http.client, json, os, shutil, statistics, sys, tempfile, time, urllib.parse
+import argparse
+import http.client
+import json
+import os
+import shutil
+import statistics
+import sys
+import tempfile
+import time
+import urllib.parse
+
 from measure import BODY, Daemon, body
 from member import Server, free_ports, until
 

@@ -10,8 +10,17 @@ events per second) and a task that gets points as fast as it accepts them. Exits
 of its rate.
 """
 
-import argparse, os, shutil, socket, sys, tempfile, threading, time
-import http.client, json
+import argparse
+import http.client
+import json
+import os
+import shutil
+import socket
+import sys
+import tempfile
+import threading
+import time
+
 from member import Member, at, until
 from receiver import Receiver
 

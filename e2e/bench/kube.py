@@ -8,7 +8,14 @@ with N clusters (100), of which R (30) have a member that runs; what is written 
 code 1 when a target is missed.
 """
 
-import argparse, json, os, re, subprocess, sys, tempfile, time
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KUBE = os.path.join(ROOT, 'e2e', 'kube')

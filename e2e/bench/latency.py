@@ -11,7 +11,17 @@ Prints a line per number of members, and what three add to one. Exits with 1 if 
 is missed.
 """
 
-import argparse, collections, http.client, os, shutil, socket, sys, tempfile, threading, time
+import argparse
+import collections
+import http.client
+import os
+import shutil
+import socket
+import sys
+import tempfile
+import threading
+import time
+
 from member import Member, at, form, said
 from receiver import Receiver
 

@@ -1,6 +1,15 @@
 """A member as a process, for measurements: its configuration, its HTTP API, its metrics and its use of the CPU."""
 
-import collections, contextlib, http.client, json, os, random, socket, subprocess, sys, time
+import collections
+import contextlib
+import http.client
+import json
+import os
+import random
+import socket
+import subprocess
+import sys
+import time
 
 CONF = """hostname = "{host}"
 data_dir = "{dir}/data"

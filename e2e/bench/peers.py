@@ -11,7 +11,18 @@ before the first peer receives an alert to its first arrival, and how many more 
 Exits with 1 if the members lost an alert, or sent one twice without a fault.
 """
 
-import argparse, collections, http.client, json, os, shutil, subprocess, sys, tempfile, threading, time
+import argparse
+import collections
+import http.client
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
 from member import Member, Server, at, form, settle, until
 from receiver import Receiver
 

@@ -5,7 +5,13 @@
 Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes of a machine share, connection).
 """
 
-import asyncio, json, re, subprocess, sys, time, urllib.request
+import asyncio
+import json
+import re
+import subprocess
+import sys
+import time
+import urllib.request
 
 MESSAGE = re.compile(rb'"message":"([^"]*)"')
 LENGTH = re.compile(rb'\r\ncontent-length: *(\d+)', re.I)

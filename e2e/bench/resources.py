@@ -5,7 +5,19 @@
 also during a flood in another namespace. Exit code 1 if a goal is missed.
 """
 
-import argparse, base64, concurrent.futures, http.client, json, os, re, ssl, subprocess, sys, tempfile, threading, time
+import argparse
+import base64
+import concurrent.futures
+import http.client
+import json
+import os
+import re
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KUBE = os.path.join(ROOT, 'e2e', 'kube')

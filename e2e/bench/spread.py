@@ -9,7 +9,14 @@ fire. The figures are for the busiest member over one minute, which includes a s
 idle member's. Exits with 1 if a member of six needs more than 45 % of what a member that runs all tasks needs.
 """
 
-import argparse, json, os, sys, tempfile, threading, time
+import argparse
+import json
+import os
+import sys
+import tempfile
+import threading
+import time
+
 from influxdb import INFLUXDB, Influxd
 from member import Member, settle, until
 

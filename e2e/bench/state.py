@@ -8,7 +8,15 @@ difference between a member that takes one every 5 s and one that takes none. A 
 write until the task has processed it. Exits with 1 if a target is missed.
 """
 
-import argparse, glob, json, os, random, sys, tempfile, time
+import argparse
+import glob
+import json
+import os
+import random
+import sys
+import tempfile
+import time
+
 from member import NO_INFLUXDB, Member, until
 
 GROUPS, COPIED_GROUPS, POINTS, EVERY = 200_000, 10_000, 10, 10

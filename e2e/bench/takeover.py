@@ -8,7 +8,14 @@ Then that member is killed (-9), and the next alert is raised at once on the two
 or arrived twice, or if the median added delay is above 50 ms.
 """
 
-import argparse, os, shutil, sys, tempfile, threading, time
+import argparse
+import os
+import shutil
+import sys
+import tempfile
+import threading
+import time
+
 from member import Member, at, form, settle, until
 from receiver import Receiver
 

@@ -10,7 +10,17 @@ only; --post: alerts go to a receiver by HTTP), in requests of a thousand, never
 from the first request to the last event done everywhere. Exits with 1 if events were lost or duplicated, or if the target is missed.
 """
 
-import argparse, collections, http.client, json, os, shutil, sys, tempfile, threading, time
+import argparse
+import collections
+import http.client
+import json
+import os
+import shutil
+import sys
+import tempfile
+import threading
+import time
+
 from member import Member, form, said
 from receiver import Receiver
 

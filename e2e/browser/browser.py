@@ -1,6 +1,12 @@
 """Drives Debian's chromium with Playwright, saves pictures, and serves a site that is not the cluster's."""
 
-import contextlib, http.client, http.server, io, os, threading, urllib.parse
+import contextlib
+import http.client
+import http.server
+import io
+import os
+import threading
+import urllib.parse
 
 from PIL import Image
 from playwright.sync_api import sync_playwright

@@ -5,7 +5,18 @@ page.py PROGRAMS [WORD…]      runs the tests whose names contain one of the wo
 The tests share one cluster and run in order. Those that change what the others see come last.
 """
 
-import datetime, json, os, re, signal, sys, time, traceback, urllib.error, urllib.parse, urllib.request, zoneinfo
+import datetime
+import json
+import os
+import re
+import signal
+import sys
+import time
+import traceback
+import urllib.error
+import urllib.parse
+import urllib.request
+import zoneinfo
 
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect

@@ -4,7 +4,13 @@ In a fault, one member of each task still gets every point. In a gap, no member 
 A scenario is a case in which keeping quiet could go too far.
 """
 
-import collections, functools, os, random, shutil, subprocess, time
+import collections
+import functools
+import os
+import random
+import shutil
+import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import tasks

@@ -1,6 +1,15 @@
 """The processes of a comparison: one influxd, a cluster, an undisturbed member, and a receiver for each of the two sides."""
 
-import collections, datetime, json, os, shutil, signal, sys, tempfile, time, urllib.parse
+import collections
+import datetime
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import urllib.parse
 
 E2E = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(E2E, 'bench'), os.path.join(E2E, 'demo')]

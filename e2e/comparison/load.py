@@ -1,6 +1,9 @@
 """The points: each second, one write to InfluxDB for all hosts. The seed decides which host is in trouble when."""
 
-import collections, random, threading, time
+import collections
+import random
+import threading
+import time
 
 from lab import PATIENCE
 from world import until

@@ -10,9 +10,14 @@ Prints a table in Markdown (verdict.py explains the columns), then the checks. E
 Each run has its own network, so several can go in parallel.
 """
 
-import argparse, os, signal, sys, time
+import argparse
+import os
+import signal
+import sys
+import time
 
-import network, tasks
+import network
+import tasks
 from faults import FAULTS, GAPS, SCENARIOS, Stage
 from lab import DELAY, PATIENCE, Lab
 from load import Load

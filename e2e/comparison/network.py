@@ -3,7 +3,9 @@
 A host is a number: the last part of its address. Each has a network namespace, and a bridge connects them.
 """
 
-import os, subprocess, sys
+import os
+import subprocess
+import sys
 
 HERE = 100  # the host of this program and of the receivers
 

@@ -5,7 +5,10 @@ A list has a line per case, `AREA__NAME  reason`; `#` starts a comment. A listed
 the list: it keeps the list honest.
 """
 
-import glob, json, os, re
+import glob
+import json
+import os
+import re
 
 
 def load(folder, pattern=''):

@@ -10,9 +10,19 @@ define_error node_stats expect. "ordered": the results of each group (measuremen
 "multiset": all results of an output in any order. Floats are equal within 1e-9 relative.
 """
 
-import argparse, http.client, http.server, json, math, re, sys, threading, time, urllib.parse
-import cases as corpus
+import argparse
+import http.client
+import http.server
+import json
+import math
+import re
+import sys
+import threading
+import time
+import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
+
+import cases as corpus
 
 LOCK, LOCAL, SEQ = threading.Lock(), threading.local(), [0]
 CAPTURED = {}  # task id -> [(output name, body)]

@@ -8,7 +8,12 @@ feeds them through subscriptions. The receiver's file shows how many copies of e
 cluster keeps running with sample data until Ctrl-C, or stops at once with --exit. Exit code 0 if all checks passed.
 """
 
-import argparse, json, os, signal, sys, time
+import argparse
+import json
+import os
+import signal
+import sys
+import time
 
 import sample
 from world import DELAY, NAMES, CheckFailed, World, check, http, until

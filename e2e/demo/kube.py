@@ -7,7 +7,19 @@ it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluste
 is where it finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
 
-import argparse, http.server, json, os, re, shutil, signal, subprocess, sys, tempfile, threading, time, urllib.parse
+import argparse
+import http.server
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import urllib.parse
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KUBE = os.path.join(ROOT, 'e2e', 'kube')

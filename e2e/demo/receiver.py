@@ -4,7 +4,10 @@
 receiver.py FILE [--address HOST:PORT]      prints the URL it listens on, then serves until it is stopped
 """
 
-import argparse, http.server, json, time
+import argparse
+import http.server
+import json
+import time
 
 
 def main():

@@ -1,6 +1,11 @@
 """Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
 
-import json, math, os, random, re, subprocess
+import json
+import math
+import os
+import random
+import re
+import subprocess
 
 from world import HERE, NAMES, check, until
 

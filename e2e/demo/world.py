@@ -1,6 +1,18 @@
 """Three kapacitord processes on this machine, an alert receiver and optionally an influxd, for the demo and the browser tests."""
 
-import collections, contextlib, json, os, shutil, signal, socket, subprocess, sys, tempfile, time, urllib.parse, urllib.request
+import collections
+import contextlib
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 DELAY = 2.0  # seconds: delay-per-member

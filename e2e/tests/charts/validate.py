@@ -2,8 +2,11 @@
 
 Prints how many checks were made; exit code 1 and a line each for what is wrong. Custom resources have no schema here."""
 
-import pathlib, sys
-import kubernetes_validate, yaml
+import pathlib
+import sys
+
+import kubernetes_validate
+import yaml
 
 OURS = {'CustomResourceDefinition', 'KapacitorCluster', 'PodMonitor', 'PrometheusRule', 'ServiceMonitor'}
 checks, wrong = 0, []
