@@ -14,7 +14,7 @@ import time
 
 from influxdb import define, stats
 from measure import BODY, Daemon
-from member import until
+from harness.member import until
 
 GROUPS = 200_000
 # Maximum bytes per group, by node.

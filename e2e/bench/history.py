@@ -22,7 +22,7 @@ import threading
 import time
 
 from influxdb import Influxd
-from member import Member, until
+from harness.member import Member, until
 
 EVERY = 10  # seconds between two points of a series, and between two evaluations
 READY_WITHIN = 30  # seconds, for one task

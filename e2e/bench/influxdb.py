@@ -22,7 +22,7 @@ import time
 import urllib.parse
 
 from measure import BODY, Daemon, body
-from member import Server, free_ports, until
+from harness.member import Server, free_ports, until
 
 RATE, REQUESTS = 50_000, 80  # points per second, requests of BODY points
 TASKS, QUERIED_HOSTS, EVERY, ROUNDS = 200, 50, 10, 3

@@ -21,8 +21,8 @@ import tempfile
 import threading
 import time
 
-from member import Member, at, until
-from receiver import Receiver
+from harness.member import Member, at, until
+from timing_receiver import Receiver
 
 TARGET = 0.9
 BURST, INTERVAL = 5, 0.01  # events of the sixth handler per request, one of each other; seconds between requests

@@ -22,8 +22,8 @@ import tempfile
 import threading
 import time
 
-from member import Member, at, form, said
-from receiver import Receiver
+from harness.member import Member, at, form, said
+from timing_receiver import Receiver
 
 TARGET_MS = 30.0  # p99 with three members
 ADDED_MS = 5.0, 15.0  # ms that three members may add to the median and p99 of one

@@ -23,8 +23,8 @@ import tempfile
 import threading
 import time
 
-from member import Member, Server, at, form, settle, until
-from receiver import Receiver
+from harness.member import Member, Server, at, form, settle, until
+from timing_receiver import Receiver
 
 NET, OUTSIDE = '10.99.0', '10.99.0.254'
 TASK = (

@@ -18,7 +18,7 @@ import threading
 import time
 
 from influxdb import INFLUXDB, Influxd
-from member import Member, settle, until
+from harness.member import Member, settle, until
 
 TASKS, MEASUREMENTS, HOSTS = 3_000, 30, 100
 WARM_UP, SECONDS, QUERY_EVERY = 35, 60, 10

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from member import NO_INFLUXDB, Member, until
+from harness.member import NO_INFLUXDB, Member, until
 
 GROUPS, COPIED_GROUPS, POINTS, EVERY = 200_000, 10_000, 10, 10
 BODY = 1_000  # points per write

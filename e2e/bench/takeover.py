@@ -16,8 +16,8 @@ import tempfile
 import threading
 import time
 
-from member import Member, at, form, settle, until
-from receiver import Receiver
+from harness.member import Member, at, form, settle, until
+from timing_receiver import Receiver
 
 TARGET_MS = 50.0
 TASK = (

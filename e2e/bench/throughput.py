@@ -21,8 +21,8 @@ import tempfile
 import threading
 import time
 
-from member import Member, form, said
-from receiver import Receiver
+from harness.member import Member, form, said
+from timing_receiver import Receiver
 
 TARGET, BURST, AHEAD, HOSTS = 8000.0, 1000, 5_000, 1000
 

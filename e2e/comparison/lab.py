@@ -11,11 +11,10 @@ import tempfile
 import time
 import urllib.parse
 
-E2E = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path += [os.path.join(E2E, 'bench'), os.path.join(E2E, 'demo')]
+sys.path.append(os.path.join(os.path.dirname(__file__), '..', 'demo'))
 
-import member
-from network import HERE, Network, address, within
+from harness import member
+from harness.network import HERE, Network, address, within
 from world import check, http, until
 
 UNDISTURBED, INFLUXD = 90, 99  # hosts; those of the cluster are 1, 2, …
@@ -80,7 +79,7 @@ class Receiver(member.Server):
         os.makedirs(dir)
         listen = '%s:%d' % (address(HERE), port)
         self.dir, self.file, self.url = dir, os.path.join(dir, 'alerts'), 'http://%s/alerts' % listen
-        self.command = [sys.executable, os.path.join(E2E, 'demo', 'receiver.py'), self.file, '--address', listen]
+        self.command = [sys.executable, os.path.join(os.path.dirname(__file__), 'harness', 'receiver.py'), self.file, '--address', listen]
         self.start()
 
     def alerts(self):

@@ -16,7 +16,7 @@ import signal
 import sys
 import time
 
-import network
+from harness import network
 import tasks
 from faults import FAULTS, GAPS, SCENARIOS, Stage
 from lab import DELAY, PATIENCE, Lab

@@ -143,7 +143,7 @@ class World:
         return os.path.join(self.dir, name, 'kapacitor.conf')
 
     def start_receiver(self):
-        command = [sys.executable, os.path.join(HERE, 'receiver.py'), self.deliveries]
+        command = [sys.executable, os.path.join(HERE, 'harness', 'receiver.py'), self.deliveries]
         process = subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True)
         self.processes['receiver'] = process
         return process.stdout.readline().decode().strip()
