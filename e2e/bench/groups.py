@@ -8,50 +8,48 @@ tasks join two measurements of 25 000 timestamps each, written one after the oth
 """
 
 import argparse
-import os
 import sys
 import time
 
-from influxdb import define, stats
-from measure import BODY, Daemon
-from harness.member import until
+from harness.checks import until
+from standalone import BODY, POLL, standalone, stats
 
 GROUPS = 200_000
 # Maximum bytes per group, by node.
 TARGETS = {
     'window().period(10s).every(10s)': 400,
-    'alert().crit(lambda: "value" > 90.0).topic(\'t\')': 300,
+    """alert().crit(lambda: "value" > 90.0).topic('t')""": 300,
     'stateDuration(lambda: "value" > 90.0)': 250,
 }
 JOIN = "stream|from().measurement('a')|join(stream|from().measurement('b')).as('a', 'b')"
-JOINS, TIMES, SECONDS = 10, 25_000, 1.5
+JOINS = 10
+TIMES = 25_000
+SECONDS = 1.5
 
 
 def write(daemon, lines):
-    status, answer = daemon.call('POST', '/write?db=d&rp=autogen', '\n'.join(lines).encode())
-    if status != 204:
-        sys.exit('write refused: %s' % answer[:300])
+    daemon.write('\n'.join(lines), 'd')
 
 
 def reached(daemon, task, node, points):
-    until('all points have reached the task', lambda: stats(daemon, task, node)['collected'] == points, 600)
+    until('all points have reached the task', lambda: stats(daemon, task, node)['collected'] == points, 600, POLL)
 
 
 def grown(daemon, node):
     """Bytes for each group."""
-    define(daemon, 'groups', 'stream', 'd', "stream|from().measurement('m').groupBy('host')|" + node)
+    daemon.define('groups', "stream|from().measurement('m').groupBy('host')|" + node, 'd')
     before = None
     for start in range(0, GROUPS + BODY, BODY):
         write(daemon, ['m,host=host%d value=1.5 %d' % (n, 1_600_000_000 * 10**9) for n in range(start, start + BODY)])
         reached(daemon, 'groups', 'from', start + BODY)
-        before = before or daemon.memory('VmRSS')  # the first points also cause one-time allocations
-    return (daemon.memory('VmRSS') - before) * 2**20 / GROUPS
+        before = before or daemon.memory()  # the first points also cause one-time allocations
+    return (daemon.memory() - before) * 2**20 / GROUPS
 
 
 def joined(daemon, _):
     """Seconds until all tasks have all points."""
     for n in range(JOINS):
-        define(daemon, 'join%d' % n, 'stream', 'd', JOIN)
+        daemon.define('join%d' % n, JOIN, 'd')
     begun = time.monotonic()
     for name in 'ab':
         for start in range(0, TIMES, BODY):
@@ -69,9 +67,8 @@ def main():
     missed = False
     works = [(grown, node, 'bytes/group', target) for node, target in TARGETS.items()]
     for work, name, unit, target in [*works, (joined, '%d joins, one side late' % JOINS, 's', SECONDS)]:
-        daemon = Daemon(os.path.abspath(a.kapacitord), a.data)
-        value = work(daemon, name)
-        daemon.stop()
+        with standalone(a.kapacitord, a.data) as daemon:
+            value = work(daemon, name)
         missed |= value > target
         print('%-48s %7.1f %s (target %g)' % (name, value, unit, target), flush=True)
     return missed

@@ -11,18 +11,18 @@ Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a 
 
 import argparse
 import collections
+import contextlib
 import datetime
-import json
 import math
 import os
-import shutil
 import sys
 import tempfile
 import threading
 import time
 
-from influxdb import Influxd
-from harness.member import Member, until
+from cluster import start_member
+from harness.checks import until
+from harness.influxd import Influxd
 
 EVERY = 10  # seconds between two points of a series, and between two evaluations
 READY_WITHIN = 30  # seconds, for one task
@@ -31,13 +31,11 @@ PATIENCE = 300  # seconds
 LINES_PER_WRITE = 10_000
 BUSY_EVERY = 20  # every 20th host is busy, and must have an alert
 OTHER_FIELDS = ['user', 'system', 'nice', 'iowait', 'irq', 'softirq', 'steal', 'guest', 'guest_nice']
-SUBSCRIBER = """[[influxdb]]
-  enabled = true
-  urls = ["http://127.0.0.1:%d"]
-"""
-SCRIPT = """var recent = stream|from().measurement('cpu'){where}.groupBy('host')|window().period({period}s).every({every}s)
+SCRIPT = """var recent = stream|from().measurement('cpu'){where}.groupBy('host')
+    |window().period({period}s).every({every}s)
 recent|count('usage_idle')|httpOut('count')
-recent|mean('usage_idle')|httpOut('mean')|alert().id('{task}/{{{{ .Group }}}}').crit(lambda: "mean" < 20.0).topic('{topic}')"""
+recent|mean('usage_idle')|httpOut('mean')
+    |alert().id('{task}/{{{{ .Group }}}}').crit(lambda: "mean" < 20.0).topic('{topic}')"""
 
 Result = collections.namedtuple('Result', 'seconds mistakes queries bytes')
 
@@ -52,7 +50,9 @@ class Load(threading.Thread):
 
     def __init__(self, influxd, series, period):
         super().__init__(daemon=True)
-        self.influxd, self.series, self.stopping = influxd, series, threading.Event()
+        self.influxd = influxd
+        self.series = series
+        self.stopping = threading.Event()
         self.newest = (int(time.time()) - period) // EVERY * EVERY - 3 * EVERY
         self.others = [
             ','.join('usage_%s=%r' % (name, (n + k) % 97 / 97) for k, name in enumerate(OTHER_FIELDS))
@@ -69,7 +69,7 @@ class Load(threading.Thread):
                 for at in due
                 for host in range(self.series)
             ]
-            self.influxd.call('POST', '/write?db=telegraf&precision=s', '\n'.join(lines))
+            self.influxd.write('\n'.join(lines), 'telegraf', precision='s')
             self.newest = due[-1]
 
     def run(self):
@@ -79,17 +79,14 @@ class Load(threading.Thread):
 
 def reads(influxd):
     """The queries for points that InfluxDB has run, and the bytes of all its responses."""
-    with open(os.path.join(influxd.dir, 'out')) as log:
-        queries = sum('Executing query' in line and 'SELECT' in line for line in log)
-    statistics = json.loads(influxd.call('GET', '/debug/vars'))
-    values = next(entry['values'] for name, entry in statistics.items() if name.startswith('httpd'))
-    return queries, values['queryRespBytes']
+    queries = sum('Executing query' in line and 'SELECT' in line for line in influxd.output().splitlines())
+    return queries, influxd.http_statistics()['queryRespBytes']
 
 
 def evaluations(member, task, endpoint, since):
     """Host -> (time, value). Older results are left out: they are steps on the way through the history."""
     found = {}
-    for series in json.loads(member.call('GET', '/kapacitor/v1/tasks/%s/%s' % (task, endpoint)))['series'] or []:
+    for series in member.get('/tasks/%s/%s' % (task, endpoint))['series'] or []:
         text, value = series['values'][0]
         at = int(datetime.datetime.fromisoformat(text[:19] + '+00:00').timestamp())
         if at >= since:
@@ -124,9 +121,7 @@ def mistakes_in(first, task, hosts, period):
 
 def critical(member, topic):
     try:
-        events = json.loads(member.call('GET', '/kapacitor/v1/alerts/topics/%s/events?min-level=CRITICAL' % topic))[
-            'events'
-        ]
+        events = member.get('/alerts/topics/%s/events?min-level=CRITICAL' % topic)['events']
     except OSError:  # a topic may not exist before its first event
         return set()
     return {event['id'] for event in events}
@@ -134,21 +129,20 @@ def critical(member, topic):
 
 def measure(member, load, period, topic, tasks):
     """`tasks`: id -> its hosts."""
-    before, since, began = reads(load.influxd), load.newest, time.monotonic()
+    before = reads(load.influxd)
+    since = load.newest
+    began = time.monotonic()
     end = began + PATIENCE
     for task, hosts in tasks.items():
         where = """.where(lambda: "host" == 'h%d')""" % hosts[0] if len(hosts) == 1 else ''
         script = SCRIPT.format(where=where, period=period, every=EVERY, task=task, topic=topic)
-        member.call(
-            'POST',
-            '/kapacitor/v1/tasks',
-            {'id': task, 'script': script, 'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}], 'status': 'enabled'},
-        )
+        member.define(task, script, 'telegraf')
     first = {task: first_evaluations(member, task, hosts, since, end) for task, hosts in tasks.items()}
     busy = {'%s/host=h%d' % (task, host) for task, hosts in tasks.items() for host in hosts if host % BUSY_EVERY == 0}
     while (differing := critical(member, topic) ^ busy) and time.monotonic() < end:
         time.sleep(0.25)
-    seconds, after = time.monotonic() - began, reads(load.influxd)
+    seconds = time.monotonic() - began
+    after = reads(load.influxd)
     mistakes = [mistake for task, hosts in tasks.items() for mistake in mistakes_in(first[task], task, hosts, period)]
     mistakes += ['the alert %s is %s' % (id, 'missing' if id in busy else 'false') for id in sorted(differing)]
     return Result(seconds, mistakes, after[0] - before[0], after[1] - before[1])
@@ -193,27 +187,22 @@ def main():
     p.add_argument('--tasks', type=int, default=1000)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    dir, period = tempfile.mkdtemp(prefix='history-', dir=a.data), a.minutes * 60
-    influxd = Influxd(dir)
-    servers = [influxd]
-    try:
+    period = a.minutes * 60
+    with contextlib.ExitStack() as stack:
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='history-', dir=a.data))
+        influxd = stack.enter_context(Influxd(dir, timeout=60))
+        influxd.run()
         influxd.query('CREATE DATABASE telegraf')
         load = Load(influxd, a.series, period)
         load.start()
-        member = Member(
-            os.path.abspath(a.programs), os.path.join(dir, 'member'), 10, 'ERROR', sections=SUBSCRIBER % influxd.port
-        )
-        servers.append(member)
+        subscriber = {'influxdb': [{'enabled': True, 'urls': [influxd.url]}]}
+        member = stack.enter_context(start_member(a.programs, os.path.join(dir, 'member'), subscriber, level='ERROR'))
         until('the member gets points', lambda: member.metrics()['kapacitor_points_received_total'], 60)
         one = measure(member, load, period, 'one', {'all': range(a.series)})
-        member.call('DELETE', '/kapacitor/v1/tasks/all')
+        member.api('DELETE', '/tasks/all')
         many = measure(member, load, period, 'many', {'host%d' % n: [n % a.series] for n in range(a.tasks)})
         load.stopping.set()
         load.join()
-    finally:
-        for server in servers:
-            server.kill()
-        shutil.rmtree(dir, ignore_errors=True)
     return 0 if report(one, many, a.tasks) else 1
 
 

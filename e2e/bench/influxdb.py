@@ -11,47 +11,26 @@ reported. CPU is the user and system time of kapacitord alone. Exits with 1 if a
 """
 
 import argparse
-import http.client
-import json
 import os
-import shutil
 import statistics
 import sys
 import tempfile
 import time
-import urllib.parse
 
-from measure import BODY, Daemon, body
-from harness.member import Server, free_ports, until
+from harness.checks import until
+from harness.influxd import Influxd
+from standalone import BODY, POLL, body, querying, standalone, stats
 
-RATE, REQUESTS = 50_000, 80  # points per second, requests of BODY points
-TASKS, QUERIED_HOSTS, EVERY, ROUNDS = 200, 50, 10, 3
+RATE = 50_000  # points per second
+REQUESTS = 80  # of BODY points
+TASKS = 200
+QUERIED_HOSTS = 50
+EVERY = 10  # seconds between two queries of a task
+ROUNDS = 3  # of queries
 IDLE = 10  # seconds until a daemon counts as idle
-INFLUXD = """reporting-disabled = true
-bind-address = "127.0.0.1:{backup}"
-[meta]
-  dir = "{dir}/meta"
-[data]
-  dir = "{dir}/data"
-  wal-dir = "{dir}/wal"
-[monitor]
-  store-enabled = false
-[http]
-  bind-address = "127.0.0.1:{port}"
-  log-enabled = false
-"""
-# Without subscriptions: influxd would send the daemon what it has just written.
-INFLUXDB = """enabled = true
-  name = "default"
-  default = true
-  urls = ["http://127.0.0.1:%d"]
-  disable-subscriptions = true"""
 WRITE = "stream|from().measurement('cpu')|influxDBOut().database('%s')"
-QUERY = (
-    """batch|query('SELECT mean("usage") AS "usage" FROM "telegraf"."autogen"."cpu"').period(1m).every(%ds).groupBy('host')
-    |alert().crit(lambda: "usage" > 100.0).topic('t')"""
-    % EVERY
-)
+QUERY = """batch|query('SELECT mean("usage") AS "usage" FROM "telegraf"."autogen"."cpu"')
+    .period(1m).every(%ds).groupBy('host')|alert().crit(lambda: "usage" > 100.0).topic('t')"""
 # Each measure, its unit and its target.
 TARGETS = {
     'written: CPU': ('us/point', 1.5),
@@ -64,65 +43,28 @@ TARGETS = {
 }
 
 
-class Influxd(Server):
-    def __init__(self, dir):
-        self.dir = dir
-        self.port, backup = free_ports(2)
-        conf = os.path.join(dir, 'influxdb.conf')
-        with open(conf, 'w') as f:
-            f.write(INFLUXD.format(dir=dir, port=self.port, backup=backup))
-        self.command = ['influxd', '-config', conf]
-        self.start()
-        until('influxd answers', lambda: self.call('GET', '/ping') == b'')
-
-    def call(self, method, path, data=None):
-        c = http.client.HTTPConnection('127.0.0.1', self.port, timeout=60)
-        c.request(method, path, data)
-        r = c.getresponse()
-        text = r.read()
-        if r.status >= 300:
-            raise OSError('%s %s: %d %s' % (method, path, r.status, text[:300]))
-        return text
-
-    def query(self, text):
-        return json.loads(self.call('POST', '/query?' + urllib.parse.urlencode({'q': text})))['results'][0].get(
-            'series', []
-        )
-
-    def count(self, database):
-        series = self.query('SELECT count("value") FROM "%s"."autogen"."cpu"' % database)
-        return series[0]['values'][0][1] if series else 0
-
-
-def define(daemon, id, kind, database, script):
-    task = {'id': id, 'type': kind, 'dbrps': [{'db': database, 'rp': 'autogen'}], 'script': script, 'status': 'enabled'}
-    status, answer = daemon.call('POST', '/tasks', task)
-    if status != 200:
-        sys.exit('task refused: %s' % answer[:300])
-
-
-def stats(daemon, id, node):
-    nodes = json.loads(daemon.call('GET', '/tasks/' + id)[1])['stats']['node-stats']
-    return next(values for name, values in nodes.items() if name.startswith(node))
+def count(influxd, database):
+    series = influxd.query('SELECT count("value") FROM "%s"."autogen"."cpu"' % database)
+    return series[0]['values'][0][1] if series else 0
 
 
 def written(daemon, influxd, database, bodies):
     influxd.query('CREATE DATABASE "%s"' % database)
-    define(daemon, 'write', 'stream', 'd', WRITE % database)
-    c = http.client.HTTPConnection('127.0.0.1', daemon.port, timeout=60)
-    points, cpu, due = len(bodies) * BODY, daemon.cpu(), time.monotonic()
+    daemon.define('write', WRITE % database, 'd')
+    connection = daemon.connection()
+    points = len(bodies) * BODY
+    cpu = daemon.cpu()
+    due = time.monotonic()
     for b in bodies:
         time.sleep(max(0.0, due - time.monotonic()))
         due += BODY / RATE
-        c.request('POST', '/kapacitor/v1/write?db=d&rp=autogen', body=b)
-        r = c.getresponse()
-        r.read()
-        if r.status != 204:
-            sys.exit('write refused: %d' % r.status)
-    until('every point is written', lambda: stats(daemon, 'write', 'influxdb_out')['points_written'] == points, 120)
+        connection.post_lines('/kapacitor/v1/write?db=d&rp=autogen', b)
+    until(
+        'every point is written', lambda: stats(daemon, 'write', 'influxdb_out')['points_written'] == points, 120, POLL
+    )
     cpu = daemon.cpu() - cpu
-    if influxd.count(database) != points:
-        sys.exit('InfluxDB has %d of %d points' % (influxd.count(database), points))
+    if count(influxd, database) != points:
+        sys.exit('InfluxDB has %d of %d points' % (count(influxd, database), points))
     return {'written: CPU': cpu * 1e6 / points, 'written: memory, peak': daemon.memory('VmHWM')}
 
 
@@ -136,9 +78,9 @@ def queried(daemon, influxd, apart=0.0):
         for at in range(now - 120, now + 120, 10)
         for host in range(QUERIED_HOSTS)
     ]
-    influxd.call('POST', '/write?db=telegraf', '\n'.join(lines))
+    influxd.write('\n'.join(lines), 'telegraf')
     for i in range(TASKS):
-        define(daemon, 'query%d' % i, 'batch', 'telegraf', QUERY)
+        daemon.define('query%d' % i, QUERY % EVERY, 'telegraf', kind='batch')
         time.sleep(apart)
     time.sleep(EVERY + 1)  # a task's first check of a host costs more
     cpu = daemon.cpu()
@@ -157,7 +99,7 @@ def spread(daemon, influxd):
 
 def idle(daemon):
     time.sleep(IDLE)
-    return {'idle: memory': daemon.memory('VmRSS')}
+    return {'idle: memory': daemon.memory()}
 
 
 def forget_pages(path):
@@ -173,27 +115,22 @@ def main():
     p.add_argument('--rounds', type=int, default=3)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    dir, path = tempfile.mkdtemp(prefix='influxdb-', dir=a.data), os.path.abspath(a.kapacitord)
-    influxd, rounds, bodies = Influxd(dir), [], [body(k) for k in range(REQUESTS)]
-    try:
+    bodies = [body(k) for k in range(REQUESTS)]
+    rounds = []
+    with tempfile.TemporaryDirectory(prefix='influxdb-', dir=a.data) as dir, Influxd(dir, timeout=60) as influxd:
+        influxd.run()
         for n in range(a.rounds):
-            seen = {'program': os.path.getsize(path) / 1e6}
-            forget_pages(path)
+            seen = {'program': os.path.getsize(a.kapacitord) / 1e6}
+            forget_pages(a.kapacitord)
             for work in (
                 idle,
                 lambda d: written(d, influxd, 'out%d' % n, bodies),
                 lambda d: queried(d, influxd),
                 lambda d: spread(d, influxd),
             ):
-                daemon = Daemon(path, a.data, influxdb=INFLUXDB % influxd.port)
-                try:
+                with standalone(a.kapacitord, a.data, querying(influxd)) as daemon:
                     seen.update(work(daemon))
-                finally:
-                    daemon.stop()
             rounds.append(seen)
-    finally:
-        influxd.kill()
-        shutil.rmtree(dir, ignore_errors=True)
     missed = False
     for what, (unit, target) in TARGETS.items():
         values = [seen[what] for seen in rounds]

@@ -11,27 +11,26 @@ of its rate.
 """
 
 import argparse
-import http.client
-import json
+import contextlib
 import os
-import shutil
-import socket
 import sys
 import tempfile
 import threading
 import time
 
-from harness.member import Member, at, until
-from timing_receiver import Receiver
+from cluster import start_member
+from harness.ports import free_port
+from timing_receiver import TimingReceiver, percentile
 
 TARGET = 0.9
-BURST, INTERVAL = 5, 0.01  # events of the sixth handler per request, one of each other; seconds between requests
+BURST = 5  # events of the sixth handler in a request, which also has one for each other handler
+INTERVAL = 0.01  # seconds between two requests
 KINDS = ['hang', 'refuse', 'closed', 'endless', 'program']
-TASK = (
-    'dbrp "d"."r"\nstream|from().measurement(\'{0}\').groupBy(\'host\')'
-    '|alert().crit(lambda: "n" >= 0).message(\'{{{{ index .Fields "n" }}}}\').topic(\'{0}\')'
-)
-BUSY = 'dbrp "busy"."r"\nstream|from().measurement(\'cpu\')|where(lambda: "value" > 1000.0)|log()'
+TASK = """dbrp "d"."r"
+stream|from().measurement('{0}').groupBy('host')
+    |alert().crit(lambda: "n" >= 0).message('{{{{ index .Fields "n" }}}}').topic('{0}')"""
+BUSY = """dbrp "busy"."r"
+stream|from().measurement('cpu')|where(lambda: "value" > 1000.0)|log()"""
 BODY = '\n'.join(
     'cpu,host=h%d value=%d.5 %d' % (i % 200, i % 100, 1_600_000_000_000_000_000 + i) for i in range(5000)
 ).encode()
@@ -40,16 +39,22 @@ BODY = '\n'.join(
 class Side:
     """A member, its receiver, and their measurements."""
 
-    def __init__(self, a, dir, misbehave):
-        self.receiver = Receiver()
-        self.member = Member(a.programs, dir, 10, 'ERROR')
-        self.misbehave, self.sent, self.delivered, self.points, self.time, self.took = misbehave, 1, 0, 0, 0.0, []
+    def __init__(self, member, receiver, misbehave):
+        self.member = member
+        self.receiver = receiver
+        self.misbehave = misbehave
+        self.sent = 1
+        self.forget_measurements()
+
+    def forget_measurements(self):
+        self.delivered = 0
+        self.points = 0
+        self.time = 0.0
+        self.took = []
 
     def define(self):
-        until('the member serves', lambda: self.member.call('GET', '/kapacitor/v1/ping') == '')
-        with socket.socket() as s:
-            s.bind(('127.0.0.1', 0))
-            closed = 'http://127.0.0.1:%d/' % s.getsockname()[1]
+        self.member.wait_until_it_serves()
+        closed = 'http://127.0.0.1:%d/' % free_port()
         self.task('busy', BUSY)
         for kind in ['good', *KINDS]:
             self.task(kind, TASK.format(kind))
@@ -64,20 +69,20 @@ class Side:
                     'kind': 'exec',
                     'options': {'prog': '/bin/sleep', 'args': ['60' if self.misbehave else '0']},
                 }
-            self.member.call('POST', '/kapacitor/v1/alerts/topics/%s/handlers' % kind, handler)
+            self.member.define_handler(kind, handler)
 
     def task(self, id, script):
-        self.member.call(
-            'POST', '/kapacitor/v1/tasks', {'id': id, 'type': 'stream', 'script': script, 'status': 'enabled'}
-        )
+        self.member.api('POST', '/tasks', {'id': id, 'type': 'stream', 'script': script, 'status': 'enabled'})
 
     def collected(self):
-        stats = json.loads(self.member.call('GET', '/kapacitor/v1/tasks/busy'))['stats']['node-stats']
+        stats = self.member.node_stats('busy')
         return min(v['collected'] for k, v in stats.items() if k.startswith('where'))
 
     def turn(self, seconds):
-        end, begun = time.monotonic() + seconds, {}
-        before, points = len(self.arrivals()), self.collected()
+        end = time.monotonic() + seconds
+        begun = {}
+        before = len(self.arrivals())
+        points = self.collected()
         threads = [threading.Thread(target=t, args=(end, begun)) for t in (self.events, self.load)]
         [t.start() for t in threads]
         [t.join() for t in threads]
@@ -94,7 +99,9 @@ class Side:
         return [arrival for arrival in self.receiver.ask('/seen')['arrivals'] if int(arrival[0]) > 0]
 
     def events(self, end, begun):
-        c, due = self.connect(), time.monotonic()
+        connection = self.member.connection()
+        connection.connect()
+        due = time.monotonic()
         while due < end:
             now, wall = time.monotonic(), time.time_ns()
             for n in range(self.sent, self.sent + BURST):
@@ -102,32 +109,14 @@ class Side:
             lines = ['good,host=h%d n=%di %d' % (n % 500, n, wall) for n in range(self.sent, self.sent + BURST)]
             lines += ['%s,host=h%d n=0i %d' % (kind, self.sent % 1000, wall) for kind in KINDS]
             self.sent += BURST
-            self.post(c, 'd', '\n'.join(lines))
+            connection.post_lines('/kapacitor/v1/write?db=d&rp=r', '\n'.join(lines))
             due += INTERVAL
             time.sleep(max(0.0, due - time.monotonic()))
 
     def load(self, end, _):
-        c = self.connect()
+        connection = self.member.connection()
         while time.monotonic() < end:
-            self.post(c, 'busy', BODY)
-
-    def connect(self):
-        c = http.client.HTTPConnection('127.0.0.1', self.member.http, timeout=30)
-        c.connect()
-        c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return c
-
-    def post(self, c, database, body):
-        c.request('POST', '/kapacitor/v1/write?db=%s&rp=r' % database, body=body)
-        r = c.getresponse()
-        r.read()
-        if r.status != 204:
-            raise OSError('write refused: %d' % r.status)
-
-    def close(self):
-        self.member.process.kill()
-        self.member.process.wait()
-        self.receiver.close()
+            connection.post_lines('/kapacitor/v1/write?db=busy&rp=r', BODY)
 
 
 def main():
@@ -137,27 +126,31 @@ def main():
     p.add_argument('--seconds', type=float, default=4.0)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    a.programs = os.path.abspath(a.programs)
-    dir, sides = tempfile.mkdtemp(prefix='isolation-', dir=a.data), []
-    try:
+    sides = []
+    with contextlib.ExitStack() as stack:
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='isolation-', dir=a.data))
         for misbehave in (False, True):
-            sides.append(Side(a, os.path.join(dir, str(misbehave)), misbehave))
+            receiver = stack.enter_context(TimingReceiver())
+            member = stack.enter_context(start_member(a.programs, os.path.join(dir, str(misbehave)), level='ERROR'))
+            sides.append(Side(member, receiver, misbehave))
             sides[-1].define()
             sides[-1].turn(1.0)
         for side in sides:
-            side.delivered, side.points, side.time, side.took = 0, 0, 0.0, []
+            side.forget_measurements()
         for _ in range(a.rounds):
             for side in sides:
                 side.turn(a.seconds)
-    finally:
-        for side in sides:
-            side.close()
-        shutil.rmtree(dir, ignore_errors=True)
     for side, name in zip(sides, ('all answer', 'five misbehave')):
         took = sorted(side.took)
         print(
             '%-15s %6.0f events/s delivered, p50 %.1f, p99 %.1f ms; %9.0f points/s of the busy task'
-            % (name, side.delivered / side.time, at(took, 0.5), at(took, 0.99), side.points / side.time),
+            % (
+                name,
+                side.delivered / side.time,
+                percentile(took, 0.5),
+                percentile(took, 0.99),
+                side.points / side.time,
+            ),
             flush=True,
         )
     kept = [sides[1].delivered / sides[0].delivered, sides[1].points / sides[0].points]

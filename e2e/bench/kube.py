@@ -9,20 +9,22 @@ code 1 when a target is missed.
 """
 
 import argparse
+import collections
 import json
 import os
 import re
-import subprocess
 import sys
 import tempfile
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-KUBE = os.path.join(ROOT, 'e2e', 'kube')
-BIN = os.environ.get('KUBE_BIN') or os.path.join(KUBE, 'bin')
-CONFIG = os.path.join(os.environ.get('KUBE_DIR') or os.path.join(KUBE, 'state'), 'admin.conf')
-ENV = dict(os.environ, KUBE_AUDIT='1', KUBECONFIG=CONFIG, PATH=BIN + ':' + os.environ['PATH'])
-SYSTEM, SPACE = 'kapacitor-system', 'bench'
+from harness import kubernetes
+from harness.checks import until
+from harness.kubernetes import InfluxdService, run
+
+SYSTEM = 'kapacitor-system'
+SPACE = 'bench'
+INFLUXD = InfluxdService(SPACE)
+POLL = 0.05  # seconds
 CLUSTER = """apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata: {name: %s}
@@ -33,25 +35,8 @@ INFLUXDB = ", influxdb: [{name: main, default: true, urls: ['http://influxdb:808
 MAX_RUNNING = 30
 
 
-def run(*words, stdin=None):
-    done = subprocess.run(words, input=stdin, capture_output=True, text=True, cwd=ROOT, env=ENV)
-    if done.returncode != 0:
-        sys.exit('`%s` fails: %s' % (' '.join(words), (done.stderr or done.stdout).strip()[-2000:]))
-    return done.stdout
-
-
 def kubectl(*words, **more):
     return run('kubectl', '-n', SPACE, *words, **more)
-
-
-def until(what, ask, within):
-    """Waits until the answer is true; for how long."""
-    began = time.time()
-    while not ask():
-        if time.time() - began > within:
-            sys.exit('%s: not within %g s' % (what, within))
-        time.sleep(0.05)
-    return time.time() - began
 
 
 def resources():
@@ -73,16 +58,8 @@ def in_sync(n):
     return lambda: ready(json.loads(kubectl('get', 'kc', 'demo', '-o', 'json')), n)
 
 
-def influx(statement):
-    from urllib.parse import urlencode
-
-    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?%s' % (SPACE, urlencode({'q': statement}))
-    words = ['get', '--raw', path] if statement.startswith('SHOW') else ['create', '--raw', path, '-f', '/dev/null']
-    return json.loads(run('kubectl', *words))['results'][0].get('series', [])
-
-
 def subscriptions():
-    return sum(len(s['values']) for s in influx('SHOW SUBSCRIPTIONS') if s['name'] == 'telegraf')
+    return len(INFLUXD.subscriptions('telegraf'))
 
 
 def leader():
@@ -108,14 +85,7 @@ def resident():
 
 def writes():
     """Writing requests of the operator that the API server noted: how many of each (verb, resource)."""
-    counted = {}
-    with open(os.path.join(os.path.dirname(CONFIG), 'log', 'audit.log')) as f:
-        for line in f:
-            event = json.loads(line)
-            if event['user']['username'] == 'system:serviceaccount:%s:kapacitor-operator' % SYSTEM:
-                key = event['verb'], event.get('objectRef', {}).get('resource', '?')
-                counted[key] = counted.get(key, 0) + 1
-    return counted
+    return collections.Counter(kubernetes.writes_of_the_operator())
 
 
 class Table:
@@ -138,12 +108,12 @@ def images(table, programs):
             archive = os.path.join(folder, name)
             run(
                 'python3',
-                os.path.join(ROOT, 'release', 'mkimage.py'),
+                'release/mkimage.py',
                 archive,
                 name + ':bench',
                 '--gzip',
                 '--containerfile',
-                os.path.join(ROOT, source, 'Containerfile'),
+                source + '/Containerfile',
                 '--context',
                 'amd64=' + programs,
             )
@@ -151,52 +121,40 @@ def images(table, programs):
             table.row('image %s, packed' % name, mb, '%.1f MB' % mb, target, '≤ %d MB' % target)
 
 
-def install(programs):
-    run(os.path.join(KUBE, 'images.sh'), programs)
+def install():
     run('kubectl', 'create', 'namespace', SPACE)
-    image = lambda which, name: ['--set', '%s.repository=localhost/%s' % (which, name), '--set', which + '.tag=e2e']
-    run(
-        'helm',
-        'install',
-        'kapacitor-operator',
-        'charts/kapacitor-operator',
-        '-n',
-        SYSTEM,
-        '--create-namespace',
-        '--wait',
-        '--timeout',
-        '120s',
-        *image('image', 'kapacitor-operator'),
-        *image('memberImage', 'kapacitord'),
+    kubernetes.install_operator()
+    until(
+        'an operator leads', lambda: run('kubectl', '-n', SYSTEM, 'get', 'lease', '-o', 'name').strip() != '', 60, POLL
     )
-    until('an operator leads', lambda: run('kubectl', '-n', SYSTEM, 'get', 'lease', '-o', 'name').strip() != '', 60)
     kubectl('apply', '-f', 'e2e/tests/kube/influxdb.yaml')
     kubectl('rollout', 'status', 'deployment/influxdb', '--timeout=180s')
-    influx('CREATE DATABASE telegraf')
+    INFLUXD.query('CREATE DATABASE telegraf')
 
 
 def scale(table):
     began = time.time()
     kubectl('apply', '-f', '-', stdin=CLUSTER % ('demo', 3, INFLUXDB))
-    until('three are in sync', in_sync(3), 240)
+    until('three are in sync', in_sync(3), 240, POLL)
     took = time.time() - began
     table.row('`kubectl apply` → 3 members InSync', took, '%.1f s' % took, 15, '≤ 15 s')
-    until('all are subscribed', lambda: subscriptions() == 3, 60)
+    until('all are subscribed', lambda: subscriptions() == 3, 60, POLL)
     for n, target, what in [(5, 10, 'InSync'), (3, 30, 'InSync, forgotten, subscriptions dropped')]:
         before = 8 - n
         began = time.time()
         kubectl('scale', 'kc/demo', '--replicas=%d' % n)
-        until('%d are in sync' % n, in_sync(n), 240)
+        until('%d are in sync' % n, in_sync(n), 240, POLL)
         if n < before:
-            until('their subscriptions are dropped', lambda: subscriptions() == n, 60)
+            until('their subscriptions are dropped', lambda: subscriptions() == n, 60, POLL)
         took = time.time() - began
         table.row('%d → %d, %s' % (before, n, what), took, '%.1f s' % took, target, '≤ %d s' % target)
-        until('all are subscribed', lambda: subscriptions() == n, 60)
+        until('all are subscribed', lambda: subscriptions() == n, 60, POLL)
 
 
 def rest(table, minutes):
     """The operator's writes while nothing changes."""
-    before, began = writes(), time.time()
+    before = writes()
+    began = time.time()
     if not any(resource == 'statefulsets' for _, resource in before):
         sys.exit('the API server has not noted how the operator made a StatefulSet: %s' % before)
     time.sleep(minutes * 60)
@@ -227,7 +185,7 @@ def many(table, n, running):
             ready(found.get('c%d' % number, {'metadata': {'generation': 1}}), *want(number)) for number in range(n)
         )
 
-    until('%d clusters are in sync' % n, all_well, 1800)
+    until('%d clusters are in sync' % n, all_well, 1800, POLL)
     time.sleep(30)
     now, most = resident()
     table.row(
@@ -247,15 +205,14 @@ def main():
     options.add_argument('--rest-minutes', type=float, default=10)
     options = options.parse_args()
     programs = os.path.abspath(options.programs)
-    if os.path.exists('/run/e2e-kube/kubelet.pid'):
-        sys.exit('one Kubernetes a machine: `make kube-down` stops the one that runs')
+    kubernetes.check_none_is_running()
     table = Table()
     print('| measure | value | target | |\n|---|---|---|---|')
     images(table, programs)
-    run(os.path.join(KUBE, 'build.sh'), 'helm')
+    kubernetes.build()
     try:
-        run(os.path.join(KUBE, 'up.sh'))
-        install(programs)
+        kubernetes.start(programs, audit=True)
+        install()
         now, most = resident()
         table.row('operator, resident, no cluster', now, '%.1f MB, at most %.1f' % (now, most), 20, '≤ 20 MB')
         scale(table)
@@ -265,7 +222,7 @@ def main():
         if options.clusters:
             many(table, options.clusters, min(options.clusters, options.running))
     finally:
-        run(os.path.join(KUBE, 'down.sh'))
+        kubernetes.stop()
     sys.exit(table.missed)
 
 

@@ -13,36 +13,34 @@ is missed.
 
 import argparse
 import collections
-import http.client
+import contextlib
 import os
 import shutil
-import socket
 import sys
 import tempfile
 import threading
 import time
 
-from harness.member import Member, at, form, said
-from timing_receiver import Receiver
+from cluster import NUMBERED_ALERTS, form, said, start_member
+from timing_receiver import TimingReceiver, percentile
 
 TARGET_MS = 30.0  # p99 with three members
 ADDED_MS = 5.0, 15.0  # ms that three members may add to the median and p99 of one
-BURST, GROUPS = 10, 1000  # points per request, groups
-TASK = (
-    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
-    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
-)
+BURST = 10  # points per request
+GROUPS = 1000
 
 
 def write(members, rate, seconds):
     """Sends every member the same points at the same rate. Returns the earliest start time of each request, by number."""
-    requests, begun, problems = rate * seconds // BURST, {}, []
-    start, wall = time.monotonic() + 0.2, time.time_ns()
+    requests = rate * seconds // BURST
+    begun = {}
+    problems = []
+    start = time.monotonic() + 0.2
+    wall = time.time_ns()
 
     def feed(member):
-        c = http.client.HTTPConnection('127.0.0.1', member.http, timeout=30)
-        c.connect()
-        c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection = member.connection()
+        connection.connect()
         for k in range(requests):
             due = start + k * BURST / rate
             lines = '\n'.join(
@@ -53,11 +51,9 @@ def write(members, rate, seconds):
             if pause > 0:
                 time.sleep(pause)
             begun.setdefault(k, time.monotonic())
-            c.request('POST', '/subscription/write?db=d&rp=r', body=lines)
-            r = c.getresponse()
-            r.read()
-            if r.status != 204:
-                problems.append(r.status)
+            status = connection.ask('POST', '/subscription/write?db=d&rp=r', lines).status
+            if status != 204:
+                problems.append(status)
 
     threads = [threading.Thread(target=feed, args=(m,)) for m in members]
     [t.start() for t in threads]
@@ -68,30 +64,27 @@ def write(members, rate, seconds):
 
 
 def measure(a, count):
-    dir, receiver = tempfile.mkdtemp(prefix='latency-', dir=a.data), Receiver()
-    members = []
-    try:
-        for i in range(count):
-            members.append(Member(a.programs, os.path.join(dir, str(i)), a.delay, a.level))
-        form(members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': receiver.url + '/ok'}}])
-        cpu = [m.cpu() for m in members]
+    with contextlib.ExitStack() as stack:
+        dir = tempfile.mkdtemp(prefix='latency-', dir=a.data)
+        if a.keep:
+            stack.callback(print, 'kept', dir)
+        else:
+            stack.callback(shutil.rmtree, dir, ignore_errors=True)
+        receiver = stack.enter_context(TimingReceiver())
+        members = [
+            stack.enter_context(start_member(a.programs, os.path.join(dir, str(i)), delay=a.delay, level=a.level))
+            for i in range(count)
+        ]
+        form(members, NUMBERED_ALERTS, receiver.handler)
+        cpu = [m.cpu_by_thread() for m in members]
         begun, points = write(members, a.rate, a.seconds)
-        cpu = [m.cpu() - before for m, before in zip(members, cpu)]
+        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu)]
         end = time.monotonic() + 10
         while receiver.ask('/count') < points and time.monotonic() < end:
             time.sleep(0.2)
         time.sleep(a.delay * (count - 1) + 1)  # every other member's turn
         seen = receiver.ask('/seen')
         return report(a, count, members, begun, points, seen, cpu)
-    finally:
-        for m in members:
-            m.process.kill()
-            m.process.wait()
-        receiver.close()
-        if not a.keep:
-            shutil.rmtree(dir, ignore_errors=True)
-        else:
-            print('kept', dir)
 
 
 def report(a, count, members, begun, points, seen, cpu):
@@ -104,19 +97,20 @@ def report(a, count, members, begun, points, seen, cpu):
     copies = {n: w for n, w in arrivals.items() if len(w) > 1}
     print(
         'members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; %d alerts, %d lost, %d with copies; '
-        'CPU of all members %.0f us per alert, %.1f of them for the history; the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
+        'CPU of all members %.0f us per alert, %.1f of them for the history; '
+        'the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
         % (
             count,
-            at(took, 0.5),
-            at(took, 0.99),
-            at(took, 0.999),
+            percentile(took, 0.5),
+            percentile(took, 0.99),
+            percentile(took, 0.999),
             took[-1] if took else float('nan'),
             points,
             len(lost),
             len(copies),
             sum(c.total() for c in cpu) * 1e6 / points,
             sum(c['history'] for c in cpu) * 1e6 / points,
-            at(late, 0.99),
+            percentile(late, 0.99),
             late[-1] if late else 0,
             said(members, points),
         ),
@@ -144,7 +138,10 @@ def report(a, count, members, begun, points, seen, cpu):
             for n in range(points):
                 for t, c in arrivals.get(n, []):
                     f.write('%d %.3f %.2f %d\n' % (n, begun[n // BURST], (t - begun[n // BURST]) * 1000, c))
-    return not lost and not copies and (count != 3 or at(took, 0.99) < TARGET_MS), (at(took, 0.5), at(took, 0.99))
+    return not lost and not copies and (count != 3 or percentile(took, 0.99) < TARGET_MS), (
+        percentile(took, 0.5),
+        percentile(took, 0.99),
+    )
 
 
 def main():
@@ -160,7 +157,6 @@ def main():
     p.add_argument('--keep', action='store_true', help='keep the data directories and logs')
     p.add_argument('--verbose', action='store_true')
     a = p.parse_args()
-    a.programs = os.path.abspath(a.programs)
     measured = {int(n): measure(a, int(n)) for n in a.members.split(',')}
     good = all(well for well, _ in measured.values())
     if {1, 3} <= measured.keys():

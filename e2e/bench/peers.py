@@ -7,114 +7,61 @@ Each of three network namespaces holds one member and one Alertmanager (Debian's
 receivers are outside and reach all. Both use their default delays (delay-per-member, cluster.peer-timeout) and send an
 alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first sender of each system
 (60 s, killed after 10); the first sender cut off from the other two for 60 s. The script measures the time from just
-before the first peer receives an alert to its first arrival, and how many more arrive. Needs root (namespaces).
+before the first peer receives an alert to its first arrival, and how many more arrive.
 Exits with 1 if the members lost an alert, or sent one twice without a fault.
 """
 
 import argparse
 import collections
-import http.client
+import contextlib
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 
-from harness.member import Member, Server, at, form, settle, until
-from timing_receiver import Receiver
+from cluster import NUMBERED_ALERTS, form, settle, start_member
+from harness.api import Server
+from harness.checks import until
+from harness.member import DEFAULT_PORTS
+from harness.network import HERE, Network, address, isolate, within
+from harness.process import Process
+from timing_receiver import TimingReceiver, percentile
 
-NET, OUTSIDE = '10.99.0', '10.99.0.254'
-TASK = (
-    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
-    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
-)
+HOSTS = [1, 2, 3]
 CONF = """route: {{receiver: w, group_by: ['...'], group_wait: 0s, group_interval: 1h, repeat_interval: 24h}}
 receivers: [{{name: w, webhook_configs: [{{url: '{url}/ok', send_resolved: false}}]}}]
 """
 COUNTED = 'kapacitor_alert_primary_handled_total'
 
 
-def run(*command):
-    subprocess.run(command, check=True)
-
-
-class Space:
-    """A network namespace on the bridge."""
-
-    def __init__(self, number):
-        self.address = '%s.%d' % (NET, number)
-        self.holder = subprocess.Popen(
-            ['unshare', '-n', 'sh', '-c', 'echo; exec sleep infinity'], stdout=subprocess.PIPE
-        )
-        self.holder.stdout.readline()
-        self.within = ['nsenter', '-t', str(self.holder.pid), '-n']
-        run('ip', 'link', 'add', 'v%d' % number, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', str(self.holder.pid))
-        run('ip', 'link', 'set', 'v%d' % number, 'master', 'bridge0', 'up')
-        for args in (
-            ['addr', 'add', self.address + '/24', 'dev', 'eth0'],
-            ['link', 'set', 'eth0', 'up'],
-            ['link', 'set', 'lo', 'up'],
-        ):
-            run(*self.within, 'ip', *args)
-
-    def cut(self, other):
-        """Sends traffic for the other host to an unused MAC address, so it is dropped silently."""
-        run(
-            *self.within,
-            'ip',
-            'neigh',
-            'replace',
-            other.address,
-            'lladdr',
-            '02:00:00:00:00:99',
-            'nud',
-            'permanent',
-            'dev',
-            'eth0',
-        )
-
-    def mend(self, other):
-        run(*self.within, 'ip', 'neigh', 'del', other.address, 'dev', 'eth0')
-
-    def close(self):
-        self.holder.kill()
-        self.holder.wait()
-
-
-class Alertmanager(Server):
-    def __init__(self, a, dir, space, url, peers):
-        os.makedirs(dir)
-        conf = os.path.join(dir, 'alertmanager.yml')
-        with open(conf, 'w') as f:
-            f.write(CONF.format(url=url))
-        self.dir, self.host = dir, space.address
-        self.command = [
-            *space.within,
+class Alertmanager(Process, Server):
+    def __init__(self, host, dir, url, peer_timeout):
+        command = [
+            *within(host),
             'prometheus-alertmanager',
-            '--config.file=' + conf,
-            '--storage.path=' + os.path.join(dir, 'data'),
-            '--web.listen-address=%s:9093' % space.address,
-            '--cluster.listen-address=%s:9094' % space.address,
-            '--cluster.advertise-address=%s:9094' % space.address,
-            '--cluster.peer-timeout=%gs' % a.peer_timeout,
+            '--config.file=alertmanager.yml',
+            '--storage.path=data',
+            '--web.listen-address=%s:9093' % address(host),
+            '--cluster.listen-address=%s:9094' % address(host),
+            '--cluster.advertise-address=%s:9094' % address(host),
+            '--cluster.peer-timeout=%gs' % peer_timeout,
             '--log.level=warn',
-            *['--cluster.peer=%s:9094' % peer for peer in peers if peer != space.address],
+            *['--cluster.peer=%s:9094' % address(peer) for peer in HOSTS if peer != host],
         ]
-        self.start()
+        Process.__init__(self, command, dir)
+        Server.__init__(self, '%s:9093' % address(host), timeout=10)
+        with open(os.path.join(dir, 'alertmanager.yml'), 'w') as f:
+            f.write(CONF.format(url=url))
 
     def cluster(self):
-        c = http.client.HTTPConnection(self.host, 9093, timeout=10)
-        c.request('GET', '/api/v2/status')
-        return json.load(c.getresponse())['cluster']
+        return json.loads(self.call('GET', '/api/v2/status'))['cluster']
 
     def post(self, n):
         alert = [{'labels': {'alertname': 'a%d' % n}, 'annotations': {'message': str(n)}}]
-        c = http.client.HTTPConnection(self.host, 9093, timeout=10)
-        c.request('POST', '/api/v2/alerts', json.dumps(alert), {'Content-Type': 'application/json'})
-        c.getresponse().read()
+        self.ask('POST', '/api/v2/alerts', alert, {'Content-Type': 'application/json'})
 
 
 def settle_alertmanagers(peers):
@@ -127,41 +74,26 @@ def settle_alertmanagers(peers):
 
 
 class Clusters:
-    def __init__(self, a, dir):
-        self.spaces, self.members, self.alertmanagers, self.receivers, self.begun = [], [], [], [], [{}, {}]
-        self.a, self.next = a, 1
-        run('ip', 'link', 'set', 'lo', 'up')
-        run('ip', 'link', 'add', 'bridge0', 'type', 'bridge')
-        run('ip', 'addr', 'add', OUTSIDE + '/24', 'dev', 'bridge0')
-        run('ip', 'link', 'set', 'bridge0', 'up')
-        self.spaces = [Space(n) for n in (1, 2, 3)]
-        self.receivers = [Receiver(host=OUTSIDE), Receiver(host=OUTSIDE)]
-        addresses = [space.address for space in self.spaces]
-        for n, space in enumerate(self.spaces):
-            self.members.append(
-                Member(
-                    a.programs,
-                    os.path.join(dir, 'm%d' % n),
-                    a.delay,
-                    'WARN',
-                    space.address,
-                    (9092, 9091, 9090),
-                    space.within,
-                )
-            )
-            self.alertmanagers.append(
-                Alertmanager(a, os.path.join(dir, 'a%d' % n), space, self.receivers[1].url, addresses)
-            )
-        form(self.members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': self.receivers[0].url + '/ok'}}])
-        settle_alertmanagers(self.alertmanagers)
+    """Three members and three Alertmanagers. The end of `stack` stops them."""
 
-    def close(self):
-        for process in [*self.members, *self.alertmanagers]:
-            process.kill()
-        for receiver in self.receivers:
-            receiver.close()
-        for space in self.spaces:
-            space.close()
+    def __init__(self, a, dir, stack):
+        self.a = a
+        self.next = 1
+        self.begun = [{}, {}]
+        self.network = Network()
+        self.receivers = [stack.enter_context(TimingReceiver(address(HERE))) for _ in range(2)]
+        self.members = []
+        self.alertmanagers = []
+        for host in HOSTS:
+            self.network.add(host)
+            where = {'within': within(host), 'host': address(host), 'ports': DEFAULT_PORTS}
+            member = start_member(a.programs, os.path.join(dir, 'm%d' % host), delay=a.delay, **where)
+            self.members.append(stack.enter_context(member))
+            peer = Alertmanager(host, os.path.join(dir, 'a%d' % host), self.receivers[1].url, a.peer_timeout)
+            self.alertmanagers.append(stack.enter_context(peer))
+            peer.start()
+        form(self.members, NUMBERED_ALERTS, self.receivers[0].handler)
+        settle_alertmanagers(self.alertmanagers)
 
     def first(self):
         """The first senders: the member that has handled the most alerts, and the first Alertmanager by name."""
@@ -171,28 +103,28 @@ class Clusters:
 
     def tell(self, peers, which, n, send):
         def one(peer):
-            try:
+            with contextlib.suppress(OSError):  # it is dead
                 send(peer)
-            except OSError:
-                pass  # it is dead
 
         self.begun[which][n] = time.monotonic()
-        threads = [threading.Thread(target=one, args=(p,)) for p in peers if p.process.poll() is None]
+        threads = [threading.Thread(target=one, args=(p,)) for p in peers if p.is_running()]
         [t.start() for t in threads]
         [t.join() for t in threads]
 
     def feed(self, seconds, events):
         """Sends alerts to all at an even rate; `events` are (second, action). Returns the alerts' numbers."""
-        start, first = time.monotonic(), self.next
+        start = time.monotonic()
+        first = self.next
         events = sorted(events, key=lambda event: event[0])
         for k in range(int(seconds * self.a.rate)):
             due = start + k / self.a.rate
             while events and time.monotonic() >= start + events[0][0]:
                 events.pop(0)[1]()
             time.sleep(max(0.0, due - time.monotonic()))
-            n, self.next = self.next, self.next + 1
+            n = self.next
+            self.next += 1
             line = 'cpu,host=h%d n=%di %d' % (n, n, time.time_ns())
-            ours = threading.Thread(target=self.tell, args=(self.members, 0, n, lambda m: m.write(line)))
+            ours = threading.Thread(target=self.tell, args=(self.members, 0, n, lambda m: m.write(line, 'd', 'r')))
             ours.start()
             self.tell(self.alertmanagers, 1, n, lambda peer: peer.post(n))
             ours.join()
@@ -220,8 +152,8 @@ def rows(clusters, phase, numbers):
                 lost,
                 sum(m > 0 for m in more),
                 max(more, default=0) + 1,
-                at(took, 0.5) * 1000,
-                at(took, 0.99),
+                percentile(took, 0.5) * 1000,
+                percentile(took, 0.99),
                 took[-1] if took else float('nan'),
             ),
             flush=True,
@@ -239,18 +171,13 @@ def main():
     p.add_argument('--peer-timeout', type=float, default=15, help='peer timeout of Alertmanager, seconds')
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    a.programs = os.path.abspath(a.programs)
-    if os.geteuid() != 0:
-        sys.exit('needs root, for network namespaces')
     if not shutil.which('prometheus-alertmanager'):
         sys.exit("needs Debian's prometheus-alertmanager")
-    if os.environ.get('PEERS_INSIDE') is None:
-        os.environ['PEERS_INSIDE'] = '1'
-        os.execvp('unshare', ['unshare', '-n', sys.executable, os.path.abspath(__file__), *sys.argv[1:]])
-    dir = tempfile.mkdtemp(prefix='peers-', dir=a.data)
-    clusters = Clusters(a, dir)
+    isolate()
     waits = 2 * max(a.delay, a.peer_timeout) + 5  # every other peer's turn
-    try:
+    with contextlib.ExitStack() as stack:
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='peers-', dir=a.data))
+        clusters = Clusters(a, dir, stack)
         print(
             '| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n|---|---|---|---|---|---|---|---|---|'
         )
@@ -264,17 +191,11 @@ def main():
         [peer.start() for peer in killed]
         settle(clusters.members)
         settle_alertmanagers(clusters.alertmanagers)
-        alone = clusters.spaces[clusters.members.index(clusters.first()[0])]
-        others = [space for space in clusters.spaces if space is not alone]
-        cut = lambda: [(alone.cut(o), o.cut(alone)) for o in others]
-        mend = lambda: [(alone.mend(o), o.mend(alone)) for o in others]
-        numbers = clusters.feed(75, [(5, cut), (65, mend)])
+        alone = HOSTS[clusters.members.index(clusters.first()[0])]
+        numbers = clusters.feed(75, [(5, lambda: clusters.network.cut(alone, HOSTS)), (65, clusters.network.heal)])
         time.sleep(waits)
         good &= rows(clusters, 'one cut off for 60 s', numbers)
         return 0 if good else 1
-    finally:
-        clusters.close()
-        shutil.rmtree(dir, ignore_errors=True)
 
 
 if __name__ == '__main__':

@@ -13,35 +13,32 @@ import json
 import os
 import re
 import ssl
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-KUBE = os.path.join(ROOT, 'e2e', 'kube')
-STATE = os.environ.get('KUBE_DIR') or os.path.join(KUBE, 'state')
+from harness import kubernetes
+from harness.kubernetes import run
+
 GROUP = '/apis/kapacitor.dev/v1alpha1'
-NAMESPACES, TASKS, FLOOD, REST = 50, 20, 1000, 35
-SCRIPT = (
-    "var crit float\nstream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: \"v\" > crit).topic('cpu')"
-)
+NAMESPACES = 50
+TASKS = 20  # in each namespace
+FLOOD = 1000  # tasks
+REST = 35  # seconds
+SCRIPT = """var crit float
+stream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: "v" > crit).topic('cpu')"""
 missed = []
-
-
-def run(*words):
-    return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True, cwd=ROOT).stdout
 
 
 class Api:
     """The API server, without the start-up time and the rate limit of kubectl."""
 
     def __init__(self):
-        with open(os.environ['KUBECONFIG']) as f:
-            config = f.read()
+        config = kubernetes.KUBECONFIG.read_text()
         pem = lambda key: base64.b64decode(re.search(key + r'-data: ([\w+/=]+)', config).group(1)).decode()
-        self.address, self.local = re.search(r'https://([^"]+)', config).group(1), threading.local()
+        self.address = re.search(r'https://([^"]+)', config).group(1)
+        self.local = threading.local()
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.load_verify_locations(cadata=pem('certificate-authority'))
         with tempfile.NamedTemporaryFile('w') as f:
@@ -70,7 +67,8 @@ class Api:
     def seconds_until(self, namespace, name, script, reason):
         """Creates a task, and returns the time until its status has this reason."""
         self.task(namespace, name, script)
-        began, path = time.time(), '%s/namespaces/%s/kapacitortasks/%s' % (GROUP, namespace, name)
+        began = time.time()
+        path = '%s/namespaces/%s/kapacitortasks/%s' % (GROUP, namespace, name)
         while (
             not any(c['reason'] == reason for c in self.call(path)['status'].get('conditions', []))
             and time.time() - began < 60
@@ -89,32 +87,13 @@ def report(what, value, unit, goal=None):
 
 def writes():
     """The resources that the operator has written to, in order."""
-    with open(os.path.join(STATE, 'log', 'audit.log')) as f:
-        events = [
-            json.loads(line)
-            for line in f
-            if 'serviceaccount:kapacitor-system:kapacitor-operator"' in line and line.endswith('\n')
-        ]
-    return [e['objectRef']['resource'] for e in events if e['user']['username'].endswith(':kapacitor-operator')]
+    return [resource for _, resource in kubernetes.writes_of_the_operator()]
 
 
-def measure(programs):
-    run(os.path.join(KUBE, 'images.sh'), programs)
-    run(
-        'helm',
-        'install',
-        'kapacitor-operator',
-        'charts/kapacitor-operator',
-        '-n',
-        'kapacitor-system',
-        '--create-namespace',
-        '--wait',
-        '--set',
-        'image.repository=localhost/kapacitor-operator,image.tag=e2e,memberImage.repository=localhost/kapacitord,memberImage.tag=e2e',
-        '--set',
-        'sharedClusterNamespaces={default}',
-    )
-    api, teams = Api(), ['team-%d' % n for n in range(NAMESPACES)]
+def measure():
+    kubernetes.install_operator('sharedClusterNamespaces={default}')
+    api = Api()
+    teams = ['team-%d' % n for n in range(NAMESPACES)]
     spec = {
         'namespaceSelector': {'matchLabels': {'alerts': 'shared'}},
         'namespaceDatabases': {'*': ['telegraf']},
@@ -134,7 +113,8 @@ def measure(programs):
     run('kubectl', 'wait', '--for=condition=Ready', '--timeout=180s', 'kc/demo')
 
     print('| tasks as resources, three members | measured | goal |\n|---|---|---|')
-    pool, began = concurrent.futures.ThreadPoolExecutor(8), time.time()
+    pool = concurrent.futures.ThreadPoolExecutor(8)
+    began = time.time()
     list(pool.map(lambda n: api.task(teams[n % NAMESPACES], 'task-%d' % (n // NAMESPACES)), range(NAMESPACES * TASKS)))
     report('creating 1 000 tasks in 50 namespaces, with the webhook', time.time() - began, ' s')
     is_ready = lambda task: task['status'].get('members') == '3/3'
@@ -188,18 +168,15 @@ def measure(programs):
 def main():
     p = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     p.add_argument('--programs', required=True, help='directory of the static programs')
-    programs = os.path.abspath(p.parse_args().programs)
-    if os.path.exists('/run/e2e-kube/kubelet.pid'):
-        return 'a Kubernetes is already running: `make kube-down` stops it'
-    path = (os.environ.get('KUBE_BIN') or os.path.join(KUBE, 'bin')) + ':' + os.environ['PATH']
-    os.environ.update(KUBECONFIG=os.path.join(STATE, 'admin.conf'), KUBE_AUDIT='1', PATH=path)
-    run(os.path.join(KUBE, 'build.sh'), 'helm')
+    programs = p.parse_args().programs
+    kubernetes.check_none_is_running()
+    kubernetes.build()
     try:
-        run(os.path.join(KUBE, 'up.sh'))
-        measure(programs)
+        kubernetes.start(programs, audit=True)
+        measure()
     finally:
         if not os.environ.get('KUBE_KEEP'):
-            run(os.path.join(KUBE, 'down.sh'))
+            kubernetes.stop()
     return 'missed: ' + '; '.join(missed) if missed else 0
 
 

@@ -10,19 +10,25 @@ idle member's. Exits with 1 if a member of six needs more than 45 % of what a me
 """
 
 import argparse
-import json
 import os
 import sys
 import tempfile
 import threading
 import time
 
-from influxdb import INFLUXDB, Influxd
-from harness.member import Member, settle, until
+from cluster import SHARED_DEFINITIONS, join, settle, start_member
+from harness.checks import until_equal
+from harness.influxd import Influxd
+from standalone import querying
 
-TASKS, MEASUREMENTS, HOSTS = 3_000, 30, 100
-WARM_UP, SECONDS, QUERY_EVERY = 35, 60, 10
+TASKS = 3_000
+MEASUREMENTS = 30
+HOSTS = 100
+WARM_UP = 35  # seconds
+SECONDS = 60
+QUERY_EVERY = 10  # seconds
 TARGET = 0.45
+DBRPS = [{'db': 'd', 'rp': 'r'}]
 ALERT = """|alert().id('{{ .TaskName }}/{{ .Group }}').crit(lambda: %s).stateChangesOnly().topic('team%%(team)d')"""
 FROM = "stream|from().measurement('m%(measurement)d').groupBy('host')"
 QUERY = (
@@ -50,49 +56,41 @@ def write(members, stopped):
             for n in range(MEASUREMENTS * HOSTS)
         )
         for member in members:
-            member.write(body)
+            member.write(body, 'd', 'r')
         second += 1
 
 
+def running(member):
+    return int(member.metrics()['kapacitor_tasks{executing="true"}'])
+
+
 def queries(influxd):
-    stats = json.loads(influxd.call('GET', '/debug/vars'))
-    return sum(it['values']['queryReq'] for name, it in stats.items() if name.startswith('httpd'))
+    return influxd.http_statistics()['queryReq']
 
 
 def measure(a, influxd, size):
     """Returns the tasks, CPU share and megabytes of the busiest member, and the requests that InfluxDB gets for each query."""
-    sections = '[[influxdb]]\n  ' + INFLUXDB % influxd.port
-    members = [
-        Member(
-            a.programs,
-            os.path.join(a.dir, '%d-%d' % (size, n)),
-            10,
-            'WARN',
-            cluster='task-members = 2',
-            sections=sections,
-        )
-        for n in range(size)
-    ]
+    options = [SHARED_DEFINITIONS, {'cluster': {'task-members': 2}}, querying(influxd)]
+    members = [start_member(a.programs, os.path.join(a.dir, '%d-%d' % (size, n)), *options) for n in range(size)]
     stopped = threading.Event()
     writer = threading.Thread(target=write, args=(members, stopped))
     try:
-        until('the first member serves', lambda: members[0].call('GET', '/kapacitor/v1/ping') == '')
-        for member in members[1:]:
-            members[0].add(member)
+        join(members)
         settle(members)
         idle = [member.memory() for member in members]
         for n in range(TASKS):
-            members[0].define(
-                'task%d' % n, KINDS[n % len(KINDS)] % {'measurement': n // len(KINDS) % MEASUREMENTS, 'team': n % 20}
+            script = KINDS[n % len(KINDS)] % {'measurement': n // len(KINDS) % MEASUREMENTS, 'team': n % 20}
+            members[0].api(
+                'POST', '/tasks', {'id': 'task%d' % n, 'script': script, 'dbrps': DBRPS, 'status': 'enabled'}
             )
-        running = lambda: [int(member.metrics()['kapacitor_tasks{executing="true"}']) for member in members]
-        until('all tasks run', lambda: sum(running()) == TASKS * min(size, 2), 120)
-        tasks = max(running())
+        until_equal('all tasks run', lambda: sum(map(running, members)), TASKS * min(size, 2), 120, pause=0.05)
+        tasks = max(map(running, members))
         writer.start()
         time.sleep(WARM_UP)
-        cpu, asked = [member.total_cpu() for member in members], queries(influxd)
+        cpu = [member.cpu() for member in members]
+        asked = queries(influxd)
         time.sleep(SECONDS)
-        cpu = max(member.total_cpu() - before for member, before in zip(members, cpu)) / SECONDS
+        cpu = max(member.cpu() - before for member, before in zip(members, cpu)) / SECONDS
         asked = (queries(influxd) - asked) / (TASKS / len(KINDS) * SECONDS / QUERY_EVERY)
         return tasks, cpu, max(member.memory() - before for member, before in zip(members, idle)), asked
     finally:
@@ -105,7 +103,8 @@ def measure(a, influxd, size):
 
 def picture(shares):
     """A line chart of CPU and memory by the number of members, as SVG."""
-    x, y = lambda size: 50 + (size - 1) * 60, lambda share: 250 - share * 200
+    x = lambda size: 50 + (size - 1) * 60
+    y = lambda share: 250 - share * 200
     parts = ['<rect width="620" height="300" fill="#fff"/>']
     for percent in range(0, 101, 25):
         parts.append(
@@ -141,26 +140,24 @@ def main():
     p.add_argument('--picture', help='where to write the chart')
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    shares, baseline = {}, None
+    shares = {}
+    baseline = None
     print(
         '| members | most tasks on one | CPU, % of a core | share | memory, MB | share | requests per query |\n|---|---|---|---|---|---|---|'
     )
-    with tempfile.TemporaryDirectory(prefix='spread-', dir=a.data) as a.dir:
-        influxd = Influxd(a.dir)
-        try:
-            influxd.query('CREATE DATABASE d WITH NAME r')
-            influxd.call('POST', '/write?db=d', '\n'.join('load,host=host%d value=1' % n for n in range(20)))
-            for size in map(int, a.members.split(',')):
-                tasks, cpu, memory, asked = measure(a, influxd, size)
-                baseline = baseline or (cpu, memory)
-                shares[size] = (cpu / baseline[0], memory / baseline[1])
-                print(
-                    '| %d | %d | %.1f | %.0f %% | %.0f | %.0f %% | %.2f |'
-                    % (size, tasks, cpu * 100, shares[size][0] * 100, memory, shares[size][1] * 100, asked),
-                    flush=True,
-                )
-        finally:
-            influxd.kill()
+    with tempfile.TemporaryDirectory(prefix='spread-', dir=a.data) as a.dir, Influxd(a.dir, timeout=60) as influxd:
+        influxd.run()
+        influxd.query('CREATE DATABASE d WITH NAME r')
+        influxd.write('\n'.join('load,host=host%d value=1' % n for n in range(20)), 'd')
+        for size in map(int, a.members.split(',')):
+            tasks, cpu, memory, asked = measure(a, influxd, size)
+            baseline = baseline or (cpu, memory)
+            shares[size] = (cpu / baseline[0], memory / baseline[1])
+            print(
+                '| %d | %d | %.1f | %.0f %% | %.0f | %.0f %% | %.2f |'
+                % (size, tasks, cpu * 100, shares[size][0] * 100, memory, shares[size][1] * 100, asked),
+                flush=True,
+            )
     if a.picture:
         with open(a.picture, 'w') as f:
             f.write(picture(shares))

@@ -10,18 +10,22 @@ write until the task has processed it. Exits with 1 if a target is missed.
 
 import argparse
 import glob
-import json
 import os
 import random
 import sys
 import tempfile
 import time
 
-from harness.member import NO_INFLUXDB, Member, until
+from cluster import SHARED_DEFINITIONS, start_member
+from harness.checks import until
 
-GROUPS, COPIED_GROUPS, POINTS, EVERY = 200_000, 10_000, 10, 10
+GROUPS = 200_000
+COPIED_GROUPS = 10_000
+POINTS = 10  # in a window
+EVERY = 10  # seconds between two points of a host
 BODY = 1_000  # points per write
-INTERVAL, SECONDS = 5, 40  # between snapshots; of the measurement
+INTERVAL = 5  # seconds between two snapshots
+SECONDS = 40  # of the measurement
 SCRIPT = """stream|from().measurement('cpu').groupBy('host')|window().period(%ds).every(%ds).align()|mean('value')
     |alert().crit(lambda: "mean" > 90.0).topic('t')""" % (POINTS * EVERY, EVERY)
 
@@ -30,7 +34,8 @@ class Hosts:
     """Writes one point for each host per round. After the first round they come in another order, the worst case for a snapshot."""
 
     def __init__(self, count):
-        self.count, self.round = count, 0
+        self.count = count
+        self.round = 0
         hosts = list(range(count))
         self.first = self.bodies(hosts)
         random.Random(1).shuffle(hosts)
@@ -50,51 +55,47 @@ class Hosts:
 
 def groups(member):
     """The groups in the window, after the task has processed all points so far."""
-    return (
-        json.loads(member.call('GET', '/kapacitor/v1/tasks/k'))['stats']
-        .get('node-stats', {})
-        .get('window2', {})
-        .get('working_cardinality')
-    )
+    return member.node_stats('k').get('window2', {}).get('working_cardinality')
 
 
 def start(a, name, interval=0):
-    sections = NO_INFLUXDB + '[task]\n  snapshot-interval = "%ds"' % interval
-    member = Member(
-        a.programs, os.path.join(a.dir, name), 10, 'WARN', cluster='align-windows = false', sections=sections
-    )
+    options = {'cluster': {'align-windows': False}, 'task': {'snapshot-interval': '%ds' % interval}}
+    member = start_member(a.programs, os.path.join(a.dir, name), SHARED_DEFINITIONS, options)
     a.members.append(member)
-    until('the member serves', lambda: member.call('GET', '/kapacitor/v1/ping') == '')
+    member.wait_until_it_serves()
     return member
 
 
 def filled(a, name, count, interval=0):
-    member, hosts = start(a, name, interval), Hosts(count)
-    member.define('k', SCRIPT)
+    member = start(a, name, interval)
+    hosts = Hosts(count)
+    member.define('k', SCRIPT, 'd', 'r')
     for _ in range(POINTS + 2):
         for body in hosts.next():
-            member.write(body)
+            member.write(body, 'd', 'r')
             groups(member)
     return member, hosts
 
 
 def loaded(member, hosts):
     """Returns the CPU seconds for SECONDS of points, and the longest wait of a point."""
-    cpu, due, longest = member.total_cpu(), time.monotonic(), 0
+    cpu = member.cpu()
+    due = time.monotonic()
+    longest = 0
     for _ in range(SECONDS // EVERY):
         for body in hosts.next():
             time.sleep(max(0, due - time.monotonic()))
-            member.write(body)
+            member.write(body, 'd', 'r')
             groups(member)
             longest = max(longest, time.monotonic() - due)
             due += EVERY * BODY / GROUPS
-    return member.total_cpu() - cpu, longest
+    return member.cpu() - cpu, longest
 
 
 def timed(action, what, is_done):
     begun = time.monotonic()
     action()
-    until(what, is_done, 60)
+    until(what, is_done, 60, pause=0.05)
     return time.monotonic() - begun
 
 
@@ -116,14 +117,9 @@ def measure(a):
     yield 'the same as a share of one core, at one snapshot a minute', each / 60 * 100, '%', 5
     yield 'longest wait of a point, without snapshots', wait_without * 1000, 'ms', None
     yield 'longest wait of a point, with snapshots', wait * 1000, 'ms', 50
-    yield (
-        'planned stop',
-        timed(member.process.terminate, 'it exits', lambda: member.process.poll() is not None),
-        's',
-        None,
-    )
-    yield 'size of the snapshot', os.path.getsize(glob.glob(member.dir + '/data/snapshots/k-*')[0]) / 2**20, 'MB', None
-    is_ready = lambda: member.call('GET', '/kapacitor/v1/ready') and groups(member) == GROUPS
+    yield 'planned stop', timed(member.terminate, 'it exits', lambda: not member.is_running()), 's', None
+    yield 'size of the snapshot', os.path.getsize(glob.glob(member.data_dir + '/snapshots/k-*')[0]) / 2**20, 'MB', None
+    is_ready = lambda: member.is_ready() and groups(member) == GROUPS
     yield (
         'start, until the member is ready and the task has its state',
         timed(member.start, 'it is ready', is_ready),
@@ -141,7 +137,8 @@ def main():
     p.add_argument('--programs', required=True)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    a.members, missed = [], False
+    a.members = []
+    missed = False
     print('| measure | value | target |\n|---|---|---|')
     with tempfile.TemporaryDirectory(prefix='state-', dir=a.data) as a.dir:
         try:

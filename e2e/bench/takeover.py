@@ -9,21 +9,18 @@ or arrived twice, or if the median added delay is above 50 ms.
 """
 
 import argparse
+import contextlib
 import os
-import shutil
 import sys
 import tempfile
 import threading
 import time
 
-from harness.member import Member, at, form, settle, until
-from timing_receiver import Receiver
+from cluster import NUMBERED_ALERTS, form, settle, start_member
+from harness.checks import until
+from timing_receiver import TimingReceiver, percentile
 
 TARGET_MS = 50.0
-TASK = (
-    'dbrp "d"."r"\nstream|from().measurement(\'cpu\').groupBy(\'host\')'
-    '|alert().crit(lambda: "n" >= 0).message(\'{{ index .Fields "n" }}\').topic(\'t\')'
-)
 
 
 def arrivals(receiver, n):
@@ -32,12 +29,17 @@ def arrivals(receiver, n):
 
 def alert(members, receiver, n):
     """Raises an alert on these members, and returns the seconds until it arrives."""
-    line, begun = 'cpu,host=h%d n=%di %d' % (n, n, time.time_ns()), time.monotonic()
-    threads = [threading.Thread(target=m.write, args=(line,)) for m in members]
+    line = 'cpu,host=h%d n=%di %d' % (n, n, time.time_ns())
+    begun = time.monotonic()
+    threads = [threading.Thread(target=m.write, args=(line, 'd', 'r')) for m in members]
     [t.start() for t in threads]
     [t.join() for t in threads]
-    until('alert %d arrives' % n, lambda: arrivals(receiver, n))
+    until('alert %d arrives' % n, lambda: arrivals(receiver, n), 30, pause=0.05)
     return arrivals(receiver, n)[0] - begun
+
+
+def sent(member):
+    return member.metrics()['kapacitor_alert_primary_handled_total']
 
 
 def main():
@@ -46,13 +48,13 @@ def main():
     p.add_argument('--rounds', type=int, default=10)
     p.add_argument('--data', default=None, help='where data directories are created')
     a = p.parse_args()
-    programs = os.path.abspath(a.programs)
-    dir, receiver, members, added = tempfile.mkdtemp(prefix='takeover-', dir=a.data), Receiver(), [], []
-    try:
-        members = [Member(programs, os.path.join(dir, str(i)), 10, 'WARN') for i in range(3)]
-        form(members, TASK, [{'id': 'h', 'kind': 'post', 'options': {'url': receiver.url + '/ok'}}])
+    added = []
+    with contextlib.ExitStack() as stack:
+        dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='takeover-', dir=a.data))
+        receiver = stack.enter_context(TimingReceiver())
+        members = [stack.enter_context(start_member(a.programs, os.path.join(dir, str(i)))) for i in range(3)]
+        form(members, NUMBERED_ALERTS, receiver.handler)
         time.sleep(2)  # a newly started member waits until the others know it
-        sent = lambda m: m.metrics()['kapacitor_alert_primary_handled_total']
         for n in range(a.rounds):
             before = {m: sent(m) for m in members}
             usual = alert(members, receiver, 2 * n)
@@ -64,16 +66,11 @@ def main():
             settle(members)
             time.sleep(2)
         often = [n for n in range(2 * a.rounds) if len(arrivals(receiver, n)) != 1]
-    finally:
-        for m in members:
-            m.kill()
-        receiver.close()
-        shutil.rmtree(dir, ignore_errors=True)
     added.sort()
-    good = not often and at(added, 0.5) <= TARGET_MS
+    good = not often and percentile(added, 0.5) <= TARGET_MS
     print(
         'kill -9 of the first in line adds p50 %.1f, max %.1f ms (target %.0f)%s'
-        % (at(added, 0.5), added[-1], TARGET_MS, '; not once: %s' % often if often else '')
+        % (percentile(added, 0.5), added[-1], TARGET_MS, '; not once: %s' % often if often else '')
     )
     return 0 if good else 1
 

@@ -12,25 +12,29 @@ from the first request to the last event done everywhere. Exits with 1 if events
 
 import argparse
 import collections
-import http.client
+import contextlib
 import json
 import os
-import shutil
 import sys
 import tempfile
 import threading
 import time
 
-from harness.member import Member, form, said
-from timing_receiver import Receiver
+from cluster import form, said, start_member
+from harness.api import Connection
+from timing_receiver import TimingReceiver
 
-TARGET, BURST, AHEAD, HOSTS = 8000.0, 1000, 5_000, 1000
+TARGET = 8000.0  # events per second
+BURST = 1000  # points per request
+AHEAD = 5_000  # events that are written, but not yet handled
+HOSTS = 1000
+ALERT = """stream|from().measurement('cpu%d').groupBy('host')
+    |alert().crit(lambda: "n" >= 0).message('{{ index .Fields "n" }}').topic('t%d')"""
 
 
 def script(topics):
     """A task with an alert per topic, each for a different measurement."""
-    alert = "stream|from().measurement('cpu%d').groupBy('host')|alert().crit(lambda: \"n\" >= 0).message('{{ index .Fields \"n\" }}').topic('t%d')"
-    return '\n'.join(['dbrp "d"."r"'] + [alert % (t, t) for t in range(topics)])
+    return '\n'.join(['dbrp "d"."r"'] + [ALERT % (t, t) for t in range(topics)])
 
 
 def handled(members):
@@ -44,14 +48,16 @@ def pending(members):
 
 def feed(a, members, share):
     """Points for these members; `share` says which member gets which request."""
-    progress, stop, problems = [0.0], threading.Event(), []
+    progress = [0.0]
+    stop = threading.Event()
+    problems = []
 
     def watch():
         while not stop.wait(0.1):
             progress[0] = handled(members)
 
     def send(number, m):
-        c = http.client.HTTPConnection(m.host, m.http, timeout=60)
+        connection = Connection(m.address, timeout=60)
         for k in range(a.events // BURST):
             if not share(k, number):
                 continue
@@ -61,11 +67,9 @@ def feed(a, members, share):
                 'cpu%d,host=h%d n=%di %d' % (n % a.topics, n % HOSTS, n, wall0 + n * 1000)
                 for n in range(k * BURST, (k + 1) * BURST)
             )
-            c.request('POST', '/kapacitor/v1/write?db=d&rp=r', body=lines)
-            r = c.getresponse()
-            r.read()
-            if r.status != 204:
-                problems.append(r.status)
+            status = connection.ask('POST', '/kapacitor/v1/write?db=d&rp=r', lines).status
+            if status != 204:
+                problems.append(status)
 
     wall0 = time.time_ns()
     threads = [threading.Thread(target=send, args=(i, m)) for i, m in enumerate(members)]
@@ -95,29 +99,30 @@ def main():
     p.add_argument('--post', action='store_true', help='alerts go to a receiver by HTTP, not to a file')
     p.add_argument('--pause', action='store_true', help='show the process ids and wait for a line on standard input')
     a = p.parse_args()
-    a.programs, dir, members = os.path.abspath(a.programs), tempfile.mkdtemp(prefix='throughput-', dir=a.data), []
-    receiver = Receiver() if a.post else None
-    try:
-        members = [Member(a.programs, os.path.join(dir, str(i)), 10, 'WARN') for i in range(a.members)]
+    with contextlib.ExitStack() as stack:
+        dir = os.path.abspath(stack.enter_context(tempfile.TemporaryDirectory(prefix='throughput-', dir=a.data)))
+        members = [stack.enter_context(start_member(a.programs, os.path.join(dir, str(i)))) for i in range(a.members)]
         topics = ['t%d' % t for t in range(a.topics)]
         handler = {'id': 'h', 'kind': 'log', 'options': {'path': os.path.join(dir, 'alerts')}}
         if a.post:
-            handler = {'id': 'h', 'kind': 'post', 'options': {'url': receiver.url + '/ok'}}
-        form(members, script(a.topics), [handler], topics)
+            receiver = stack.enter_context(TimingReceiver())
+            handler = receiver.handler
+        form(members, script(a.topics), handler, topics)
         if a.pause:
-            print(*[m.process.pid for m in members], flush=True)
+            print(*[m.pid for m in members], flush=True)
             sys.stdin.readline()
-        cpu = [m.cpu() for m in members]
+        cpu = [m.cpu_by_thread() for m in members]
         share = (lambda k, number: k % a.members == number) if a.spread else (lambda k, number: True)
         took = feed(a, members, share)
-        cpu = [m.cpu() - before for m, before in zip(members, cpu)]
+        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu)]
         messages = said(members, a.events)
         if a.post:
             copies = collections.Counter(message for message, _, _ in receiver.ask('/seen')['arrivals'])
         else:
             with open(os.path.join(dir, 'alerts'), encoding='utf-8') as alerts:
                 copies = collections.Counter(json.loads(line)['message'] for line in alerts)
-        lost, doubled = a.events - len(copies), sum(n > 1 for n in copies.values())
+        lost = a.events - len(copies)
+        doubled = sum(n > 1 for n in copies.values())
         rate = a.events / took
         print(
             '%d members, %s: %.0f events/s (target %.0f); %d lost, %d doubled; CPU of all members %.0f us per event'
@@ -135,10 +140,6 @@ def main():
         for m, c in zip(members, cpu):
             print('  us of CPU per event', {k: round(v * 1e6 / a.events) for k, v in c.most_common(6)})
         return 0 if not lost and not doubled and rate >= TARGET else 1
-    finally:
-        for m in members:
-            m.kill()
-        shutil.rmtree(dir, ignore_errors=True)
 
 
 if __name__ == '__main__':

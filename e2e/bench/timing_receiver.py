@@ -1,8 +1,10 @@
 """An HTTP receiver of alerts for measurements: responds to each POST after a pause, or misbehaves as its path says.
 
-`Receiver` starts it as a separate process. It keeps arrivals in memory and reports them on request. Paths:
-/ok responds 200 after the pause; /refuse responds 500 at once; /hang never responds; /endless responds and its body never ends.
-Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes of a machine share, connection).
+It stands apart from harness/receiver.py because its own delay would be part of each figure. It has a process of its
+own, so that it never waits for the threads that write points, and it parses no more of a request than it needs.
+
+/ok responds 200 after the pause; /refuse responds 500 at once; /hang never responds; /endless responds, and its body
+never ends. Arrivals are (the alert's message, seconds of CLOCK_MONOTONIC, which all processes share, connection).
 """
 
 import asyncio
@@ -11,21 +13,25 @@ import re
 import subprocess
 import sys
 import time
-import urllib.request
+
+from harness.api import Server
 
 MESSAGE = re.compile(rb'"message":"([^"]*)"')
 LENGTH = re.compile(rb'\r\ncontent-length: *(\d+)', re.I)
 OK = b'HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n'
 REFUSED = b'HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n'
 ENDLESS = b'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
-ARRIVALS, LATE, PAUSE, HOST = [], [], 0.005, '127.0.0.1'
+PAUSE = 0.005  # seconds
+ARRIVALS = []
+LATE = []  # seconds by which each response was later than the pause
 
 
 class Connection(asyncio.Protocol):
     number = 0
 
     def connection_made(self, transport):
-        self.transport, self.buffer = transport, b''
+        self.transport = transport
+        self.buffer = b''
         Connection.number += 1
         self.number = Connection.number
 
@@ -66,28 +72,36 @@ class Connection(asyncio.Protocol):
             asyncio.get_running_loop().call_later(0.1, self.drip)
 
 
-async def serve():
-    server = await asyncio.get_running_loop().create_server(Connection, HOST, 0, backlog=1024)
+async def serve(host):
+    server = await asyncio.get_running_loop().create_server(Connection, host, 0, backlog=1024)
     print(server.sockets[0].getsockname()[1], flush=True)
     await server.serve_forever()
 
 
-class Receiver:
-    """The benchmark's handle to the receiver process."""
+class TimingReceiver:
+    """The benchmark's handle to the receiver process. The end of a `with` block kills it."""
 
-    def __init__(self, pause=PAUSE, host=HOST):
-        self.process = subprocess.Popen([sys.executable, __file__, str(pause), host], stdout=subprocess.PIPE)
-        self.url = 'http://%s:%d' % (host, int(self.process.stdout.readline()))
+    def __init__(self, host='127.0.0.1'):
+        self.process = subprocess.Popen([sys.executable, __file__, host], stdout=subprocess.PIPE)
+        self.server = Server('%s:%d' % (host, int(self.process.stdout.readline())), timeout=60)
+        self.url = self.server.url
+        self.handler = {'id': 'h', 'kind': 'post', 'options': {'url': self.url + '/ok'}}
 
-    def ask(self, path):
-        with urllib.request.urlopen(self.url + path, timeout=60) as r:
-            return json.load(r)
+    def __enter__(self):
+        return self
 
-    def close(self):
+    def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
 
+    def ask(self, path):
+        return json.loads(self.server.call('GET', path))
+
+
+def percentile(values, share):
+    """The value below which a share of the sorted values lies."""
+    return values[min(len(values) - 1, int(len(values) * share))] if values else float('nan')
+
 
 if __name__ == '__main__':
-    PAUSE, HOST = float(sys.argv[1]), sys.argv[2]
-    asyncio.run(serve())
+    asyncio.run(serve(sys.argv[1]))

@@ -23,7 +23,8 @@ from playwright.sync_api import expect
 
 import sample
 from browser import DESKTOP, PHONE, ZONE, Browser, other_site
-from world import NAMES, World, check, until
+from harness.checks import check, until
+from world import NAMES, World
 
 DB_1 = 'ui/alert?topic=servers&id=cpu/db-1'
 VIEWS = [
@@ -49,12 +50,11 @@ def is_on_first_screen(locator):
 
 
 def silences(world, name):
-    return json.loads(world.api(name, '/silences'))['silences']
+    return world.get(name, '/silences')['silences']
 
 
 def deliveries(world, alert):
-    with open(world.deliveries) as f:
-        return [it for it in map(json.loads, f) if it['id'] == alert]
+    return [it for it in world.receiver.alerts() if it['id'] == alert]
 
 
 def post(url, fields, headers=None):
@@ -209,8 +209,7 @@ def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser
 def a_flood_becomes_one_message(world, browser):
     until('the summary arrives', lambda: deliveries(world, 'hosts-down'), 60)
     for name in NAMES:
-        history = lambda: json.loads(world.api(name, '/alerts/topics/pager/events'))['events']
-        until('member %s has made the summary' % name, history)
+        until('member %s has made the summary' % name, lambda: world.get(name, '/alerts/topics/pager/events')['events'])
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
     messages = deliveries(world, 'hosts-down')
     check('one message', [it['message'] for it in messages] == ['Unreachable hosts: 300'], messages)
@@ -341,13 +340,12 @@ def hostile_texts_stay_text(world, browser):
 
 @test
 def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
-    member, before = world.page('one'), silences(world, 'one')
+    member = world.page('one')
+    before = silences(world, 'one')
     token = browser.open(member + 'ui/new-silence?task=cpu').locator('[name=token]').get_attribute('value')
     fields = {'token': token, 'task': 'forged', 'for': '1h'}
     inputs = ''.join('<input name="%s" value="%s">' % field for field in fields.items())
-    html = '<a href="{0}">link</a> <form method="post" action="{0}ui/new-silence">{1}<button>submit</button></form>'.format(
-        member, inputs
-    )
+    html = f'<a href="{member}">link</a> <form method="post" action="{member}ui/new-silence">{inputs}<button>submit</button></form>'
     with other_site(html, proxied=member) as site:
         page = browser.open(site)
         with page.expect_response(member + 'ui/alerts') as framed:
@@ -389,8 +387,9 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
 
 @test
 def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
-    own, other = browser.open(world.page('three')), browser.open(world.page('one') + 'ui/members')
-    world.end('three', signal.SIGKILL)
+    own = browser.open(world.page('three'))
+    other = browser.open(world.page('one') + 'ui/members')
+    world.kill('three')
     expect(own.get_by_role('alert')).to_contain_text('This member is not responding')
     expect(other.get_by_role('link', name='Members 1 down')).to_be_visible()
     own.close()
@@ -431,25 +430,25 @@ def a_stopped_member_is_noticed_and_logins_are_those_of_the_api(world, browser):
 
 
 def prepare(world):
-    receiver = world.start_receiver()
     for name in NAMES:
         world.start_member(name)
     for name in NAMES[1:]:
         world.add_member(name)
     world.all_alive(NAMES)
-    sample.define(world, receiver)
+    sample.define(world)
     world.write(sample.last_day(time.time()))
     until('the flood fits into one interval of the summary', lambda: time.time() % 30 < 22)
     world.write(sample.switch_failure(time.time()))
     for name in NAMES:
-        until('member %s has the problem' % name, lambda: json.loads(world.api(name, '/problems'))['problems'], 60)
+        until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'], 60)
 
 
 def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     expect.set_options(timeout=45_000)
     tests = [it for it in TESTS if any(word in it.__name__ for word in sys.argv[2:] or [''])]
-    world, failed = World(sys.argv[1], influx=False), 0
+    world = World(sys.argv[1])
+    failed = 0
     try:
         with Browser() as browser:
             prepare(world)
@@ -461,7 +460,8 @@ def main():
                     outcome = 'ok'
                 except Exception:
                     traceback.print_exc(limit=3)
-                    outcome, failed = 'FAILED', failed + 1
+                    outcome = 'FAILED'
+                    failed += 1
                 browser.close_pages()
                 print('%s: %s, %.1f s' % (run.__name__, outcome, time.time() - start), flush=True)
     finally:

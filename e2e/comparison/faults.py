@@ -14,8 +14,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import tasks
+from harness.checks import check, until
 from lab import DELAY, HTTP, INFLUXD, PATIENCE, UNDISTURBED
-from world import check, until
 
 COPIES = 'kapacitor_task_copies_total'
 BUSY_LOOPS_PER_CORE = 8
@@ -27,7 +27,9 @@ class Stage:
     """What a fault acts on."""
 
     def __init__(self, lab, load, seed):
-        self.lab, self.load, self.dice = lab, load, random.Random(seed)
+        self.lab = lab
+        self.load = load
+        self.dice = random.Random(seed)
         self.state_count_limit = 5
         self.checks = []  # a scenario's own: (what must be true, whether it is, what was seen)
 
@@ -69,12 +71,13 @@ def no_network(stage, seconds):
 
 
 def dropped_subscription(stage):
-    victim, influxd, missing = stage.victim(), stage.lab.influxd, 0
+    victim = stage.victim()
+    missing = 0
     # The member may be just about to check its subscriptions. Then it misses nothing, and needs a second round.
     while missing < 5:
         dropped = time.time()
-        influxd.drop_subscriptions(victim)
-        until('%s subscribes again' % victim, lambda: influxd.subscriptions(victim), PATIENCE)
+        stage.lab.drop_subscriptions(victim)
+        until('%s subscribes again' % victim, lambda: stage.lab.subscriptions(victim), PATIENCE)
         missing = time.time() - dropped
 
 
@@ -85,7 +88,7 @@ def join(stage):
 
 def rolling_restart(stage):
     for member in stage.lab.members:
-        member.stop()
+        member.stop(PATIENCE)
         time.sleep(2)
         member.start()
         member.wait_until_ready()
@@ -109,7 +112,8 @@ def partition(stage):
 
 def redefine(stage):
     """Changes and reloads a task. Both sides do it between the same two writes."""
-    lab, victim = stage.lab, stage.victim()
+    lab = stage.lab
+    victim = stage.victim()
     stage.state_count_limit = 6 if stage.state_count_limit == 5 else 5
     task = tasks.state_count(stage.state_count_limit)
     with stage.load.writing:
@@ -125,7 +129,8 @@ def redefine(stage):
 
 def edit(stage):
     """Makes harmless edits to all tasks, only in the cluster. Points keep coming, also while a task is disabled."""
-    lab, victim = stage.lab, stage.victim()
+    lab = stage.lab
+    victim = stage.victim()
     current = {**tasks.ALERTING, **tasks.STORING, 'state_count': tasks.state_count(stage.state_count_limit)}
 
     def send(steps, name, task):
@@ -149,7 +154,7 @@ def wipe(stage):
     victim = stage.victim()
     victim.kill()
     stage.lab.members.remove(victim)
-    shutil.rmtree(os.path.join(victim.dir, 'data'))
+    shutil.rmtree(victim.data_dir)
     time.sleep(5)
     victim.start()
     stage.lab.join(victim)
@@ -162,7 +167,7 @@ def remove(stage):
     members.remove(victim)
     members[0].api('DELETE', '/cluster/members/' + victim.id())
     time.sleep(20)  # it runs on, and must not send what the cluster sends
-    victim.stop()
+    victim.stop(PATIENCE)
 
 
 FAULTS = {
@@ -193,9 +198,9 @@ def start_all(stage):
 
 def stop_all(stage, seconds):
     for member in stage.lab.members:
-        member.process.terminate()
+        member.terminate()
     for member in stage.lab.members:
-        member.wait_until_stopped()
+        member.wait(PATIENCE)
     time.sleep(seconds)
     start_all(stage)
 
@@ -209,12 +214,13 @@ def kill_all(stage):
 
 def all_subscriptions_dropped(stage):
     """The members check their subscriptions at different times, so one that comes back within 10 s is dropped again."""
-    influxd, members, end = stage.lab.influxd, stage.lab.members, time.time() + 10
+    members = stage.lab.members
+    end = time.time() + 10
     while time.time() < end:
         for member in members:
-            influxd.drop_subscriptions(member)
+            stage.lab.drop_subscriptions(member)
         time.sleep(0.2)
-    until('a member subscribes again', lambda: any(map(influxd.subscriptions, members)), PATIENCE)
+    until('a member subscribes again', lambda: any(map(stage.lab.subscriptions, members)), PATIENCE)
 
 
 def all_writes_refused(stage):
@@ -272,13 +278,15 @@ def complete_member_dies(stage):
 
 def direct_write(stage):
     """One member gets a point on its own /write. That does not put the others behind."""
-    lab, copies, line = stage.lab, stage.copies(), 'direct,host=h00 value=1 %d' % time.time()
-    stage.dice.choice(lab.runners()['direct']).write_directly(line)
+    lab = stage.lab
+    copies = stage.copies()
+    line = 'direct,host=h00 value=1 %d' % time.time()
+    stage.dice.choice(lab.runners()['direct']).write(line, 'lab', precision='s')
     with stage.load.writing:
-        lab.undisturbed.write_directly(line)
+        lab.undisturbed.write(line, 'lab', precision='s')
         stage.load.written += 1
     time.sleep(DELAY * len(lab.members))  # by then each member has had its turn to send
-    arrivals = sum(alert.id.startswith('direct/') for alert in lab.receivers['cluster'].alerts())
+    arrivals = sum(alert.id.startswith('direct/') for alert in lab.alerts('cluster'))
     copies = stage.copies() - copies
     stage.checks += [
         ('the alert of the point arrives once', arrivals == 1, '%d times' % arrivals),
@@ -288,7 +296,8 @@ def direct_write(stage):
 
 def saturated(stage):
     """A healthy cluster shares the machine with busy loops for a minute."""
-    lab, before = stage.lab, stage.copies()
+    lab = stage.lab
+    before = stage.copies()
     limit = MAX_COPIES_WHEN_SATURATED * sum(map(len, lab.runners().values()))
     busy = ['timeout', '--foreground', '60', 'sh', '-c', 'while :; do :; done']
     loops = [subprocess.Popen(busy) for _ in range(BUSY_LOOPS_PER_CORE * len(os.sched_getaffinity(0)))]

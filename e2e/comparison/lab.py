@@ -2,155 +2,73 @@
 
 import collections
 import datetime
-import json
 import os
 import shutil
 import signal
-import sys
 import tempfile
 import time
 import urllib.parse
 
-sys.path.append(os.path.join(os.path.dirname(__file__), '..', 'demo'))
-
-from harness import member
+from harness.checks import until
+from harness.influxd import NO_QUERY_LOG, Influxd
+from harness.member import DEFAULT_PORTS, SHARED_KEY, Member, kapacitord
 from harness.network import HERE, Network, address, within
-from world import check, http, until
+from harness.receiver import Receiver
 
 UNDISTURBED, INFLUXD = 90, 99  # hosts; those of the cluster are 1, 2, …
-HTTP, RPC, GOSSIP = 9092, 9091, 9090
+HTTP = DEFAULT_PORTS.http
 DELAY = 10  # seconds: delay-per-member, the default
 PATIENCE = 90  # seconds for a step that only a busy machine makes slow
 SIDES = ['undisturbed', 'cluster']  # each has a receiver, and a database for influxDBOut
-INFLUXD_CONF = """reporting-disabled = true
-[meta]
-  dir = "{dir}/data/meta"
-[data]
-  dir = "{dir}/data/data"
-  wal-dir = "{dir}/data/wal"
-  query-log-enabled = false
-[monitor]
-  store-enabled = false
-[http]
-  log-enabled = false
-"""
-SUBSCRIBER = """[[influxdb]]
-  enabled = true
-  urls = ["%s"]
-  subscriptions-sync-interval = "15s"
-  [influxdb.subscriptions]
-    lab = ["autogen"]
-"""
 
 Alert = collections.namedtuple('Alert', 'id time level message arrived')
 
 
-class Influxd(member.Server):
-    def __init__(self, dir):
-        os.makedirs(dir)
-        self.dir, self.url = dir, 'http://%s:8086' % address(INFLUXD)
-        conf = os.path.join(dir, 'influxdb.conf')
-        with open(conf, 'w') as f:
-            f.write(INFLUXD_CONF.format(dir=dir))
-        self.command = [*within(INFLUXD), 'influxd', '-config', conf]
-        self.start()
-
-    def query(self, text, database='lab'):
-        form = urllib.parse.urlencode({'q': text, 'db': database, 'epoch': 's'})
-        result = json.loads(http(self.url + '/query', form.encode()))['results'][0]
-        check('InfluxDB accepts `%s`' % text, 'error' not in result, result.get('error'))
-        return result.get('series', [])
-
-    def write(self, lines):
-        http(self.url + '/write?db=lab&precision=s', '\n'.join(lines).encode())
-
-    def subscriptions(self, subscriber):
-        """The names of the subscriptions that lead to a member."""
-        rows = [row for series in self.query('SHOW SUBSCRIPTIONS') for row in series['values']]
-        return [name for _, name, _, urls in rows if urllib.parse.urlsplit(urls[0]).hostname == subscriber.host]
-
-    def drop_subscriptions(self, subscriber):
-        for name in self.subscriptions(subscriber):
-            self.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
+def seconds(timestamp):
+    return int(datetime.datetime.fromisoformat(timestamp[:19] + '+00:00').timestamp())
 
 
-class Receiver(member.Server):
-    def __init__(self, dir, port):
-        os.makedirs(dir)
-        listen = '%s:%d' % (address(HERE), port)
-        self.dir, self.file, self.url = dir, os.path.join(dir, 'alerts'), 'http://%s/alerts' % listen
-        self.command = [sys.executable, os.path.join(os.path.dirname(__file__), 'harness', 'receiver.py'), self.file, '--address', listen]
-        self.start()
+class LabMember(Member):
+    """A member on a host of its own, which subscribes to the lab's InfluxDB."""
 
-    def alerts(self):
-        """In order of arrival. Times are in seconds."""
-        with open(self.file) as f:
-            lines = [json.loads(line) for line in f if line.endswith('\n')]
-        seconds = lambda text: int(datetime.datetime.fromisoformat(text[:19] + '+00:00').timestamp())
-        return [Alert(a['id'], seconds(a['time']), a['level'], a['message'], a['arrived']) for a in lines]
-
-
-class Member(member.Member):
     def __init__(self, programs, dir, number, influxd, task_members):
         self.number = number
-        super().__init__(
-            programs,
-            dir,
-            DELAY,
-            'INFO',
-            address(number),
-            (HTTP, RPC, GOSSIP),
-            within(number),
-            cluster='task-members = %d' % task_members,
-            sections=SUBSCRIBER % influxd.url,
-        )
+        subscriber = {
+            'enabled': True,
+            'urls': [influxd.url],
+            'subscriptions-sync-interval': '15s',
+            'subscriptions': {'lab': ['autogen']},
+        }
+        options = {
+            'cluster': {'task-members': task_members},
+            'alert': {'delay-per-member': '%ds' % DELAY},
+            'logging': {'level': 'INFO'},
+            'influxdb': [subscriber],
+        }
+        command = [*within(number), *kapacitord(programs)]
+        super().__init__(command, dir, SHARED_KEY, options, host=address(number), ports=DEFAULT_PORTS)
 
     def __str__(self):
         return 'member %d' % self.number
 
-    def api(self, method, path, data=None):
-        return json.loads(self.call(method, '/kapacitor/v1' + path, data) or '{}')
-
-    def id(self):
-        with open(os.path.join(self.dir, 'data', 'server.id')) as f:
-            return f.read().strip()
-
     def wait_until_ready(self):
-        until('%s is ready' % self, lambda: self.call('GET', '/kapacitor/v1/ready') is not None, PATIENCE)
-
-    def stop(self):
-        self.process.terminate()
-        self.wait_until_stopped()
-
-    def wait_until_stopped(self):
-        until('%s exits' % self, lambda: self.process.poll() is not None, PATIENCE)
+        until('%s is ready' % self, self.is_ready, PATIENCE)
 
     def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
+        self.signal(signal.SIGSTOP)
 
     def resume(self):
-        self.process.send_signal(signal.SIGCONT)
-
-    def write_directly(self, line):
-        http('http://%s:%d/kapacitor/v1/write?db=lab&rp=autogen&precision=s' % (self.host, HTTP), line.encode())
-
-    def metric(self, name):
-        """The sum over all labels. A metric that does not exist is an error, not 0."""
-        metrics = self.metrics()
-        check('%s has the metric %s' % (self, name), name in metrics, 'it is not in /metrics')
-        return metrics[name]
+        self.signal(signal.SIGCONT)
 
     def running_tasks(self):
         id = self.id()
         return {
-            task['id']
-            for task in self.api('GET', '/cluster')['tasks']
-            if any(run['member'] == id for run in task['runs'])
+            task['id'] for task in self.get('/cluster')['tasks'] if any(run['member'] == id for run in task['runs'])
         }
 
     def state(self, task):
         """What the task's httpOut serves: the newest values of each group."""
-        series = self.api('GET', '/tasks/%s/state' % task)['series'] or []
+        series = self.get('/tasks/%s/state' % task)['series'] or []
         return {','.join(s['tags'].values()): [dict(zip(s['columns'], row)) for row in s['values']] for s in series}
 
 
@@ -158,10 +76,12 @@ class Lab:
     """All processes. `close` always stops them."""
 
     def __init__(self, programs, task_members):
-        self.programs, self.task_members = os.path.abspath(programs), task_members
-        self.dir, self.began = tempfile.mkdtemp(prefix='kapacitor-comparison-'), time.time()
+        self.programs = programs
+        self.task_members = task_members
+        self.dir = tempfile.mkdtemp(prefix='kapacitor-comparison-')
+        self.began = time.time()
         self.network = Network()
-        self.servers = []
+        self.processes = []
         self.members = []  # those that belong to the cluster now
 
     def say(self, text):
@@ -169,13 +89,13 @@ class Lab:
 
     def start(self, members):
         self.network.add(INFLUXD)
-        self.influxd = self.own(Influxd(os.path.join(self.dir, 'influxd')))
+        where = {'command': [*within(INFLUXD), 'influxd'], 'host': address(INFLUXD), 'port': 8086}
+        self.influxd = Influxd(os.path.join(self.dir, 'influxd'), NO_QUERY_LOG, timeout=10, **where)
+        self.processes.append(self.influxd)
+        self.influxd.run(PATIENCE)
         self.receivers = {
-            side: self.own(Receiver(os.path.join(self.dir, 'receiver-' + side), 8000 + n))
-            for n, side in enumerate(SIDES)
+            side: Receiver(address(HERE), file=os.path.join(self.dir, 'alerts-' + side)) for side in SIDES
         }
-        until('influxd answers', lambda: http(self.influxd.url + '/ping') == '', PATIENCE)
-        until('the receivers listen', lambda: all(os.path.exists(r.file) for r in self.receivers.values()), PATIENCE)
         for database in ['lab', *SIDES]:
             self.influxd.query('CREATE DATABASE "%s"' % database)
         self.undisturbed = self.start_member(UNDISTURBED)
@@ -183,19 +103,17 @@ class Lab:
             self.join(new)
         self.undisturbed.wait_until_ready()
         for m in [self.undisturbed, *self.members]:
-            until('%s has one subscription' % m, lambda: len(self.influxd.subscriptions(m)) == 1, PATIENCE)
-
-    def own(self, server):
-        self.servers.append(server)
-        return server
+            until('%s has one subscription' % m, lambda: len(self.subscriptions(m)) == 1, PATIENCE)
 
     def start_member(self, number):
         self.network.add(number)
-        dir, task_members = (
-            os.path.join(self.dir, 'member-%d' % number),
-            0 if number == UNDISTURBED else self.task_members,
+        task_members = 0 if number == UNDISTURBED else self.task_members
+        member = LabMember(
+            self.programs, os.path.join(self.dir, 'member-%d' % number), number, self.influxd, task_members
         )
-        return self.own(Member(self.programs, dir, number, self.influxd, task_members))
+        self.processes.append(member)
+        member.start()
+        return member
 
     def join(self, new):
         new.wait_until_ready()
@@ -203,6 +121,23 @@ class Lab:
             until('%s is added' % new, lambda: self.members[0].add(new) is None, 40)
         self.members.append(new)
         new.wait_until_ready()
+
+    def subscriptions(self, member):
+        """The names of the subscriptions that lead to a member."""
+        subscriptions = self.influxd.subscriptions('lab').items()
+        return [name for name, urls in subscriptions if urllib.parse.urlsplit(urls[0]).hostname == member.host]
+
+    def drop_subscriptions(self, member):
+        for name in self.subscriptions(member):
+            self.influxd.query('DROP SUBSCRIPTION "%s" ON "lab"."autogen"' % name)
+
+    def receiver_url(self, side):
+        return self.receivers[side].url + '/alerts'
+
+    def alerts(self, side):
+        """In order of arrival. Times are in seconds."""
+        alerts = self.receivers[side].alerts()
+        return [Alert(a['id'], seconds(a['time']), a['level'], a['message'], a['arrived']) for a in alerts]
 
     def runners(self):
         """Task -> the members of the cluster that run it."""
@@ -217,8 +152,8 @@ class Lab:
 
     def close(self, keep):
         """`keep`: a directory for the logs and the alerts, or None."""
-        for server in self.servers:
-            server.kill()
+        for process in self.processes:
+            process.kill()
         if keep:
             shutil.copytree(self.dir, keep, dirs_exist_ok=True, ignore=shutil.ignore_patterns('data'))
         shutil.rmtree(self.dir, ignore_errors=True)

@@ -5,8 +5,8 @@ import random
 import threading
 import time
 
+from harness.checks import until
 from lab import PATIENCE
-from world import until
 
 HOSTS = ['h%02d' % n for n in range(50)]
 HISTORY = 45  # seconds of healthy points that fill all windows before the run begins
@@ -16,7 +16,8 @@ LATE_HOSTS = {'l%02d' % seconds: seconds for seconds in (4, 13, 30, 41, 55)}
 
 class Points:
     def __init__(self, seed):
-        self.seed, self.counters = seed, collections.Counter()
+        self.seed = seed
+        self.counters = collections.Counter()
         self.frozen_at = None  # from this second on, each host stays as it is
         self.unsent = collections.defaultdict(list)  # lines of each late host
 
@@ -72,11 +73,14 @@ class Load(threading.Thread):
 
     def __init__(self, lab, seed):
         super().__init__(daemon=True)
-        self.lab, self.points = lab, Points(seed)
-        self.began, self.second = int(time.time()) + 1, 0
+        self.lab = lab
+        self.points = Points(seed)
+        self.began = int(time.time()) + 1
+        self.second = 0
         self.written = 0  # points
         self.writing = threading.Lock()  # held during a write; hold it to act between two writes
-        self.stopping, self.error = threading.Event(), None
+        self.stopping = threading.Event()
+        self.error = None
 
     def run(self):
         try:
@@ -91,7 +95,7 @@ class Load(threading.Thread):
     def write(self, seconds):
         with self.writing:
             lines = [line for second in seconds for line in self.points.lines(second, self.began + second)]
-            self.lab.influxd.write(lines)
+            self.lab.influxd.write('\n'.join(lines), 'lab', precision='s')
             self.written += len(lines)
             until('the undisturbed member gets every point', self.has_arrived, PATIENCE)
 

@@ -16,13 +16,13 @@ import signal
 import sys
 import time
 
-from harness import network
 import tasks
 from faults import FAULTS, GAPS, SCENARIOS, Stage
+from harness import network
+from harness.checks import CheckFailed, until
 from lab import DELAY, PATIENCE, Lab
 from load import Load
 from verdict import Comparison, Phase
-from world import CheckFailed, until
 
 START = 5  # writes before the first fault
 END = 10  # seconds of unchanging points after the last rest
@@ -72,7 +72,7 @@ def play(stage, steps, complete, options):
         fault(stage)
         troubles.append((name, first, int(time.time())))
         if options.verbose:
-            for problem in lab.members[0].api('GET', '/problems')['problems']:
+            for problem in lab.members[0].get('/problems')['problems']:
                 lab.say('  problem %s: %s' % (problem['kind'], problem['text']))
         time.sleep(options.rest)
     load.freeze()
@@ -98,10 +98,12 @@ def run(lab, options):
     defined = {**tasks.ALERTING, **tasks.STORING}
     if options.scenario:
         scenario = SCENARIOS[options.scenario]
-        steps, complete = [(options.scenario, scenario.play)], scenario.complete
+        steps = [(options.scenario, scenario.play)]
+        complete = scenario.complete
         defined.update({**tasks.PULSES, **tasks.DIRECT})
     else:
-        steps, complete = [(name, CHOICES[name]) for name in options.faults], True
+        steps = [(name, CHOICES[name]) for name in options.faults]
+        complete = True
     lab.start(options.members)
     tasks.define(lab, defined)
     lab.say(
@@ -122,7 +124,7 @@ def main():
     options = parse_options()
     network.isolate()
     for name in list(os.environ):
-        if name.startswith('KAPACITOR_') or name.lower().endswith('_proxy'):
+        if name.lower().endswith('_proxy'):
             del os.environ[name]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     lab = Lab(options.programs, options.task_members)

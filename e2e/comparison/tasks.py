@@ -2,8 +2,8 @@
 
 import collections
 
+from harness.checks import until
 from lab import PATIENCE
-from world import until
 
 # `nodes` compute values from the points. `output` ends in an alert or in influxDBOut.
 Task = collections.namedtuple('Task', 'nodes output')
@@ -102,7 +102,7 @@ def script(lab, side, name, task):
             + ".database('%s').retentionPolicy('autogen').measurement('%s').precision('s').flushInterval(2s)"
             % (side, name)
         )
-    handler = ".topic('%s')" % name if name in WITH_TOPIC else ".post('%s')" % lab.receivers[side].url
+    handler = ".topic('%s')" % name if name in WITH_TOPIC else ".post('%s')" % lab.receiver_url(side)
     return text + ".id('%s/{{ .Group }}')" % name + handler
 
 
@@ -110,8 +110,8 @@ def define(lab, tasks):
     for side, member in ('undisturbed', lab.undisturbed), ('cluster', lab.members[0]):
         for name, task in tasks.items():
             if name in WITH_TOPIC:
-                handler = {'id': 'receiver', 'kind': 'post', 'options': {'url': lab.receivers[side].url}}
-                member.api('POST', '/alerts/topics/%s/handlers' % name, handler)
+                handler = {'id': 'receiver', 'kind': 'post', 'options': {'url': lab.receiver_url(side)}}
+                member.define_handler(name, handler)
             member.api(
                 'POST',
                 '/tasks',

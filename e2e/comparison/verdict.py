@@ -121,7 +121,7 @@ def compare_levels(sent, right, time):
 
 
 def stored_points(lab, side):
-    series = lab.influxd.query('SELECT "stored" FROM %s GROUP BY "host"' % ', '.join(tasks.STORING), side)
+    series = lab.influxd.query('SELECT "stored" FROM %s GROUP BY "host"' % ', '.join(tasks.STORING), db=side, epoch='s')
     return {('%s/%s' % (s['name'], s['tags']['host']), time): value for s in series for time, value in s['values']}
 
 
@@ -193,7 +193,7 @@ class Comparison:
     def __init__(self, lab, names, phases, complete):
         self.phases, self.complete = phases, complete
         first, last = phases[0].first, phases[-1].last
-        right, sent = (lab.receivers[side].alerts() for side in SIDES)
+        right, sent = (lab.alerts(side) for side in SIDES)
         repeats = set(repeats_in(right))
         right, sent = (
             [a for a in alerts if a.time >= first and a.id != BEFORE_ANY_POINT]

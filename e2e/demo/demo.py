@@ -4,19 +4,19 @@
 demo.py --programs DIR [--influx] [--exit]
 
 Starts three kapacitord processes (127.0.1.1 to 127.0.1.3), an alert receiver and, with --influx, a real influxd that
-feeds them through subscriptions. The receiver's file shows how many copies of each alert arrived. Afterwards the
+feeds them through subscriptions. The receiver counts how many copies of each alert arrived. Afterwards the
 cluster keeps running with sample data until Ctrl-C, or stops at once with --exit. Exit code 0 if all checks passed.
 """
 
 import argparse
-import json
 import os
 import signal
 import sys
 import time
 
 import sample
-from world import DELAY, NAMES, CheckFailed, World, check, http, until
+from harness.checks import CheckFailed, check, until
+from world import DELAY, NAMES, World
 
 TASK = """dbrp "telegraf"."autogen"
 
@@ -29,6 +29,17 @@ stream
         .topic('cpu')
 """
 HANDLER = 'id: to-receiver\ntopic: cpu\nkind: post\noptions:\n  url: {url}\n'
+PLAYGROUND = """
+    The status page:  %s
+
+    Host db-1 is overloaded, a switch has failed with 300 hosts behind it, and one task has a bug.
+    To use the command line, in another terminal:
+
+        export PATH=%s:$PATH KAPACITOR_URL=%s
+        kapacitor list tasks
+        kapacitor history -tag host=db-1
+        kapacitorctl doctor
+"""
 START = time.time()
 
 
@@ -38,7 +49,8 @@ def say(text):
 
 def point(world):
     """Writes one point over the threshold. Returns the seconds until its alert arrived."""
-    before, written = set(world.delivered()), time.time()
+    before = set(world.delivered())
+    written = time.time()
     world.write(['cpu,host=web usage=97.5 %d' % (int(written * 1e6) * 1000)])
     new = until('the alert is delivered', lambda: set(world.delivered()) - before)
     check('one alert', len(new) == 1, new)
@@ -68,22 +80,21 @@ def form(world):
     check('every member lists the same three', rows[0] == rows[1] == rows[2] and len(rows[0]) == 4, rows)
 
 
-def define(world, receiver):
+def define(world):
     say('A task and a handler for its topic are defined. Any member will do.')
-    task, handler = os.path.join(world.dir, 'cpu.tick'), os.path.join(world.dir, 'to-receiver.yaml')
+    task = os.path.join(world.dir, 'cpu.tick')
+    handler = os.path.join(world.dir, 'to-receiver.yaml')
     with open(task, 'w') as f:
         f.write(TASK)
     with open(handler, 'w') as f:
-        f.write(HANDLER.format(url=receiver))
+        f.write(HANDLER.format(url=world.receiver_url))
     world.user('one', 'kapacitor', 'define', 'cpu', '-tick', task)
     world.user('one', 'kapacitor', 'enable', 'cpu')
     world.user('two', 'kapacitor', 'define-topic-handler', handler)
     for name in NAMES:
-        has = lambda: json.loads(world.api(name, '/alerts/topics/cpu/handlers'))['handlers']
-        until('member %s has the handler' % name, has, 1.0)
-        runs = lambda: json.loads(world.api(name, '/tasks/cpu'))['executing']
-        until('member %s runs the task' % name, runs, 1.0)
-    if world.influx:
+        until('member %s has the handler' % name, lambda: world.members[name].handlers('cpu'), 1.0)
+        until('member %s runs the task' % name, lambda: world.get(name, '/tasks/cpu')['executing'], 1.0)
+    if world.influxd:
         say('InfluxDB sends every point to each member, because each has created its own subscription.')
         answer = until('three subscriptions', lambda: subscriptions(world))
         for name, destination in answer:
@@ -92,11 +103,12 @@ def define(world, receiver):
 
 
 def subscriptions(world):
-    rows = []
-    for series in world.influx_query('SHOW SUBSCRIPTIONS')['results'][0].get('series', []):
-        if series['name'] == 'telegraf':
-            rows += [(row[1], ' '.join(row[3])) for row in series['values']]
+    rows = [(name, ' '.join(urls)) for name, urls in world.influxd.subscriptions('telegraf').items()]
     return rows if len(rows) == 3 else None
+
+
+def statuses(world, name):
+    return {m['rpc-address']: m['status'] for m in world.get(name, '/cluster')['members']}
 
 
 def fail_over(world):
@@ -111,16 +123,17 @@ def fail_over(world):
     say('Three alerts were raised, one was delivered, after %.0f ms.' % (took * 1000))
     actor = [name for name in NAMES if world.metric(name, 'kapacitor_alert_primary_handled_total') > 0]
     check('one member handled it', len(actor) == 1, (actor, raised))
-    actor, others = actor[0], [name for name in NAMES if name not in actor]
+    others = [name for name in NAMES if name not in actor]
+    actor = actor[0]
+    address = world.members[actor].rpc_address
     say('Member %s handled it. It is killed, and the next alert comes at once.' % actor)
-    print('        $ kill -9 %d' % world.processes[actor].pid)
-    world.end(actor, signal.SIGKILL)
+    print('        $ kill -9 %d' % world.members[actor].pid)
+    world.kill(actor)
     took = point(world)
     check('another member sends at once', took < DELAY, took)
     nothing_more(world)
     say('Another member delivered it, once, after %.0f ms.' % (took * 1000))
-    status = lambda: {m['rpc-address']: m['status'] for m in world.cluster(others[0])['members']}
-    until('the dead member is seen', lambda: status()[world.address(actor, 'rpc')] == 'failed')
+    until('the dead member is seen', lambda: statuses(world, others[0])[address] == 'failed')
     world.user(others[0], 'kapacitorctl', 'member', 'list')
     say('Member %s is restarted, with no further commands.' % actor)
     world.start_member(actor)
@@ -131,25 +144,24 @@ def fail_over(world):
     say(
         'It rejoined automatically. An alert that all members raised was delivered once, after %.0f ms.' % (took * 1000)
     )
-    until('the crash is reported', lambda: 'member-crashed' in world.api(others[0], '/problems'))
+    until('the crash is reported', lambda: 'member-crashed' in str(world.get(others[0], '/problems')))
     say('The crash stays in the list of problems for a day, or until a planned restart of member %s.' % actor)
 
 
 def remove(world):
     say('A member is removed.')
-    leaver = world.cluster('three')
+    leaver = world.get('three', '/cluster')
     world.user('one', 'kapacitorctl', 'member', 'remove', leaver['member-id'])
     world.all_alive(NAMES[:2])
-    alone = lambda: world.cluster('three')['state'] == 'uninitialized'
-    until('the removed member is standalone', alone)
-    check('it keeps its id', world.cluster('three')['member-id'] == leaver['member-id'])
+    until('the removed member is standalone', lambda: world.get('three', '/cluster')['state'] == 'uninitialized')
+    check('it keeps its id', world.get('three', '/cluster')['member-id'] == leaver['member-id'])
     world.user('three', 'kapacitorctl', 'member', 'list')
     world.user('one', 'kapacitorctl', 'member', 'list')
     took = point(world)
     say('The remaining two members keep working: one alert, after %.0f ms.' % (took * 1000))
 
 
-def start_playground(world, receiver):
+def start_playground(world):
     say('Member three joins again, and the cluster gets sample tasks and data.')
     world.user('one', 'kapacitor', 'delete', 'tasks', 'cpu')
     world.user('one', 'kapacitor', 'delete', 'topic-handlers', 'cpu', 'to-receiver')
@@ -157,27 +169,16 @@ def start_playground(world, receiver):
     world.user('three', 'kapacitor', 'delete', 'tasks', 'cpu')
     world.add_member('three')
     world.all_alive(NAMES)
-    if world.influx:
+    if world.influxd:
         until('three subscriptions', lambda: subscriptions(world))
-    sample.define(world, receiver)
+    sample.define(world)
     world.write(sample.last_day(time.time()) + sample.switch_failure(time.time()))
     for name in NAMES:
-        until('the page of member %s shows the failures' % name, lambda: sample.HEADLINE in http(world.page(name)))
-    print(
-        """
-    The status page:  %s
-
-    Host db-1 is overloaded, a switch has failed with 300 hosts behind it, and one task has a bug.
-    To use the command line, in another terminal:
-
-        export PATH=%s:$PATH KAPACITOR_URL=%s
-        kapacitor list tasks
-        kapacitor history -tag host=db-1
-        kapacitorctl doctor
-"""
-        % (world.page('one'), world.programs, world.page('one').rstrip('/')),
-        flush=True,
-    )
+        until(
+            'the page of member %s shows the failures' % name,
+            lambda: sample.HEADLINE in world.read_page(name),
+        )
+    print(PLAYGROUND % (world.page('one'), world.programs, world.members['one'].url), flush=True)
 
 
 def keep_running(world):
@@ -186,11 +187,9 @@ def keep_running(world):
         say('The cluster keeps running. Press Ctrl-C to stop it.')
         while True:
             time.sleep(sample.INTERVAL)
-            for name in [
-                name for name in NAMES if name in world.processes and world.processes[name].poll() is not None
-            ]:
+            for name in [name for name, member in world.members.items() if not member.is_running()]:
                 say('Member %s has stopped.' % name)
-                del world.processes[name]
+                del world.members[name]
             try:
                 world.write(sample.current(time.time()))
             except OSError as error:
@@ -199,25 +198,22 @@ def keep_running(world):
         print()
 
 
-def tell(world, exits):
-    receiver = world.start_receiver()
-    say('A separate process receives alerts at %s.' % receiver)
-    if world.influx:
+def tell(world, influx, exits):
+    say('A receiver listens for alerts at %s.' % world.receiver_url)
+    if influx:
         world.start_influxd()
-        say('A real influxd runs at %s.' % world.influx_url)
+        say('A real influxd runs at %s.' % world.influxd.url)
     form(world)
-    define(world, receiver)
+    define(world)
     fail_over(world)
     remove(world)
     n = nothing_more(world)
     check('four alerts', n == 4, n)
-    say("Result: %d alerts in the receiver's file, one copy of each." % n)
-    start_playground(world, receiver)
+    say('Result: %d alerts were received, one copy of each.' % n)
+    start_playground(world)
     if not exits:
         keep_running(world)
-    for name in [*NAMES, 'receiver', 'influxd']:
-        if name in world.processes:
-            world.end(name)
+    world.stop()
 
 
 def main():
@@ -228,9 +224,9 @@ def main():
     a = p.parse_args()
     for number in [signal.SIGTERM, signal.SIGHUP]:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    world = World(a.programs, a.influx)
+    world = World(a.programs)
     try:
-        tell(world, a.exit)
+        tell(world, a.influx, a.exit)
     except KeyboardInterrupt:
         return 130
     except (CheckFailed, OSError) as e:

@@ -8,60 +8,37 @@ is where it finds the images kapacitor-operator and kapacitord (`make publish` p
 """
 
 import argparse
-import http.server
 import json
 import os
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
-import threading
 import time
-import urllib.parse
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-KUBE = os.path.join(ROOT, 'e2e', 'kube')
-BIN = os.environ.get('KUBE_BIN') or os.path.join(KUBE, 'bin')
-RUN = '/run/e2e-kube'
-SYSTEM, SPACE = 'kapacitor-system', 'kapacitor-demo'
+from harness import kubernetes
+from harness.checks import CheckFailed, check, until_equal
+from harness.kubernetes import ROOT, InfluxdService, run
+from harness.receiver import Receiver
+
+SYSTEM = 'kapacitor-system'
+SPACE = 'kapacitor-demo'
+INFLUXD = InfluxdService(SPACE)
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
 START = time.time()
-with open(os.path.join(ROOT, 'docs', 'kubernetes.md')) as f:
-    PAGE = f.read()
-
-
-class CheckFailed(Exception):
-    """A check of the demo failed."""
+PAGE = (ROOT / 'docs/kubernetes.md').read_text()
 
 
 def say(text):
     print('%5.1fs  %s' % (time.time() - START, text), flush=True)
 
 
-def check(what, true, seen=''):
-    if not true:
-        raise CheckFailed('%s (%s)' % (what, seen))
-
-
-def until(what, ask, within):
-    """Polls until the first part of the result is true. Returns the second part and the elapsed time."""
+def wait_for(what, ask, expected, within):
+    """Returns the seconds until the result is the expected one. Each question starts kubectl, so they are rare."""
     began = time.time()
-    while True:
-        good, seen = ask()
-        if good:
-            return seen, time.time() - began
-        if time.time() - began > within:
-            raise CheckFailed('%s: timed out after %g s (%s)' % (what, within, seen))
-        time.sleep(0.2)
-
-
-def run(*words, stdin=None, quiet=True, may_fail=False):
-    done = subprocess.run(words, input=stdin, capture_output=True, text=True, cwd=ROOT)
-    if done.returncode != 0 and not may_fail:
-        raise CheckFailed('`%s` failed: %s' % (' '.join(words), (done.stderr or done.stdout).strip()[-2000:]))
-    return done.stdout
+    until_equal(what, ask, expected, within, pause=0.2)
+    return time.time() - began
 
 
 def user(*words, show=True):
@@ -90,6 +67,10 @@ def pods():
     return [p['metadata']['name'] for p in items('pods', '-l', 'app.kubernetes.io/instance=demo')]
 
 
+def claims():
+    return sorted(c['metadata']['name'] for c in items('pvc'))
+
+
 def condition(resource, kind):
     for c in resource.get('status', {}).get('conditions', []):
         if c['type'] == kind:
@@ -102,14 +83,13 @@ def in_sync(n):
 
     def ask():
         it = get('kc', 'demo')
-        seen = (
+        return (
             it.get('status', {}).get('observedGeneration') == it.get('metadata', {}).get('generation'),
             it.get('status', {}).get('readyReplicas'),
             condition(it, 'Ready'),
         )
-        return seen == (True, n, ('True', 'InSync')), seen
 
-    _, took = until('%d members in sync' % n, ask, 240)
+    took = wait_for('%d members in sync' % n, ask, (True, n, ('True', 'InSync')), 240)
     for m in range(n):
         rows = members(run('kubectl', 'exec', 'demo-%d' % m, '--', 'kapacitorctl', 'member', 'list'))
         check('demo-%d lists %d members by their stable names' % (m, n), rows == [host(o) for o in range(n)], rows)
@@ -134,27 +114,13 @@ def identities():
     }
 
 
-def influx(statement):
-    """Queries InfluxDB through the API server, which can reach it wherever the demo runs."""
-    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/query?' % SPACE + urllib.parse.urlencode(
-        {'q': statement}
-    )
-    change = not statement.startswith('SHOW')
-    out = run('kubectl', 'create', '--raw', path, '-f', '/dev/null') if change else run('kubectl', 'get', '--raw', path)
-    answer = json.loads(out)['results'][0]
-    check(statement, 'error' not in answer, answer)
-    return answer.get('series', [])
-
-
 def subscriptions():
-    return sorted(
-        to for s in influx('SHOW SUBSCRIPTIONS') if s['name'] == 'telegraf' for row in s['values'] for to in row[3]
-    )
+    return sorted(url for urls in INFLUXD.subscriptions('telegraf').values() for url in urls)
 
 
 def subscribed(n):
     expected = ['http://%s:9092/subscription' % host(o) for o in range(n)]
-    until('subscriptions of %d members' % n, lambda: (subscriptions() == expected, subscriptions()), 120)
+    wait_for('subscriptions of %d members' % n, subscriptions, expected, 120)
 
 
 def events():
@@ -187,15 +153,14 @@ def install(helm_set):
 
 
 def begin_influxdb(image):
-    with open(os.path.join(ROOT, 'e2e', 'tests', 'kube', 'influxdb.yaml')) as f:
-        manifest = f.read()
+    manifest = (ROOT / 'e2e/tests/kube/influxdb.yaml').read_text()
     if image:
         manifest = manifest.replace('localhost/influxd:e2e', image).replace(
             'imagePullPolicy: Never', 'imagePullPolicy: IfNotPresent'
         )
     run('kubectl', 'apply', '-f', '-', stdin=manifest)
     run('kubectl', 'rollout', 'status', 'deployment/influxdb', '--timeout=180s')
-    influx('CREATE DATABASE telegraf')
+    INFLUXD.query('CREATE DATABASE telegraf')
     say('An InfluxDB runs beside it, with a database `telegraf`. Its login is stored in a Secret:')
     user(
         'kubectl',
@@ -223,28 +188,15 @@ def make():
     say('Each of them has its own subscription in InfluxDB, so every member gets every point.')
 
 
-def slack(host):
-    """Starts a stand-in for Slack. Returns its URL, and the list of messages that it receives."""
-    messages = []
-
-    class Slack(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            body = json.loads(self.rfile.read(int(self.headers['content-length'])))
-            messages.append('%s: %s' % (body['channel'], body['attachments'][0]['text']))
-            self.send_response(204)
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    server = http.server.ThreadingHTTPServer((host, 0), Slack)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return 'http://%s:%d/services/hunter2' % (host, server.server_port), messages
+def slack_messages(receiver):
+    bodies = [request.json for request in receiver.received('services')]
+    return ['%s: %s' % (body['channel'], body['attachments'][0]['text']) for body in bodies]
 
 
 def rules(host):
     """`host` is an address of this machine that pods can reach, if there is one."""
-    url, messages = slack(host) if host else ('http://slack.invalid/services/hunter2', None)
+    slack = Receiver(host) if host else None
+    url = (slack.url if slack else 'http://slack.invalid') + '/services/hunter2'
     say('A task and a Slack handler are resources, too. The URL of the webhook is in a Secret.')
     run('kubectl', 'create', 'secret', 'generic', 'slack', '--from-literal=url=' + url)
     user('kubectl', 'apply', '-f', 'examples/task.yaml')
@@ -252,12 +204,12 @@ def rules(host):
     say('An edit lowers the threshold from 90 to 50.')
     user('kubectl', 'patch', 'kt', 'cpu', '--type=merge', '-p', '{"spec":{"vars":{"crit":50}}}')
     run('kubectl', 'wait', '--for=condition=Ready', 'kt/cpu')
-    path = '/api/v1/namespaces/%s/services/influxdb:8086/proxy/write?db=telegraf' % SPACE
-    run('kubectl', 'create', '--raw', path, '-f', '-', stdin='cpu,host=web1 usage_user=70')
-    until('the task shows its alert', lambda: (get('kt', 'cpu')['status'].get('firing') == 1, 'nothing fires'), 30)
-    if host:
-        until('Slack gets the alert once', lambda: (messages == ['#ops: cpu:host=web1 is CRITICAL'], messages), 30)
-        say('A host reports 70, and Slack gets "%s".' % messages[0])
+    INFLUXD.write('cpu,host=web1 usage_user=70', 'telegraf')
+    wait_for('the task shows its alert', lambda: get('kt', 'cpu')['status'].get('firing'), 1, 30)
+    if slack:
+        message = '#ops: cpu:host=web1 is CRITICAL'
+        wait_for('Slack gets the alert once', lambda: slack_messages(slack), [message], 30)
+        say('A host reports 70, and Slack gets "%s".' % message)
     user('kubectl', 'get', 'kapacitor')
     shown = run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'show-topic-handler', 'cpu', 'slack')
     check('the API hides the URL', 'REDACTED' in shown and 'hunter2' not in shown, shown)
@@ -269,8 +221,8 @@ def rules(host):
     check('the message has line and column', refusal.startswith('spec.script: line 5, column 10: '), refusal)
     check('kubectl explains the fields', 'TICKscript' in user('kubectl', 'explain', 'kt.spec', show=False))
     user('kubectl', 'delete', '-f', 'examples/task.yaml')
-    tasks = lambda: run('kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks')
-    until('the task is deleted with its resource', lambda: ('cpu' not in tasks(), tasks()), 30)
+    list_tasks = ['kubectl', 'exec', 'demo-0', '--', 'kapacitor', 'list', 'tasks']
+    wait_for('the task is deleted with its resource', lambda: re.findall('.*cpu.*', run(*list_tasks)), [], 30)
 
 
 def grow():
@@ -286,13 +238,13 @@ def shrink():
     say('The cluster is scaled down.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=2')
 
-    def have_left():
+    def remaining():
         n = len(members(run('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')))
         it = get('kc', 'demo')
         left = len(it['status'].get('members', []))
-        return (n, left, condition(it, 'Ready')) == (2, 2, ('True', 'InSync')), (n, left, condition(it, 'Ready'))
+        return n, left, condition(it, 'Ready')
 
-    _, took = until('three have left', have_left, 240)
+    took = wait_for('three have left', remaining, (2, 2, ('True', 'InSync')), 240)
     in_sync(2)
     check(
         'no subscription is left behind',
@@ -301,12 +253,7 @@ def shrink():
     )
     removed = [note for _, reason, note in events() if reason == 'MemberRemoved']
     check('the highest goes first', removed == ['member %s in pod demo-%d' % (ids[o], o) for o in [4, 3, 2]], removed)
-    claims = lambda: sorted(c['metadata']['name'] for c in items('pvc'))
-    until(
-        'their volumes are deleted, the others are not',
-        lambda: (claims() == ['data-demo-0', 'data-demo-1'], claims()),
-        30,
-    )
+    wait_for('their volumes are deleted, the others are not', claims, ['data-demo-0', 'data-demo-1'], 30)
     say('Three left, one after the other, within %.0f s, and their subscriptions were dropped. The events:' % took)
     for note in removed:
         print('        MemberRemoved  ' + note, flush=True)
@@ -316,9 +263,9 @@ def stop():
     before = identities()
     say('No replicas: the cluster stops.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=0')
-    until('no pod is left', lambda: (not pods(), pods()), 120)
-    until('the resource says so', lambda: (condition(get('kc', 'demo'), 'Ready')[1] == 'Stopped', 'not Stopped'), 30)
-    until('InfluxDB sends to no member', lambda: (subscriptions() == [], subscriptions()), 30)
+    wait_for('no pod is left', pods, [], 120)
+    wait_for('the resource says so', lambda: condition(get('kc', 'demo'), 'Ready')[1], 'Stopped', 30)
+    wait_for('InfluxDB sends to no member', subscriptions, [], 30)
     check('no member was removed', identities() == before, identities())
     say('No pod runs, InfluxDB sends to no member; volumes and membership are kept.')
     user('kubectl', 'scale', 'kc/demo', '--replicas=2')
@@ -362,7 +309,7 @@ def by_chart(before):
     subscribed(3)
     say('Three members after %.0f s: two reused their volumes, so it is the same cluster as before.' % took)
     user('helm', 'uninstall', 'demo', show=1)
-    until('the resource is deleted with its chart', lambda: (get('kc', 'demo') == {}, 'it still exists'), 120)
+    wait_for('the resource is deleted with its chart', lambda: get('kc', 'demo'), {}, 120)
     check('no subscription is left behind', subscriptions() == [], subscriptions())
 
 
@@ -379,30 +326,28 @@ class Here:
     """A one-node Kubernetes on this machine, with the images that a release would have published."""
 
     def __init__(self, programs):
-        self.programs = os.path.abspath(programs)
-        self.helm_set, self.influxdb_image, self.host = [], None, '10.244.0.1'
-        self.config = os.path.join(os.environ.get('KUBE_DIR') or os.path.join(KUBE, 'state'), 'admin.conf')
+        self.programs = programs
+        self.helm_set = []
+        self.influxdb_image = None
+        self.host = kubernetes.NODE_IP
+        self.config = kubernetes.KUBECONFIG
         self.started = False
 
     def begin(self):
-        check(
-            'no other Kubernetes is running on this machine (`make kube-down` stops it)',
-            not os.path.exists(RUN + '/kubelet.pid'),
-        )
+        kubernetes.check_none_is_running()
         say(
             'A one-node Kubernetes is started on this machine: etcd, API server, controllers, kubelet, containerd, DNS.'
         )
-        run(os.path.join(KUBE, 'build.sh'), 'helm')
+        kubernetes.build()
         self.started = True
-        run(os.path.join(KUBE, 'up.sh'))
-        run(os.path.join(KUBE, 'images.sh'), self.programs)
-        with open(os.path.join(ROOT, 'charts', 'kapacitor-operator', 'Chart.yaml')) as f:
-            version = re.search(r'^appVersion: (\S+)', f.read(), re.M).group(1)
+        kubernetes.start(self.programs)
+        chart = (ROOT / 'charts/kapacitor-operator/Chart.yaml').read_text()
+        version = re.search(r'^appVersion: (\S+)', chart, re.M).group(1)
         for name in ['kapacitord', 'kapacitor-operator']:
             run(
                 'ctr',
                 '-a',
-                RUN + '/containerd.sock',
+                kubernetes.RUN / 'containerd.sock',
                 '-n',
                 'k8s.io',
                 'images',
@@ -414,7 +359,7 @@ class Here:
 
     def end(self):
         if self.started and not os.environ.get('KUBE_KEEP'):
-            run(os.path.join(KUBE, 'down.sh'), may_fail=True)
+            kubernetes.stop(may_fail=True)
             say('The Kubernetes is gone; nothing is left running.')
         elif self.started:
             say('The Kubernetes is still running: export KUBECONFIG=%s; `make kube-down` stops it.' % self.config)
@@ -424,7 +369,8 @@ class There:
     """The cluster that KUBECONFIG names."""
 
     def __init__(self, config):
-        self.config, registry = config, os.environ.get('REGISTRY')
+        self.config = config
+        registry = os.environ.get('REGISTRY')
         self.helm_set = [
             '--set',
             'image.repository=%s/kapacitor-operator' % registry,
@@ -437,9 +383,9 @@ class There:
         self.started = False
 
     def begin(self):
-        if not (shutil.which('kubectl') and shutil.which('helm')):
+        if not kubernetes.has_commands():
             say('kubectl or helm is missing, so both are built now.')
-            run(os.path.join(KUBE, 'build.sh'), 'helm')
+            kubernetes.build()
         say('The demo uses the Kubernetes in %s, in the namespaces %s and %s.' % (self.config, SYSTEM, SPACE))
         for namespace in [SYSTEM, SPACE]:
             check('the namespace %s does not exist yet' % namespace, get('namespace', namespace) == {})
@@ -488,7 +434,6 @@ def main():
     p.add_argument('--programs', required=True, help='directory of the static release programs')
     a = p.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    os.environ['PATH'] = BIN + ':' + os.environ['PATH']
     given = os.environ.get('KUBECONFIG')
     place = There(given) if given else Here(a.programs)
     work = tempfile.mkdtemp(prefix='kapacitor-kube-demo-')

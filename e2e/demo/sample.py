@@ -1,14 +1,16 @@
 """Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
 
-import json
 import math
 import os
+import pathlib
 import random
 import re
 import subprocess
 
-from world import HERE, NAMES, check, until
+from harness.checks import check, until
+from world import NAMES
 
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate.md'
 INTERVAL = 5  # seconds between two points of a host
 HEADLINE = '301 critical, 2 warnings'  # of the status page, once all data has arrived
 HOSTS = [
@@ -76,50 +78,42 @@ requests
 }
 
 
-def define(world, receiver):
+def define(world):
     for task, script in TASKS.items():
         define_task(world, task, script)
     for handler, match in [('chat', ''), ('on-call', 'level() == CRITICAL')]:
-        spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': receiver}}
-        world.api('one', '/alerts/topics/servers/handlers', json.dumps(spec).encode())
-    run_flood_recipe(world, receiver)
+        spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': world.receiver_url}}
+        world.members['one'].define_handler('servers', spec)
+    run_flood_recipe(world)
     for name in NAMES:
         for topic, count in [('servers', 2), ('hosts', 1), ('pager', 1)]:
-            handlers = lambda: json.loads(world.api(name, '/alerts/topics/%s/handlers' % topic))['handlers']
-            until('member %s has the handlers of %s' % (name, topic), lambda: len(handlers()) == count)
+            until(
+                'member %s has the handlers of %s' % (name, topic),
+                lambda: len(world.members[name].handlers(topic)) == count,
+            )
     wait_for_task(world, 'ping')
 
 
-def define_task(world, task, script, vars=None):
-    request = {
-        'id': task,
-        'script': script,
-        'vars': vars or {},
-        'status': 'enabled',
-        'dbrps': [{'db': 'telegraf', 'rp': 'autogen'}],
-    }
-    world.api('one', '/tasks', json.dumps(request).encode())
+def define_task(world, task, script):
+    world.members['one'].define(task, script, 'telegraf')
     wait_for_task(world, task)
 
 
 def wait_for_task(world, task):
     for name in NAMES:
-        until(
-            'member %s runs task %s' % (name, task), lambda: json.loads(world.api(name, '/tasks/' + task))['executing']
-        )
+        until('member %s runs task %s' % (name, task), lambda: world.get(name, '/tasks/' + task)['executing'])
 
 
-def run_flood_recipe(world, receiver):
+def run_flood_recipe(world):
     """Runs the commands that the documentation gives, with only the receiver's address replaced."""
-    with open(os.path.join(HERE, '../../docs/operate.md')) as f:
-        recipe = re.search(r'## One message for a flood\n.*?```sh\n(.*?)```', f.read(), re.S).group(1)
+    recipe = re.search(r'## One message for a flood\n.*?```sh\n(.*?)```', MANUAL.read_text(), re.S).group(1)
     environment = {
         **os.environ,
         'PATH': world.programs + ':' + os.environ['PATH'],
-        'KAPACITOR_URL': world.page('one').rstrip('/'),
+        'KAPACITOR_URL': world.members['one'].url,
     }
     done = subprocess.run(
-        ['sh', '-ec', recipe.replace('https://pager.example.com/alerts', receiver)],
+        ['sh', '-ec', recipe.replace('https://pager.example.com/alerts', world.receiver_url)],
         cwd=world.dir,
         env=environment,
         capture_output=True,

@@ -1,1 +1,11 @@
-"""What all Python programs of e2e use to run kapacitord and its surroundings."""
+"""What all Python programs of e2e use to run kapacitord and its surroundings.
+
+member, influxd             the programs under test, each a `process` with a `config`, on free `ports`
+receiver, socket_receivers  fake receivers of alerts: HTTP; TCP, UDP and SMTP
+network, kubernetes         where they run: hosts whose links can be cut, and a Kubernetes of one node
+api                         HTTP requests
+checks                      what must be true, now or before a deadline
+
+Each folder of programs has a link to this one, so that a program runs by its path, with nothing to install.
+Only the standard library is used. The harness for tests in Rust is e2e/src.
+"""

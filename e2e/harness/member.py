@@ -1,122 +1,127 @@
-"""A member as a process, for measurements: its configuration, its HTTP API, its metrics and its use of the CPU."""
+"""A kapacitord as a process: its configuration, its HTTP API and its metrics."""
 
 import collections
-import contextlib
-import http.client
 import json
 import os
-import random
-import socket
-import subprocess
-import sys
-import time
+import pathlib
+import urllib.parse
 
-CONF = """hostname = "{host}"
-data_dir = "{dir}/data"
-[http]
-  bind-address = "{host}:{http}"
-  log-enabled = false
-[rpc]
-  bind-address = "{host}:{rpc}"
-[cluster]
-  {cluster}
-  bind-address = "{host}:{gossip}"
-  keys = ["BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc="]     # shared by all members, so that they can join each other
-[alert]
-  delay-per-member = "{delay:g}s"
-  allow-exec = true
-[logging]
-  file = "{dir}/log"
-  level = "{level}"
-{sections}
-"""
-NO_INFLUXDB = '[[influxdb]]\n  enabled = false\n'
+from .api import TIMEOUT, Server
+from .checks import check, until, until_equal
+from .config import merged, write_toml
+from .ports import free_port
+from .process import Process
+
+Ports = collections.namedtuple('Ports', 'gossip rpc http')
+DEFAULT_PORTS = Ports(9090, 9091, 9092)
+
+# Members with these options can add each other without an invitation.
+SHARED_KEY = {'cluster': {'keys': ['BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=']}}
+# With these options, no request needs a login.
+NO_LOGIN = {'auth': {'anonymous': ['all']}}
 
 
-def free_ports(n):
-    """Currently free, and below the kernel's ephemeral range."""
-    with contextlib.ExitStack() as stack:
-        ports = []
-        for port in random.sample(range(10_000, 32_000), 1000):
-            s = stack.enter_context(socket.socket())
-            try:
-                s.bind(('127.0.0.1', port))
-            except OSError:
-                continue
-            ports.append(port)
-            if len(ports) == n:
-                return ports
-    sys.exit('no free ports')
+def kapacitord(programs):
+    """The command that runs the daemon in a directory of programs."""
+    return [os.path.abspath(os.path.join(programs, 'kapacitord'))]
 
 
-class Server:
-    """A process with a command and a directory, which can be killed and started again."""
+def options_for_the_original(dir):
+    """With these options the original Kapacitor runs, too: it writes only below `dir`, and reports to nobody."""
+    return {
+        'hostname': 'localhost',
+        'replay': {'dir': dir + '/data/replay'},
+        'storage': {'boltdb': dir + '/data/kapacitor.db'},
+        'task': {'dir': dir + '/data/tasks'},
+        'load': {'enabled': False, 'dir': dir + '/load'},
+        'reporting': {'enabled': False},
+        'stats': {'enabled': False},
+    }
 
-    def start(self):
-        with open(os.path.join(self.dir, 'out'), 'ab') as out:
-            self.process = subprocess.Popen(self.command, stdout=out, stderr=out)
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+class Member(Process, Server):
+    """A member that is configured, but not yet started. By default it has free ports and no InfluxDB.
 
+    `options` are dictionaries in the shape of kapacitor.conf; later ones win. `process` is passed to `Process`.
+    """
 
-class Member(Server):
-    def __init__(
-        self,
-        programs,
-        dir,
-        delay,
-        level,
-        host='127.0.0.1',
-        ports=None,
-        within=(),
-        cluster='share-definitions = false',
-        sections=NO_INFLUXDB,
-    ):
-        """`within`: a command that runs the program somewhere else, as in a network namespace. `cluster`: options of
-        [cluster]. `sections`: the rest of the configuration."""
-        os.makedirs(dir, exist_ok=True)
-        self.dir, self.host, self.within = dir, host, list(within)
-        self.http, self.rpc, gossip = ports or free_ports(3)
-        conf = os.path.join(dir, 'kapacitor.conf')
-        with open(conf, 'w') as f:
-            f.write(
-                CONF.format(
-                    dir=dir,
-                    host=host,
-                    http=self.http,
-                    rpc=self.rpc,
-                    gossip=gossip,
-                    delay=delay,
-                    level=level,
-                    cluster=cluster,
-                    sections=sections,
-                )
-            )
-        self.command = [*self.within, os.path.join(programs, 'kapacitord'), '-config', conf]
+    def __init__(self, command, dir, *options, host='127.0.0.1', ports=None, timeout=TIMEOUT, **process):
+        self.host = host
+        self.ports = ports or Ports(free_port(host), free_port(host), free_port(host))
+        self.rpc_address = '%s:%d' % (host, self.ports.rpc)
+        self.config = os.path.abspath(os.path.join(dir, 'kapacitor.conf'))
+        Process.__init__(self, [*command, '-config', self.config], dir, **process)
+        Server.__init__(self, '%s:%d' % (host, self.ports.http), timeout)
+        self.data_dir = os.path.join(self.dir, 'data')
+        defaults = {
+            'hostname': host,
+            'data_dir': self.data_dir,
+            'http': {'bind-address': self.address, 'log-enabled': False},
+            'rpc': {'bind-address': self.rpc_address},
+            'cluster': {'bind-address': '%s:%d' % (host, self.ports.gossip)},
+            'influxdb': [{'enabled': False}],
+        }
+        self.options = merged(defaults, *options)
+        write_toml(self.config, self.options)
+
+    def __str__(self):
+        return 'the member at ' + self.address
+
+    def run(self, within=30):
+        """Starts the process, and waits until its API responds."""
         self.start()
+        self.wait_until_it_serves(within)
 
-    def call(self, method, path, data=None):
-        c = http.client.HTTPConnection(self.host, self.http, timeout=30)
-        token = os.path.join(self.dir, 'data', 'admin.token')  # this member's token, needed to change the cluster
-        headers = {'Authorization': 'Bearer ' + open(token).read().strip()} if os.path.exists(token) else {}
-        c.request(method, path, None if data is None else json.dumps(data), headers)
-        r = c.getresponse()
-        text = r.read()
-        if r.status >= 300:
-            raise OSError('%s %s: %d %s' % (method, path, r.status, text[:300]))
-        return text.decode()
+    def wait_until_it_serves(self, within=30):
+        def serves():
+            self.check_is_running()
+            return self.ask('GET', '/kapacitor/v1/ping').status in (204, 401)
 
-    def write(self, lines):
-        c = http.client.HTTPConnection(self.host, self.http, timeout=30)
-        c.request('POST', '/kapacitor/v1/write?db=d&rp=r', body=lines)
-        status = c.getresponse().status
-        if status != 204:
-            raise OSError('write: %d' % status)
+        until('%s serves' % self, serves, within)
+
+    def is_ready(self):
+        return self.ask('GET', '/kapacitor/v1/ready').status < 300
+
+    def id(self):
+        return pathlib.Path(self.data_dir, 'server.id').read_text().strip()
+
+    def admin_login(self):
+        """The header with this member's token, if it has written one."""
+        token = pathlib.Path(self.data_dir, 'admin.token')
+        return {'Authorization': 'Bearer ' + token.read_text().strip()} if token.exists() else {}
+
+    def api(self, method, path, body=None):
+        """A request below /kapacitor/v1 that must succeed, as an admin if that needs a login. Returns its JSON."""
+        login = {} if self.options.get('auth') == NO_LOGIN['auth'] else self.admin_login()
+        return json.loads(self.call(method, '/kapacitor/v1' + path, body, login) or '{}')
+
+    def get(self, path):
+        return self.api('GET', path)
+
+    def define(self, id, script, db, rp='autogen', kind='stream'):
+        """Defines an enabled task."""
+        task = {'id': id, 'type': kind, 'script': script, 'dbrps': [{'db': db, 'rp': rp}], 'status': 'enabled'}
+        self.api('POST', '/tasks', task)
+
+    def define_handler(self, topic, handler):
+        self.api('POST', '/alerts/topics/%s/handlers' % topic, handler)
+
+    def handlers(self, topic):
+        return self.get('/alerts/topics/%s/handlers' % topic)['handlers']
+
+    def node_stats(self, task):
+        """Name of a node -> its counters. Empty while the task does not run."""
+        return self.get('/tasks/' + task)['stats'].get('node-stats', {})
+
+    def write(self, lines, db, rp='autogen', **parameters):
+        self.post_lines('/kapacitor/v1/write?' + urllib.parse.urlencode({'db': db, 'rp': rp, **parameters}), lines)
+
+    def add(self, other):
+        """Adds a member that has the same key to this one's cluster."""
+        self.api('POST', '/cluster/members', {'rpc-address': other.rpc_address})
 
     def metrics(self):
-        """Series -> value, and name -> sum over labels."""
+        """Series -> value, and name -> sum over labels. What does not exist is 0."""
         sums = collections.Counter()
         for line in self.call('GET', '/metrics').splitlines():
             if not line.startswith('#'):
@@ -127,90 +132,18 @@ class Member(Server):
                     sums[series] = float(value)
         return sums
 
-    def define(self, id, script):
-        task = {'id': id, 'script': script, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled'}
-        self.call('POST', '/kapacitor/v1/tasks', task)
-
-    def add(self, other):
-        until('a member serves', lambda: other.call('GET', '/kapacitor/v1/ping') == '')
-        self.call('POST', '/kapacitor/v1/cluster/members', {'rpc-address': '%s:%d' % (other.host, other.rpc)})
-
-    def total_cpu(self):
-        """Seconds of CPU, including threads that have ended."""
-        fields = open('/proc/%d/stat' % self.process.pid).read().rpartition(')')[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
-
-    def memory(self):
-        """Resident megabytes."""
-        return (
-            next(
-                int(line.split()[1]) for line in open('/proc/%d/status' % self.process.pid) if line.startswith('VmRSS')
-            )
-            / 1024
-        )
-
-    def cpu(self):
-        """Seconds of CPU per thread name."""
-        seconds, tasks = collections.Counter(), '/proc/%d/task' % self.process.pid
-        for task in os.listdir(tasks):
-            name, _, rest = open(os.path.join(tasks, task, 'stat')).read().partition('(')[2].rpartition(')')
-            fields = rest.split()
-            seconds[name.rstrip('0123456789')] += (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
-        return seconds
+    def metric(self, name):
+        """The sum over all labels. A metric that does not exist is an error, not 0."""
+        metrics = self.metrics()
+        check('%s has the metric %s' % (self, name), name in metrics, 'it is not in /metrics')
+        return metrics[name]
 
 
-def until(what, ask, within=30.0):
-    end = time.monotonic() + within
-    while True:
-        try:
-            if ask():
-                return
-        except OSError:
-            pass
-        if time.monotonic() > end:
-            sys.exit('not within %g s: %s' % (within, what))
-        time.sleep(0.05)
+def wait_until_all_are_ready(members, within):
+    """Waits until each member lists as many as there are, all alive and ready."""
 
+    def listed():
+        return [[(it['status'], it['ready']) for it in member.get('/cluster')['members']] for member in members]
 
-def form(members, task, handlers, topics=('t',)):
-    """Forms a cluster, defines the task on each member and the handlers once, and waits until all are ready."""
-    for m in members:
-        until('a member serves', lambda: m.call('GET', '/kapacitor/v1/ping') == '')
-    for m in members[1:]:
-        members[0].add(m)
-    for m in members:
-        m.call('POST', '/kapacitor/v1/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
-    for topic in topics:
-        for handler in handlers:
-            members[0].call('POST', '/kapacitor/v1/alerts/topics/%s/handlers' % topic, handler)
-    for m in members:
-        for topic in topics:
-            path = '/kapacitor/v1/alerts/topics/%s/handlers' % topic
-            until('a member has the handlers', lambda: json.loads(m.call('GET', path))['handlers'])
-    settle(members)
-
-
-def settle(members):
-    """Waits until all members show all as alive and ready."""
-
-    def settled(m):
-        seen = json.loads(m.call('GET', '/kapacitor/v1/cluster'))['members']
-        return len(seen) == len(members) and all(s['status'] == 'alive' and s['ready'] for s in seen)
-
-    for m in members:
-        until('all are alive', lambda: settled(m), 60)
-    time.sleep(1.5)  # a member that has just joined sends nothing for a second
-
-
-def at(values, share):
-    """The value below which a share of the sorted values lies."""
-    return values[min(len(values) - 1, int(len(values) * share))] if values else float('nan')
-
-
-def said(members, events):
-    """Traffic between members per event: messages by name, and the calls that these travelled in."""
-    counts, name = collections.Counter(), 'kapacitor_rpc_messages_total{message="'
-    for metrics in (m.metrics() for m in members):
-        counts['calls'] += metrics['kapacitor_rpc_calls_total']
-        counts.update({series[len(name) : -2]: n for series, n in metrics.items() if series.startswith(name)})
-    return {what: round(n / events, 2) for what, n in counts.most_common() if n >= events / 100}
+    all_well = [[('alive', True)] * len(members)] * len(members)
+    until_equal('%d members see each other alive and ready' % len(members), listed, all_well, within)

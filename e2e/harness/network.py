@@ -12,9 +12,9 @@ HERE = 100  # the host of this program and of the receivers
 
 def isolate():
     """Starts this program again in namespaces of its own, so that several runs can use the same addresses."""
-    if os.environ.get('COMPARISON_ISOLATED'):
+    if os.environ.get('E2E_ISOLATED'):
         return
-    os.environ['COMPARISON_ISOLATED'] = '1'
+    os.environ['E2E_ISOLATED'] = '1'
     os.environ['PATH'] += ':/usr/sbin'  # for nft
     as_root = [] if os.getuid() == 0 else ['--user', '--map-root-user']
     os.execvp('unshare', ['unshare', *as_root, '--mount', '--net', sys.executable, *sys.argv])
@@ -35,7 +35,8 @@ def run(host, program, *lines):
 
 class Network:
     def __init__(self):
-        self.hosts, self.filtering = [HERE], set()
+        self.hosts = [HERE]
+        self.filtering = set()
         run(HERE, 'mount -t tmpfs tmpfs /run')
         run(
             HERE,

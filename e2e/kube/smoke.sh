@@ -104,9 +104,10 @@ define() {
 runs_task() { k exec "demo-$1" -- kapacitor list tasks | grep 'hot.*enabled.*true'; }
 handler() { k exec -i "demo-$1" -- kapacitor define-topic-handler /dev/stdin <<<"{topic: hot, id: tell, kind: post, options: {url: 'http://$NODE_IP:18998/'}}"; }
 has_handler() { k exec "demo-$1" -- kapacitor list topic-handlers | grep tell; }
-received() { sort "$work/received" && [ "$(wc -l <"$work/received")" -ge "$1" ]; }
+alerts() { jq -c "[.id, .time, .level]" "$work/received" | sort; }
+received() { alerts && [ "$(alerts | wc -l)" -ge "$1" ]; }
 # No copy: each line once. A copy would come after delayPerMember, 5 s.
-no_copies() { sort "$work/received" | uniq -d | tee "$work/copies"; [ ! -s "$work/copies" ]; }
+no_copies() { alerts | uniq -d | tee "$work/copies"; [ ! -s "$work/copies" ]; }
 own_id() { members "$1" | sed -n 's/^Local Member ID: //p'; }
 id_is() { local got; got=$(own_id "$1"); echo "$got"; [ "$got" = "$2" ]; }
 id_differs() { local got; got=$(own_id "$1"); echo "$got"; [ -n "$got" ] && [ "$got" != "$2" ]; }
@@ -207,7 +208,7 @@ check "volumes do not shrink" 1 bash -c "! kubectl -n $ns patch kc demo --type=m
 
 # --- one alert ------------------------------------------------------------------------------
 touch "$work/received"
-python3 "$here/receiver.py" $NODE_IP:18998 "$work/received" & receiver=$!
+"$root/e2e/harness/receiver.py" $NODE_IP:18998 "$work/received" & receiver=$!
 check "a task, defined on demo-0" 5 define
 for m in 1 2; do check "runs on demo-$m" 5 runs_task $m; done
 check "a topic handler, defined on demo-1" 5 handler 1
@@ -226,7 +227,7 @@ check "the task is deleted" 5 k exec demo-0 -- kapacitor delete tasks broken
 check "the problem is gone" 60 problems True
 
 # --- tasks, templates and handlers as resources -------------------------------------------------
-python3 "$here/receiver.py" $NODE_IP:18997 "$work/team" & team_receiver=$!
+"$root/e2e/harness/receiver.py" $NODE_IP:18997 "$work/team" & team_receiver=$!
 check "a wrong script is refused with line and column" 5 typo_refused
 check "resources in two namespaces, the template last" 1 resources
 check "a task runs on all members" 1 k wait --for=condition=Ready --timeout=20s kt/load

@@ -1,0 +1,60 @@
+"""The members of the benchmarks that run only our kapacitord, and how they become a cluster."""
+
+import collections
+import time
+
+from harness.checks import until
+from harness.member import SHARED_KEY, Member, kapacitord, wait_until_all_are_ready
+
+# Each point is an alert of the topic t, and its field n is the message.
+NUMBERED_ALERTS = """dbrp "d"."r"
+stream|from().measurement('cpu').groupBy('host')
+    |alert().crit(lambda: "n" >= 0).message('{{ index .Fields "n" }}').topic('t')"""
+SHARED_DEFINITIONS = {'cluster': {'share-definitions': True}}
+
+
+def start_member(programs, dir, *options, delay=10, level='WARN', within=(), **where):
+    """`within`: a command that runs the program somewhere else, as in a network namespace. `where`: host and ports."""
+    defaults = {
+        'cluster': {'share-definitions': False},
+        'alert': {'delay-per-member': '%gs' % delay, 'allow-exec': True},
+        'logging': {'level': level},
+    }
+    member = Member([*within, *kapacitord(programs)], dir, SHARED_KEY, defaults, *options, **where)
+    member.start()
+    return member
+
+
+def join(members):
+    for member in members:
+        member.wait_until_it_serves()
+    for member in members[1:]:
+        members[0].add(member)
+
+
+def form(members, task, handler, topics=('t',)):
+    """Forms a cluster, defines the task on each member and the handler once, and waits until all are ready."""
+    join(members)
+    for member in members:
+        member.api('POST', '/tasks', {'id': 'k', 'type': 'stream', 'script': task, 'status': 'enabled'})
+    for topic in topics:
+        members[0].define_handler(topic, handler)
+    for member in members:
+        for topic in topics:
+            until('a member has the handlers', lambda: member.handlers(topic), 30)
+    settle(members)
+
+
+def settle(members):
+    wait_until_all_are_ready(members, 60)
+    time.sleep(1.5)  # a member that has just joined sends nothing for a second
+
+
+def said(members, events):
+    """Traffic between members per event: messages by name, and the calls that these travelled in."""
+    name = 'kapacitor_rpc_messages_total{message="'
+    counts = collections.Counter()
+    for metrics in (m.metrics() for m in members):
+        counts['calls'] += metrics['kapacitor_rpc_calls_total']
+        counts.update({series[len(name) : -2]: n for series, n in metrics.items() if series.startswith(name)})
+    return {what: round(n / events, 2) for what, n in counts.most_common() if n >= events / 100}
