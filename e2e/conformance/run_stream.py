@@ -11,8 +11,8 @@ define_error node_stats expect. "ordered": the results of each group (measuremen
 """
 
 import argparse
+import contextlib
 import http.client
-import http.server
 import json
 import math
 import re
@@ -23,39 +23,27 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 import cases as corpus
+from expectation import same_mistake
+from harness.api import Connection
+from harness.receiver import Receiver
 
-LOCK, LOCAL, SEQ = threading.Lock(), threading.local(), [0]
-CAPTURED = {}  # task id -> [(output name, body)]
+LOCK = threading.Lock()
+LOCAL = threading.local()
+SEQ = [0]
+CAPTURE = Receiver()  # gets /TASK/OUTPUT
 RUN = 'c%x' % (int(time.time() * 1000) & 0xFFFFFFFF)
 SENTINEL = 'conf_sentinel_' + RUN
 
 
-class Capture(http.server.BaseHTTPRequestHandler):
-    protocol_version = 'HTTP/1.1'
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers.get('Content-Length') or 0))
-        _, tid, out = self.path.split('/', 2)
-        with LOCK:
-            CAPTURED.setdefault(tid, []).append((out, json.loads(body)))
-        self.send_response(200)
-        self.send_header('Content-Length', '0')
-        self.end_headers()
-
-    log_message = lambda self, *a: None
-
-
 def call(method, path, body=None):
     """One request over a kept-alive connection; returns (status, bytes)."""
-    data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
     for attempt in (0, 1):
         conn = getattr(LOCAL, 'conn', None)
         if conn is None:
-            conn = LOCAL.conn = http.client.HTTPConnection(ARGS.host, timeout=20)
+            conn = LOCAL.conn = Connection(ARGS.host, timeout=20)
         try:
-            conn.request(method, '/kapacitor/v1' + path, data)
-            r = conn.getresponse()
-            return r.status, r.read()
+            response = conn.ask(method, '/kapacitor/v1' + path, body)
+            return response.status, response.body
         except (OSError, http.client.HTTPException):
             conn.close()
             LOCAL.conn = None
@@ -85,14 +73,17 @@ def drain(tid):
         SEQ[0] += 1
         seq = SEQ[0]
         write(SENTINEL, 'autogen', ['s v=1 %d' % seq])
-    end, quiet, last, seen = time.time() + 8, 0, None, False
+    end = time.time() + 8
+    quiet = 0
+    last = None
+    seen = False
     while time.time() < end:
         seen = seen or node_stats(SENTINEL).get('stream0', {}).get('collected', 0) >= seq
         ns = node_stats(tid)
         emitted = sum(v.get('emitted', 0) for v in ns.values())
         taken = sum(v.get('collected', 0) for k, v in ns.items() if k != 'stream0')
         posts = sum(v.get('collected', 0) for k, v in ns.items() if k.startswith('http_post'))
-        got = len(CAPTURED.get(tid, ()))
+        got = len(CAPTURE.received(tid))
         now = (emitted, taken, got, [v.get('errors') for _, v in sorted(ns.items())])
         quiet = quiet + 1 if seen and now == last else 0
         last = now
@@ -104,7 +95,8 @@ def drain(tid):
 
 def observe(case, tid):
     """Run one case; returns the observed expectations."""
-    base, out = 'http://127.0.0.1:%d/%s' % (ARGS.capture, tid), {}
+    base = '%s/%s' % (CAPTURE.url, tid)
+    out = {}
     hide = lambda s: s.replace(base, '{{CAPTURE}}').replace(tid, '{{TASK}}')
     task = {'id': tid, 'type': 'stream', 'status': 'enabled'}
     if not case.get('no_dbrp'):
@@ -134,24 +126,18 @@ def observe(case, tid):
         out['write_error'] = out.get('write_error', '') or write(w['db'], w['rp'], w['lines'])
     if not out['write_error']:
         del out['write_error']
-    ns, out['final'] = drain(tid), {}
+    ns = drain(tid)
+    out['final'] = {}
     for n in case['outputs']:
         st, b = call('GET', '/tasks/%s/%s' % (tid, n))
         out['final'][n] = (json.loads(b).get('series') or []) if st == 200 else ['status %d' % st]
     if case.get('stop'):  # stopping waits for the nodes to finish
         call('PATCH', '/tasks/' + tid, {'status': 'disabled'})
-    posts = list(CAPTURED.get(tid, ()))
+    posts = [(post.path.split('/', 2)[2], post.json) for post in CAPTURE.received(tid)]
     out['emitted'] = {n: [p.get('series') or [] for o, p in posts if o == n] for n in case['outputs']}
     if 'node_stats' in case:
         out['node_stats'] = {k: {'errors': v['errors']} for k, v in sorted(ns.items()) if v.get('errors')}
     return out
-
-
-def same_mistake(want, have):
-    """The place is the original's; the words are ours where it names Go's types, and they may go on with what to do."""
-    word = r'(?:reflect|\*pipeline\.|\*ast\.|int64|time\.Duration)'
-    go = re.match(r'(.*?line \d+ char \d+: ).*' + word + '|(.*?)' + word, want, re.S)
-    return have.startswith((go[1] or go[2]) if go else want.rstrip())
 
 
 def close(a, b):
@@ -226,11 +212,9 @@ def one(item):
     except Exception as e:  # a broken peer must not stop the run
         return 'exception %r' % e
     finally:
-        try:
+        with contextlib.suppress(OSError, http.client.HTTPException):
             for path in ['/tasks/' + tid] + ['/templates/tpl_' + tid] * ('template' in case):
                 call('DELETE', path)
-        except (OSError, http.client.HTTPException):
-            pass
 
 
 def main():
@@ -246,13 +230,10 @@ def main():
         p.add_argument(name, **kw)
     ARGS = p.parse_args()
     ARGS.host = urllib.parse.urlparse(ARGS.url).netloc
-    http.server.ThreadingHTTPServer.request_queue_size = 256
-    srv = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Capture)
-    ARGS.capture = srv.server_address[1]
-    threading.Thread(target=srv.serve_forever, daemon=True).start()
     named = corpus.load(ARGS.dir, ARGS.filter)
     cases = [(i, case) for i, (_, case) in enumerate(named)]
-    t0, where = time.time(), [{'db': SENTINEL, 'rp': 'autogen'}]
+    t0 = time.time()
+    where = [{'db': SENTINEL, 'rp': 'autogen'}]
     call(
         'POST',
         '/tasks',
