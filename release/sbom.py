@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Prints a software bill of materials (CycloneDX 1.5, JSON) of some packages of the workspace.
 
-sbom.py NAME VERSION ARCH PACKAGE...    ARCH: amd64 or arm64; what is linked into the packages, from Cargo.lock; no test and build tools
+sbom.py NAME VERSION ARCH PACKAGE...
+
+ARCH is amd64 or arm64. Lists what is linked into the packages, from Cargo.lock; no test and build tools.
 """
 
 import json

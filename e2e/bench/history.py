@@ -3,10 +3,10 @@
 
 history.py --programs DIR [--series 2000] [--minutes 60] [--tasks 1000] [--data DIR]
 
-Each series has a point like those of Telegraf's cpu every 10 s, in the past and during the run. One member subscribes to
-them. First, one task computes the count and the mean of each series over the whole history. Then many tasks do so for one
-host each. Their first evaluations and their alerts must be right. The time runs from the first request that defines a task.
-Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a target is missed.
+Each series has a point like those of Telegraf's cpu every 10 s, in the past and during the run. One member subscribes
+to them. First, one task computes the count and the mean of each series over the whole history. Then many tasks do so
+for one host each. Their first evaluations and their alerts must be right. The time runs from the first request that
+defines a task. Queries and bytes are from InfluxDB's own log and statistics. Exits with 1 if a target is missed.
 """
 
 import argparse

@@ -3,9 +3,9 @@
 
 influxdb.py --kapacitord PATH [--rounds 3] [--data DIR]
 
-Written: a task writes each point back with influxDBOut, 50 000 per second for 8 s. Queried: 200 batch tasks query and check
-the means of 50 hosts every 10 s; measured for 30 s, after each has run once. They start together, as they do when a
-daemon starts; for "queried, spread" one starts every 50 ms. Idle: the daemon has no task, and its program was not in
+Written: a task writes each point back with influxDBOut, 50 000 per second for 8 s. Queried: 200 batch tasks query and
+check the means of 50 hosts every 10 s; measured for 30 s, after each has run once. They start together, as they do when
+a daemon starts; for "queried, spread" one starts every 50 ms. Idle: the daemon has no task, and its program was not in
 the page cache, as after a reboot. Each round uses new daemons and the same influxd, and the median of the rounds is
 reported. CPU is the user and system time of kapacitord alone. Exits with 1 if a target is missed.
 """

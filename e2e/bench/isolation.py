@@ -3,11 +3,11 @@
 
 isolation.py --programs DIR [--rounds 5] [--seconds 4] [--data DIR]
 
-Two members run the same tasks and get the same events, with six handlers each. On the first member, five respond at once.
-On the second, one hangs, one returns 500, one refuses connections, one never finishes its response and one runs a program
-that never exits. The members take turns of `seconds`, so that both see the same machine. The script compares the sixth handler (500
-events per second) and a task that gets points as fast as it accepts them. Exits with 1 if either keeps less than 90 %
-of its rate.
+Two members run the same tasks and get the same events, with six handlers each. On the first member, five respond at
+once. On the second, one hangs, one returns 500, one refuses connections, one never finishes its response and one runs a
+program that never exits. The members take turns of `seconds`, so that both see the same machine. The script compares
+the sixth handler (500 events per second) and a task that gets points as fast as it accepts them. Exits with 1 if either
+keeps less than 90 % of its rate.
 """
 
 import argparse
@@ -103,7 +103,8 @@ class Side:
         connection.connect()
         due = time.monotonic()
         while due < end:
-            now, wall = time.monotonic(), time.time_ns()
+            now = time.monotonic()
+            wall = time.time_ns()
             for n in range(self.sent, self.sent + BURST):
                 begun[n] = now
             lines = ['good,host=h%d n=%di %d' % (n % 500, n, wall) for n in range(self.sent, self.sent + BURST)]
@@ -140,7 +141,7 @@ def main():
         for _ in range(a.rounds):
             for side in sides:
                 side.turn(a.seconds)
-    for side, name in zip(sides, ('all answer', 'five misbehave')):
+    for side, name in zip(sides, ('all answer', 'five misbehave'), strict=True):
         took = sorted(side.took)
         print(
             '%-15s %6.0f events/s delivered, p50 %.1f, p99 %.1f ms; %9.0f points/s of the busy task'

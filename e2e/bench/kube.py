@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The operator's figures of docs/benchmarks.md, on a Kubernetes of one node that is started here and taken away again (root).
+"""Measures the operator on a Kubernetes of one node, which it starts and stops (needs root).
 
 kube.py --programs DIR [--clusters N] [--running R] [--rest-minutes M]
 
-Sizes of the images; how long a cluster takes to come, to grow and to shrink; memory of the operator that leads, alone and
-with N clusters (100), of which R (30) have a member that runs; what is written to the API server while nothing changes. Exit
-code 1 when a target is missed.
+Sizes of the images; how long a cluster takes to come, to grow and to shrink; memory of the operator that leads, alone
+and with N clusters (100), of which R (30) have a member that runs; what is written to the API server while nothing
+changes. Exit code 1 when a target is missed.
 """
 
 import argparse
@@ -180,7 +180,10 @@ def many(table, n, running):
 
     def all_well():
         found = {it['metadata']['name']: it for it in resources()}
-        want = lambda number: (1, 'InSync') if number < running else (0, 'Stopped')
+
+        def want(number):
+            return (1, 'InSync') if number < running else (0, 'Stopped')
+
         return all(
             ready(found.get('c%d' % number, {'metadata': {'generation': 1}}), *want(number)) for number in range(n)
         )

@@ -3,12 +3,12 @@
 
 latency.py --programs DIR [--members 1,3] [--rate 1000] [--seconds 60] [--delay 10] [--data DIR]
 
-Members run on loopback and the receiver responds to each POST after 5 ms. Every member is sent the same points at nearly the
-same time, as InfluxDB's subscriptions do: `rate` points a second in requests of ten, 1 000 groups, each point an alert of
-a persisted topic with one post handler. The time is measured from just before the first member is sent a point to the
-arrival of its alert. The script then waits until every member's turn for the last alert has passed, so that late copies are seen.
-Prints a line per number of members, and what three add to one. Exits with 1 if an alert was lost or duplicated, or a target
-is missed.
+Members run on loopback and the receiver responds to each POST after 5 ms. Every member is sent the same points at
+nearly the same time, as InfluxDB's subscriptions do: `rate` points a second in requests of ten, 1 000 groups, each
+point an alert of a persisted topic with one post handler. The time is measured from just before the first member is
+sent a point to the arrival of its alert. The script then waits until every member's turn for the last alert has passed,
+so that late copies are seen. Prints a line per number of members, and what three add to one. Exits with 1 if an alert
+was lost or duplicated, or a target is missed.
 """
 
 import argparse
@@ -31,7 +31,7 @@ GROUPS = 1000
 
 
 def write(members, rate, seconds):
-    """Sends every member the same points at the same rate. Returns the earliest start time of each request, by number."""
+    """Sends every member the same points at the same rate. Returns when each request first began, by number."""
     requests = rate * seconds // BURST
     begun = {}
     problems = []
@@ -78,7 +78,7 @@ def measure(a, count):
         form(members, NUMBERED_ALERTS, receiver.handler)
         cpu = [m.cpu_by_thread() for m in members]
         begun, points = write(members, a.rate, a.seconds)
-        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu)]
+        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu, strict=True)]
         end = time.monotonic() + 10
         while receiver.ask('/count') < points and time.monotonic() < end:
             time.sleep(0.2)
@@ -96,7 +96,8 @@ def report(a, count, members, begun, points, seen, cpu):
     lost = [n for n in range(points) if n not in arrivals]
     copies = {n: w for n, w in arrivals.items() if len(w) > 1}
     print(
-        'members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; %d alerts, %d lost, %d with copies; '
+        'members %d: raise -> received p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; '
+        '%d alerts, %d lost, %d with copies; '
         'CPU of all members %.0f us per alert, %.1f of them for the history; '
         'the receiver itself was late p99 %.1f, max %.1f ms; said per alert %s'
         % (
@@ -123,7 +124,7 @@ def report(a, count, members, begun, points, seen, cpu):
                 % (n, [('%.1f ms' % ((t - begun[n // BURST]) * 1000), 'connection %d' % c) for t, c in w])
             )
         print('  lost', lost[:20])
-        for m, c in zip(members, cpu):
+        for m, c in zip(members, cpu, strict=True):
             print('  us of CPU per alert', {k: round(v * 1e6 / points) for k, v in c.most_common()})
             print(
                 '  ',
@@ -160,9 +161,9 @@ def main():
     measured = {int(n): measure(a, int(n)) for n in a.members.split(',')}
     good = all(well for well, _ in measured.values())
     if {1, 3} <= measured.keys():
-        added = [three - one for three, one in zip(measured[3][1], measured[1][1])]
+        added = [three - one for three, one in zip(measured[3][1], measured[1][1], strict=True)]
         print('three members add to one: p50 %.1f, p99 %.1f ms (targets %.0f and %.0f)' % (*added, *ADDED_MS))
-        good &= all(more <= most for more, most in zip(added, ADDED_MS))
+        good &= all(more <= most for more, most in zip(added, ADDED_MS, strict=True))
     return 0 if good else 1
 
 

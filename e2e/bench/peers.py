@@ -5,10 +5,10 @@ peers.py --programs DIR [--rate 20] [--data DIR] [--delay 10] [--peer-timeout 15
 
 Each of three network namespaces holds one member and one Alertmanager (Debian's prometheus-alertmanager); client and
 receivers are outside and reach all. Both use their default delays (delay-per-member, cluster.peer-timeout) and send an
-alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first sender of each system
-(60 s, killed after 10); the first sender cut off from the other two for 60 s. The script measures the time from just
-before the first peer receives an alert to its first arrival, and how many more arrive.
-Exits with 1 if the members lost an alert, or sent one twice without a fault.
+alert at once (group_wait 0, one group per alert). Three phases: no fault (30 s); kill -9 of the first sender of each
+system (60 s, killed after 10); the first sender cut off from the other two for 60 s. The script measures the time from
+just before the first peer receives an alert to its first arrival, and how many more arrive. Exits with 1 if the members
+lost an alert, or sent one twice without a fault.
 """
 
 import argparse
@@ -179,7 +179,8 @@ def main():
         dir = stack.enter_context(tempfile.TemporaryDirectory(prefix='peers-', dir=a.data))
         clusters = Clusters(a, dir, stack)
         print(
-            '| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n|---|---|---|---|---|---|---|---|---|'
+            '| phase | | alerts | lost | with copies | most arrivals | p50 | p99 | max |\n'
+            '|---|---|---|---|---|---|---|---|---|'
         )
         numbers = clusters.feed(30, [])
         time.sleep(waits)

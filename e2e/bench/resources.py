@@ -36,7 +36,10 @@ class Api:
 
     def __init__(self):
         config = kubernetes.KUBECONFIG.read_text()
-        pem = lambda key: base64.b64decode(re.search(key + r'-data: ([\w+/=]+)', config).group(1)).decode()
+
+        def pem(key):
+            return base64.b64decode(re.search(key + r'-data: ([\w+/=]+)', config).group(1)).decode()
+
         self.address = re.search(r'https://([^"]+)', config).group(1)
         self.local = threading.local()
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -117,7 +120,10 @@ def measure():
     began = time.time()
     list(pool.map(lambda n: api.task(teams[n % NAMESPACES], 'task-%d' % (n // NAMESPACES)), range(NAMESPACES * TASKS)))
     report('creating 1 000 tasks in 50 namespaces, with the webhook', time.time() - began, ' s')
-    is_ready = lambda task: task['status'].get('members') == '3/3'
+
+    def is_ready(task):
+        return task['status'].get('members') == '3/3'
+
     for team in teams:
         while (
             not all(map(is_ready, api.call('%s/namespaces/%s/kapacitortasks' % (GROUP, team))['items']))

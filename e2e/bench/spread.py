@@ -3,10 +3,11 @@
 
 spread.py --programs DIR [--members 1,2,3,4,6,8,10] [--picture FILE.svg] [--data DIR]
 
-Each size is a new cluster with the same 3 000 tasks: thresholds, windows, stateDuration, derivatives, deadman switches and
-queries of a real influxd. 100 hosts send a point of each of 30 measurements every second, to all members, and some alerts
-fire. The figures are for the busiest member over one minute, which includes a snapshot of all tasks. Memory is that above an
-idle member's. Exits with 1 if a member of six needs more than 45 % of what a member that runs all tasks needs.
+Each size is a new cluster with the same 3 000 tasks: thresholds, windows, stateDuration, derivatives, deadman switches
+and queries of a real influxd. 100 hosts send a point of each of 30 measurements every second, to all members, and some
+alerts fire. The figures are for the busiest member over one minute, which includes a snapshot of all tasks. Memory is
+that above an idle member's. Exits with 1 if a member of six needs more than 45 % of what a member that runs all tasks
+needs.
 """
 
 import argparse
@@ -69,7 +70,7 @@ def queries(influxd):
 
 
 def measure(a, influxd, size):
-    """Returns the tasks, CPU share and megabytes of the busiest member, and the requests that InfluxDB gets for each query."""
+    """Returns the tasks, CPU share and megabytes of the busiest member, and InfluxDB's requests for each query."""
     options = [SHARED_DEFINITIONS, {'cluster': {'task-members': 2}}, querying(influxd)]
     members = [start_member(a.programs, os.path.join(a.dir, '%d-%d' % (size, n)), *options) for n in range(size)]
     stopped = threading.Event()
@@ -90,9 +91,9 @@ def measure(a, influxd, size):
         cpu = [member.cpu() for member in members]
         asked = queries(influxd)
         time.sleep(SECONDS)
-        cpu = max(member.cpu() - before for member, before in zip(members, cpu)) / SECONDS
+        cpu = max(member.cpu() - before for member, before in zip(members, cpu, strict=True)) / SECONDS
         asked = (queries(influxd) - asked) / (TASKS / len(KINDS) * SECONDS / QUERY_EVERY)
-        return tasks, cpu, max(member.memory() - before for member, before in zip(members, idle)), asked
+        return tasks, cpu, max(member.memory() - before for member, before in zip(members, idle, strict=True)), asked
     finally:
         stopped.set()
         if writer.is_alive():
@@ -103,8 +104,13 @@ def measure(a, influxd, size):
 
 def picture(shares):
     """A line chart of CPU and memory by the number of members, as SVG."""
-    x = lambda size: 50 + (size - 1) * 60
-    y = lambda share: 250 - share * 200
+
+    def x(size):
+        return 50 + (size - 1) * 60
+
+    def y(share):
+        return 250 - share * 200
+
     parts = ['<rect width="620" height="300" fill="#fff"/>']
     for percent in range(0, 101, 25):
         parts.append(
@@ -113,7 +119,8 @@ def picture(shares):
         )
     parts += ['<text x="%d" y="270" text-anchor="middle">%d</text>' % (x(size), size) for size in range(1, 11)]
     parts.append(
-        '<text x="320" y="290" text-anchor="middle">members</text><text x="50" y="20" font-weight="bold">The busiest member, compared with one that runs all 3 000 tasks</text>'
+        '<text x="320" y="290" text-anchor="middle">members</text>'
+        '<text x="50" y="20" font-weight="bold">The busiest member, compared with one that runs all 3 000 tasks</text>'
     )
     lines = [
         ('CPU', '#0969da', {size: it[0] for size, it in shares.items()}),
@@ -128,8 +135,8 @@ def picture(shares):
             % (points, colour, dashes, 66 + 15 * row, colour, name)
         )
     return (
-        '<svg xmlns="http://www.w3.org/2000/svg" width="620" height="300" font-family="sans-serif" font-size="12">\n%s\n</svg>\n'
-        % '\n'.join(parts)
+        '<svg xmlns="http://www.w3.org/2000/svg" width="620" height="300" font-family="sans-serif" font-size="12">'
+        '\n%s\n</svg>\n' % '\n'.join(parts)
     )
 
 
@@ -143,7 +150,8 @@ def main():
     shares = {}
     baseline = None
     print(
-        '| members | most tasks on one | CPU, % of a core | share | memory, MB | share | requests per query |\n|---|---|---|---|---|---|---|'
+        '| members | most tasks on one | CPU, % of a core | share | memory, MB | share | requests per query |\n'
+        '|---|---|---|---|---|---|---|'
     )
     with tempfile.TemporaryDirectory(prefix='spread-', dir=a.data) as a.dir, Influxd(a.dir, timeout=60) as influxd:
         influxd.run()

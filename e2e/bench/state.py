@@ -4,8 +4,8 @@
 state.py --programs DIR [--data DIR]
 
 200 000 hosts each send a point every 10 s to a task that keeps the last 10 in a window. The cost of a snapshot is the
-difference between a member that takes one every 5 s and one that takes none. A point has waited from the beginning of its
-write until the task has processed it. Exits with 1 if a target is missed.
+difference between a member that takes one every 5 s and one that takes none. A point has waited from the beginning of
+its write until the task has processed it. Exits with 1 if a target is missed.
 """
 
 import argparse
@@ -31,7 +31,7 @@ SCRIPT = """stream|from().measurement('cpu').groupBy('host')|window().period(%ds
 
 
 class Hosts:
-    """Writes one point for each host per round. After the first round they come in another order, the worst case for a snapshot."""
+    """One point for each host per round. Later rounds have another order, the worst case for a snapshot."""
 
     def __init__(self, count):
         self.count = count
@@ -119,7 +119,10 @@ def measure(a):
     yield 'longest wait of a point, with snapshots', wait * 1000, 'ms', 50
     yield 'planned stop', timed(member.terminate, 'it exits', lambda: not member.is_running()), 's', None
     yield 'size of the snapshot', os.path.getsize(glob.glob(member.data_dir + '/snapshots/k-*')[0]) / 2**20, 'MB', None
-    is_ready = lambda: member.is_ready() and groups(member) == GROUPS
+
+    def is_ready():
+        return member.is_ready() and groups(member) == GROUPS
+
     yield (
         'start, until the member is ready and the task has its state',
         timed(member.start, 'it is ready', is_ready),

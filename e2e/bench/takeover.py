@@ -3,9 +3,9 @@
 
 takeover.py --programs DIR [--rounds 10] [--data DIR]
 
-Three members on loopback. A first alert shows which member sends first, and the normal latency.
-Then that member is killed (-9), and the next alert is raised at once on the two others. Exits with 1 if an alert was lost
-or arrived twice, or if the median added delay is above 50 ms.
+Three members on loopback. A first alert shows which member sends first, and the normal latency. Then that member is
+killed (-9), and the next alert is raised at once on the two others. Exits with 1 if an alert was lost or arrived twice,
+or if the median added delay is above 50 ms.
 """
 
 import argparse

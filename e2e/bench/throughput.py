@@ -4,10 +4,11 @@
 throughput.py --programs DIR [--members 3] [--events 120000] [--topics 100] [--data DIR] [--spread] [--post]
 
 Members on loopback, redundancy 0: every event is durable on every member and done on every member before it counts. The
-handler writes a line to a file, which is the closest thing to an instant receiver. Clients, receiver
-and all members share the machine. Every member is sent every point, as subscriptions do (--spread: each point to one member
-only; --post: alerts go to a receiver by HTTP), in requests of a thousand, never more than 5 000 events ahead of what has been handled. Prints events per second
-from the first request to the last event done everywhere. Exits with 1 if events were lost or duplicated, or if the target is missed.
+handler writes a line to a file, which is the closest thing to an instant receiver. Clients, receiver and all members
+share the machine. Every member is sent every point, as subscriptions do (--spread: each point to one member only;
+--post: alerts go to a receiver by HTTP), in requests of a thousand, never more than 5 000 events ahead of what has been
+handled. Prints events per second from the first request to the last event done everywhere. Exits with 1 if events were
+lost or duplicated, or if the target is missed.
 """
 
 import argparse
@@ -114,7 +115,7 @@ def main():
         cpu = [m.cpu_by_thread() for m in members]
         share = (lambda k, number: k % a.members == number) if a.spread else (lambda k, number: True)
         took = feed(a, members, share)
-        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu)]
+        cpu = [m.cpu_by_thread() - before for m, before in zip(members, cpu, strict=True)]
         messages = said(members, a.events)
         if a.post:
             copies = collections.Counter(message for message, _, _ in receiver.ask('/seen')['arrivals'])
@@ -137,7 +138,7 @@ def main():
             )
         )
         print('  said per event', messages)
-        for m, c in zip(members, cpu):
+        for c in cpu:
             print('  us of CPU per event', {k: round(v * 1e6 / a.events) for k, v in c.most_common(6)})
         return 0 if not lost and not doubled and rate >= TARGET else 1
 

@@ -11,7 +11,8 @@ import urllib.parse
 from PIL import Image
 from playwright.sync_api import sync_playwright
 
-PHONE, DESKTOP = {'width': 390, 'height': 760}, {'width': 1000, 'height': 700}
+PHONE = {'width': 390, 'height': 760}
+DESKTOP = {'width': 1000, 'height': 700}
 ZONE = 'Europe/Berlin'
 PICTURES = 'docs/pictures' if os.environ.get('UPDATE') else 'target/pictures'
 
@@ -77,7 +78,9 @@ def other_site(html, proxied):
             self.wfile.write(body)
 
         do_POST = do_GET
-        log_message = lambda self, *_: None
+
+        def log_message(self, *_):
+            return None
 
     with http.server.ThreadingHTTPServer(('127.0.2.1', 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -288,7 +288,10 @@ def hostile_texts_stay_text(world, browser):
                 .message('{{ index .Fields "text" }}')
             |eval(lambda: int("text")).as('n')""" % (attack, attack, field, attack)
     sample.define_task(world, 'evil', script)
-    escape = lambda text: text.replace('=', r'\=')
+
+    def escape(text):
+        return text.replace('=', r'\=')
+
     text = attack.replace('"', r'\"') + 'x' * 200_000
     world.write(
         [
@@ -345,7 +348,8 @@ def other_sites_can_link_but_not_submit_fetch_or_frame(world, browser):
     token = browser.open(member + 'ui/new-silence?task=cpu').locator('[name=token]').get_attribute('value')
     fields = {'token': token, 'task': 'forged', 'for': '1h'}
     inputs = ''.join('<input name="%s" value="%s">' % field for field in fields.items())
-    html = f'<a href="{member}">link</a> <form method="post" action="{member}ui/new-silence">{inputs}<button>submit</button></form>'
+    form = '<form method="post" action="%sui/new-silence">%s<button>submit</button></form>' % (member, inputs)
+    html = '<a href="%s">link</a> %s' % (member, form)
     with other_site(html, proxied=member) as site:
         page = browser.open(site)
         with page.expect_response(member + 'ui/alerts') as framed:

@@ -1,5 +1,6 @@
-"""What goes wrong. Each function causes its trouble, and ends it before it returns. Its sleeps are the length of the trouble.
+"""What goes wrong. Each function causes its trouble, and ends it before it returns.
 
+Its sleeps are the length of the trouble.
 In a fault, one member of each task still gets every point. In a gap, no member does, but InfluxDB has the points.
 A scenario is a case in which keeping quiet could go too far.
 """
@@ -140,7 +141,8 @@ def edit(stage):
             if step == 'disabled':
                 stage.load.wait_for_a_write()
 
-    command_line, chronograf = ('script', 'disabled', 'enabled'), ('disabled', 'script', 'enabled')
+    command_line = ('script', 'disabled', 'enabled')
+    chronograf = ('disabled', 'script', 'enabled')
     for steps in command_line, chronograf:
         for change in (lambda task: task), tasks.with_comment, tasks.with_idle_node:
             current = {name: change(task) for name, task in current.items()}
@@ -230,7 +232,7 @@ def all_writes_refused(stage):
 
 
 def all_writes_blocked(stage):
-    """The members can still query InfluxDB. It gives up the oldest writes, and the others arrive late and out of order."""
+    """The members can still query InfluxDB. It gives up the oldest writes; the others arrive late and out of order."""
     for member in stage.lab.members:
         stage.lab.network.block(member.number, INFLUXD, HTTP)
     time.sleep(45)
@@ -265,7 +267,7 @@ def all_miss_writes(stage):
 
 
 def complete_member_dies(stage):
-    """The only member that has all points dies while the others are behind, and stays away for longer than they may be silent."""
+    """The only member with all points dies while the others are behind, for longer than they may be silent."""
     victim = stage.victim()
     stage.refuse_writes(member for member in stage.lab.members if member is not victim)
     time.sleep(6)

@@ -1,4 +1,4 @@
-"""The processes of a comparison: one influxd, a cluster, an undisturbed member, and a receiver for each of the two sides."""
+"""The processes of a comparison: one influxd, a cluster, an undisturbed member, and a receiver for each side."""
 
 import collections
 import datetime
@@ -69,7 +69,10 @@ class LabMember(Member):
     def state(self, task):
         """What the task's httpOut serves: the newest values of each group."""
         series = self.get('/tasks/%s/state' % task)['series'] or []
-        return {','.join(s['tags'].values()): [dict(zip(s['columns'], row)) for row in s['values']] for s in series}
+        return {
+            ','.join(s['tags'].values()): [dict(zip(s['columns'], row, strict=True)) for row in s['values']]
+            for s in series
+        }
 
 
 class Lab:

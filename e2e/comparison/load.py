@@ -38,8 +38,10 @@ class Points:
             flaps = self.in_episode('flap', host, moment, 400, 10, 20) and moment % 2 == 1
             if frozen:
                 value = 99 if bad else 20
+            elif bad:
+                value = dice.randint(85, 99)
             else:
-                value = dice.randint(85, 99) if bad else dice.randint(20, 40)
+                value = dice.randint(20, 40)
             self.counters[host] += value
             direction = 1 if (second + HISTORY) % 40 < 20 else -1
             yield 'cpu,host=%s,dc=d%d value=%d,counter=%d,direction=%d,flag=%d,status="%s" %d' % (

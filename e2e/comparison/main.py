@@ -61,7 +61,8 @@ def parse_options():
 
 def play(stage, steps, complete, options):
     """Causes the faults under load, and returns their phases."""
-    lab, load = stage.lab, stage.load
+    lab = stage.lab
+    load = stage.load
     load.start()
     troubles = [('start', load.began, load.began)]
     until('the first points are written', lambda: load.second >= START and not load.is_late(), PATIENCE)
@@ -79,7 +80,9 @@ def play(stage, steps, complete, options):
     time.sleep(END if complete else END_IF_INCOMPLETE)
     load.stop()
     ends = [first for _, first, _ in troubles[1:]] + [load.began + load.second]
-    return [Phase(name, first, recovered, end - 1) for (name, first, recovered), end in zip(troubles, ends)]
+    return [
+        Phase(name, first, recovered, end - 1) for (name, first, recovered), end in zip(troubles, ends, strict=True)
+    ]
 
 
 def compare_when_done(lab, names, phases, complete):

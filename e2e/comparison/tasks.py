@@ -75,7 +75,7 @@ DIRECT = {'direct': Task(stream('direct'), alert('value', '> 0', ''))}
 
 # The values of these tasks depend on more than the points that all members get, so their state is not compared.
 WITHOUT_SHARED_STATE = {'deadman', 'batch', 'direct'}
-# These tasks never forget a point. Once all members have missed one, their results differ from the undisturbed member's.
+# These tasks never forget a point. Once all members have missed one, they differ from the undisturbed member's.
 # For the same reason, no history from InfluxDB is long enough for a member that starts them without their state.
 NEVER_FORGET = {'cumulative', 'sigma', 'total', 'late_sum', 'late_total'}
 WITH_LATE_POINTS = {'late_sum', 'late_total'}
@@ -133,7 +133,10 @@ def define(lab, tasks):
 def wait_until_processed(lab, names):
     """Waits until these tasks have come as far on each of their members as on the undisturbed one."""
     runners = lab.runners()
-    newest = lambda member, name: max((rows[-1]['time'] for rows in member.state(name).values()), default='')
+
+    def newest(member, name):
+        return max((rows[-1]['time'] for rows in member.state(name).values()), default='')
+
     for name in names:
         for member in runners[name]:
             until(

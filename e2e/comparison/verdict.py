@@ -14,6 +14,7 @@ repeats        an alert from the time of a gap was not sent, and has the same le
 """
 
 import collections
+import itertools
 
 import tasks
 from faults import GAPS
@@ -43,7 +44,8 @@ COLUMNS = [
     'repeats',
 ]
 
-# A fault, which ends at `recovered`, and the rest after it. Alerts and points belong to a phase by their own time, not by their arrival.
+# A fault, which ends at `recovered`, and the rest after it.
+# Alerts and points belong to a phase by their own time, not by their arrival.
 Phase = collections.namedtuple('Phase', 'name first recovered last')
 # One count in a column.
 Finding = collections.namedtuple('Finding', 'column id time detail')
@@ -58,7 +60,7 @@ def task_of(id):
 
 
 def align_deadman(sent, right):
-    """`deadman` counts by the clock, so two members may see the same event one interval apart. This gives it one time."""
+    """`deadman` counts by the clock, so two members may see an event one interval apart. This gives it one time."""
     right_keys, sent_keys = {key(a) for a in right}, {key(a) for a in sent}
     unmatched = sorted(k for k in right_keys - sent_keys if task_of(k[0]) == 'deadman')
     times = {}
@@ -79,7 +81,8 @@ def by_key(alerts):
 
 
 def compare_alerts(sent, right):
-    sent, right, newest = by_key(sent), by_key(right), {}
+    sent, right = by_key(sent), by_key(right)
+    newest = {}
     for id, time, level in right:
         yield Finding('alerts', id, time, level)
         if (id, time, level) not in sent:
@@ -103,7 +106,8 @@ def compare_alerts(sent, right):
 
 def levels_at(time, alerts):
     """What a receiver shows for each id, until the first alert from after this time arrives."""
-    levels, passed = {}, set()
+    levels = {}
+    passed = set()
     for alert in alerts:
         if alert.time > time:
             passed.add(alert.id)
@@ -163,7 +167,7 @@ def excuse(finding, phases, repeats):
 
 
 def compare_states(lab, names, complete):
-    """Describes each task whose members differ: from the undisturbed one if some member was complete, else from each other."""
+    """Describes each task whose members differ from the undisturbed one or, if none was complete, from each other."""
     runners = lab.runners()
     for name in names:
         if len(runners[name]) != lab.members_per_task():
@@ -183,7 +187,7 @@ def longest_silence(sent, first, last):
     for pulse in tasks.PULSES:
         arrivals = [copies[0].arrived for (id, _, _), copies in by_key(sent).items() if task_of(id) == pulse]
         times = [first, *(time for time in arrivals if first < time < last), last]
-        longest = max(longest, *(later - earlier for earlier, later in zip(times, times[1:])))
+        longest = max(longest, *(later - earlier for earlier, later in itertools.pairwise(times)))
     return longest
 
 
@@ -191,7 +195,8 @@ class Comparison:
     """The differences at this moment. `complete`: some member of each task has had all points."""
 
     def __init__(self, lab, names, phases, complete):
-        self.phases, self.complete = phases, complete
+        self.phases = phases
+        self.complete = complete
         first, last = phases[0].first, phases[-1].last
         right, sent = (lab.alerts(side) for side in SIDES)
         repeats = set(repeats_in(right))
@@ -251,7 +256,7 @@ class Comparison:
         ]
         rows = [['fault', *COLUMNS]]
         rows += [[name, *(str(n[column]) for column in COLUMNS)] for name, n in [*counts, ('all', self.total)]]
-        widths = [max(map(len, column)) for column in zip(*rows)]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         rows.insert(1, ['-' * width for width in widths])
         return '\n'.join('| %s |' % ' | '.join(map(str.ljust, row, widths)) for row in rows)
 

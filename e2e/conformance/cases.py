@@ -9,6 +9,7 @@ import glob
 import json
 import os
 import re
+from pathlib import Path
 
 
 def load(folder, pattern=''):
@@ -16,7 +17,7 @@ def load(folder, pattern=''):
     found = []
     for path in sorted(glob.glob(os.path.join(folder, '*.json'))):
         area = os.path.basename(path)[:-5]
-        found += [('%s__%s' % (area, c['name']), c) for c in json.load(open(path))]
+        found += [('%s__%s' % (area, c['name']), c) for c in json.loads(Path(path).read_text())]
     return [f for f in found if re.search(pattern, f[0])]
 
 
@@ -24,7 +25,7 @@ def expected(paths):
     """called -> reason, from the lists."""
     listed = {}
     for path in paths or ():
-        for line in open(path):
+        for line in Path(path).read_text().splitlines():
             name, _, reason = line.split('#', 1)[0].strip().partition(' ')
             if name:
                 listed[name] = reason.strip() or 'no reason given'
@@ -32,7 +33,10 @@ def expected(paths):
 
 
 def verdict(results, listed):
-    """Prints failures that are not listed and listed cases that pass; counts. No case at all is a failure. results: called -> '' | 'skip' | difference."""
+    """Prints failures that are not listed and listed cases that pass; counts. No case at all is a failure.
+
+    `results`: called -> '' | 'skip' | difference.
+    """
     bad = 0
     for called, difference in results.items():
         if difference == 'skip':

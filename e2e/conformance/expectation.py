@@ -52,7 +52,10 @@ def match(e, a, b, at='$'):
             'nonempty': lambda: bool(a),
         }.get(k)
         if k.startswith('re:'):
-            ok = lambda: isinstance(a, str) and re.fullmatch(k[3:], a, re.S)
+
+            def ok():
+                return isinstance(a, str) and re.fullmatch(k[3:], a, re.S)
+
         if ok:
             return None if ok() else '%s: want %s got %s' % (at, e, json.dumps(a)[:300])
     if isinstance(e, dict):
@@ -75,7 +78,7 @@ def match(e, a, b, at='$'):
     if isinstance(e, list):
         if not isinstance(a, list):
             return '%s: want list got %s' % (at, json.dumps(a)[:200])
-        for i, (x, y) in enumerate(zip(e, a)):
+        for i, (x, y) in enumerate(zip(e, a, strict=False)):
             d = match(x, y, b, '%s[%d]' % (at, i))
             if d:
                 return d

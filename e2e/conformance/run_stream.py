@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Replay the TICKscript stream corpus against a running Kapacitor-compatible daemon.
+
 run_stream.py --url http://127.0.0.1:9092 [--filter RE] [--expected LIST]... [--jobs N] DIR
-DIR holds the cases, a file per area (cases.py). The runner defines and enables the task, writes the lines, waits until the
-task has drained, then compares what httpOut serves ("final") and everything the httpPost behind each
-httpOut delivered ("emitted"). {{CAPTURE}} in a script stands for the address of the capture server inside
-this program; the last path element of the URL is the name of the output.
+
+DIR holds the cases, a file per area (cases.py). The runner defines and enables the task, writes the lines, waits until
+the task has drained, then compares what httpOut serves ("final") and everything the httpPost behind each httpOut
+delivered ("emitted"). {{CAPTURE}} in a script stands for the address of the capture server inside this program; the
+last path element of the URL is the name of the output.
+
 Case keys read here: db rp dbrps no_dbrp vars template script outputs input writes stop check compare
 define_error node_stats expect. "ordered": the results of each group (measurement + tags) in order;
 "multiset": all results of an output in any order. Floats are equal within 1e-9 relative.
@@ -97,7 +100,10 @@ def observe(case, tid):
     """Run one case; returns the observed expectations."""
     base = '%s/%s' % (CAPTURE.url, tid)
     out = {}
-    hide = lambda s: s.replace(base, '{{CAPTURE}}').replace(tid, '{{TASK}}')
+
+    def hide(s):
+        return s.replace(base, '{{CAPTURE}}').replace(tid, '{{TASK}}')
+
     task = {'id': tid, 'type': 'stream', 'status': 'enabled'}
     if not case.get('no_dbrp'):
         task['dbrps'] = [{'db': case['db'], 'rp': case['rp']}] + case.get('dbrps', [])
@@ -115,7 +121,10 @@ def observe(case, tid):
     if st == 200:
         st, b = call('POST', '/tasks', task)
     if st != 200:
-        scope = lambda m: m.group(1) + ','.join(sorted(m.group(2).split(',')))  # listed in no fixed order
+
+        def scope(m):
+            return m.group(1) + ','.join(sorted(m.group(2).split(',')))  # listed in no fixed order
+
         return {'define_error': {'status': st, 'error': re.sub(r'(Names in scope: )(.*)', scope, hide(error_of(b)))}}
     t = json.loads(b)
     out.update({k: hide(t[k]) if k == 'script' else t[k] for k in ('script', 'vars') if k in case.get('check', ())})
@@ -152,10 +161,12 @@ def close(a, b):
     return type(a) is type(b) and a == b
 
 
-clean = lambda s: {k: v for k, v in s.items() if v not in (None, {}, [])} if isinstance(s, dict) else s
-gkey = lambda result: json.dumps(
-    [[s.get('name', ''), s.get('tags') or {}] for s in result if isinstance(s, dict)], sort_keys=True
-)
+def clean(s):
+    return {k: v for k, v in s.items() if v not in (None, {}, [])} if isinstance(s, dict) else s
+
+
+def gkey(result):
+    return json.dumps([[s.get('name', ''), s.get('tags') or {}] for s in result if isinstance(s, dict)], sort_keys=True)
 
 
 def match(want, got, what):
@@ -240,7 +251,7 @@ def main():
         {'id': SENTINEL, 'type': 'stream', 'status': 'enabled', 'dbrps': where, 'script': "stream|from()|httpOut('s')"},
     )
     with ThreadPoolExecutor(ARGS.jobs) as pool:
-        results = dict(zip([called for called, _ in named], pool.map(one, cases)))
+        results = dict(zip([called for called, _ in named], pool.map(one, cases), strict=True))
     call('DELETE', '/tasks/' + SENTINEL)
     print('took %.1f s' % (time.time() - t0))
     sys.exit(corpus.verdict(results, corpus.expected(ARGS.expected)))

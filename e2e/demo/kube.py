@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""A demo on a real Kubernetes: installs a cluster, gives it a task and a Slack handler, scales, stops and deletes it, then recreates it with Helm.
+"""A demo of the operator on a real Kubernetes.
 
-Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks
-passed. Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes
-it at the end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY
-is where it finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
+Installs a cluster, gives it a task and a Slack handler, scales, stops and deletes it, then recreates it with Helm.
+Narrates each step, shows the commands as a user types them, and checks the results. Exit code 0 if all checks passed.
+Without KUBECONFIG it starts a one-node Kubernetes on this machine (as root), loads the images, and removes it at the
+end; KUBE_KEEP=1 keeps it running. With KUBECONFIG it uses that cluster, in separate namespaces; REGISTRY is where it
+finds the images kapacitor-operator and kapacitord (`make publish` pushes them), INFLUXDB_IMAGE an InfluxDB 1.x.
 """
 
 import argparse
@@ -131,7 +132,7 @@ def events():
     )
 
 
-# --- the story ---------------------------------------------------------------------------------------------------------
+# --- the story --------------------------------------------------------------------------------------------------------
 
 
 def install(helm_set):
@@ -179,7 +180,7 @@ def make():
     took = in_sync(3)
     say('Three members became one cluster within %.0f s.' % took)
     rows = user('kubectl', 'get', 'kc').splitlines()
-    check('the columns', rows[0].split() == 'NAME READY VERSION STATUS PROBLEMS AGE'.split(), rows[0])
+    check('the columns', rows[0].split() == ['NAME', 'READY', 'VERSION', 'STATUS', 'PROBLEMS', 'AGE'], rows[0])
     row = rows[1].split()
     check('the row', row[:2] == ['demo', '3/3'] and row[3] == 'InSync', row)
     listed = user('kubectl', 'exec', 'demo-0', '--', 'kapacitorctl', 'member', 'list')
@@ -319,7 +320,7 @@ def leave():
     check('the definition stays', get('crd', 'kapacitorclusters.kapacitor.dev') != {})
 
 
-# --- the Kubernetes to use ---------------------------------------------------------------------------------------------
+# --- the Kubernetes to use --------------------------------------------------------------------------------------------
 
 
 class Here:

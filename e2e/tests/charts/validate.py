@@ -1,6 +1,7 @@
 """Checks manifests against Kubernetes' own schemas, no unknown field allowed: validate.py FOLDER VERSION…
 
-Prints how many checks were made; exit code 1 and a line each for what is wrong. Custom resources have no schema here."""
+Prints how many checks were made; exit code 1 and a line each for what is wrong. Custom resources have no schema here.
+"""
 
 import pathlib
 import sys
@@ -9,7 +10,8 @@ import kubernetes_validate
 import yaml
 
 OURS = {'CustomResourceDefinition', 'KapacitorCluster', 'PodMonitor', 'PrometheusRule', 'ServiceMonitor'}
-checks, wrong = 0, []
+checks = 0
+wrong = []
 for path in sorted(pathlib.Path(sys.argv[1]).glob('*.yaml')):
     for manifest in yaml.safe_load_all(path.read_text()):
         if not manifest or manifest['kind'] in OURS:
