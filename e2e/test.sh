@@ -40,6 +40,11 @@ simulated() {
     tier "$1 simulated clusters of 5, each task on 2" "$programs/simulate" chaos --members 5 --task-members 2 --seeds "0..$1" --minutes 10
 }
 
+python_tiers() {
+    tier "format of Python" e2e/ruff.sh format --check
+    tier "lints of Python" e2e/ruff.sh check
+}
+
 finish() {
     printf '\nall tiers in %d s\n%d passed, %d failed\n' "$SECONDS" "$passed" "$failed"
     [ "$failed" = 0 ]
@@ -48,6 +53,7 @@ finish() {
 
 if [ "${1-}" = check ]; then
     tier "format" cargo fmt --all --check
+    python_tiers
     tier "lints" cargo clippy --quiet --workspace --all-targets -- -D warnings
     tier "build" cargo build --quiet --workspace --all-targets || finish
     tier "unit tests" tests --lib --test project
@@ -61,6 +67,7 @@ fi
 kube_build=$!
 
 tier "format" cargo fmt --all --check
+python_tiers
 if tier "build" cargo build --quiet --workspace --all-targets; then
     tier "unit tests" tests --lib --test project --test decoders
     # Clippy needs a separate build, so run it in the background of tiers that leave a core idle.
