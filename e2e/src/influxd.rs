@@ -93,7 +93,8 @@ impl Influxd {
     }
 
     fn config(&self) -> String {
-        let (host, auth) = (self.host, self.auth);
+        let host = self.host;
+        let auth = self.auth;
         let dir = self.directory.path().display();
         format!(
             "reporting-disabled = true\nbind-address = \"{host}:8088\"\n\

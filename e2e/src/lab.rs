@@ -167,13 +167,15 @@ impl Lab {
     }
 
     fn script(&self) -> String {
-        let (name, here) = (&self.name, Self::HERE);
+        let name = &self.name;
+        let here = Self::HERE;
         let mut script = format!(
             "ip netns add {name}\nip -n {name} link set lo up\nip -n {name} link add br0 type bridge\n\
              ip -n {name} addr add {here}/24 dev br0\nip -n {name} link set br0 up\n"
         );
         for n in 0..usize::from(self.hosts) {
-            let (host, address) = (self.host_name(n), address(n));
+            let host = self.host_name(n);
+            let address = address(n);
             let _ = write!(
                 script,
                 "ip netns add {host}\nip -n {host} link set lo up\n\

@@ -168,10 +168,14 @@ impl Load {
 
     /// Starts writing `rate` events per second, spread over this many topics, to the members of [`Load::set`].
     pub fn start(events: &Events, rate: u64, topics: u64) -> Self {
-        let (stop, targets) = (Arc::new(AtomicBool::new(false)), Targets::default());
-        let (stopped, to, events) = (stop.clone(), targets.clone(), events.clone());
+        let stop = Arc::new(AtomicBool::new(false));
+        let targets = Targets::default();
+        let stopped = stop.clone();
+        let to = targets.clone();
+        let events = events.clone();
         let clock = thread::spawn(move || {
-            let (start, mut written) = (Instant::now(), 0);
+            let start = Instant::now();
+            let mut written = 0;
             for tick in 1.. {
                 let due = (start + PERIOD * tick).saturating_duration_since(Instant::now());
                 thread::sleep(due);
@@ -199,7 +203,8 @@ impl Load {
         for member in members {
             targets.entry(*member).or_insert_with(|| {
                 let (line, batches) = sync_channel::<Batch>(WAITING);
-                let (member, events) = (*member, events.clone());
+                let member = *member;
+                let events = events.clone();
                 thread::spawn(move || {
                     for (lines, numbers) in batches {
                         events.deliver(member, &lines, numbers);

@@ -61,7 +61,8 @@ impl Member {
         let host = on.address;
         let directory = tempfile::Builder::new().prefix("member-").tempdir().expect("a directory");
         let pidfile = directory.path().join("pid");
-        let (sections, environment) = (BTreeMap::new(), BTreeMap::new());
+        let sections = BTreeMap::new();
+        let environment = BTreeMap::new();
         let mut member = Self {
             process: None,
             host: on,
@@ -126,7 +127,8 @@ impl Member {
     /// Makes the member crash, panic or hang at this step (see [`Member::set_faulty`]; the steps are in `daemon/src/system/fault.rs`).
     pub fn arm(&self, step: &str) {
         // Rename the file into place, so that the member never reads a partial step name.
-        let (file, new) = (self.fault_file(), self.directory.path().join("fault.new"));
+        let file = self.fault_file();
+        let new = self.directory.path().join("fault.new");
         std::fs::write(&new, step).and_then(|()| std::fs::rename(&new, file)).expect("written");
     }
 
@@ -176,7 +178,8 @@ impl Member {
             command.env("KAPACITOR_FAULT_POINT", self.fault_file());
         }
         command.envs(std::mem::take(&mut self.environment));
-        let (name, log) = (format!("kapacitord {}", self.host()), self.log_file());
+        let name = format!("kapacitord {}", self.host());
+        let log = self.log_file();
         let process = lab::within(&self.host, || Process::start(command, &name, &log));
         self.process = Some(process.expect("kapacitord can be started"));
     }
@@ -382,7 +385,8 @@ impl Member {
 
     /// Runs `kapacitorctl WORDS…` against this member, with its configuration if the command reads one.
     pub fn ctl(&self, words: &[&str]) -> Said {
-        let (url, config) = (self.url(), self.config().display().to_string());
+        let url = self.url();
+        let config = self.config().display().to_string();
         let mut all = vec!["-url", url.as_str()];
         all.extend(words);
         let mut environment = vec![("KAPACITOR_CONFIG_PATH", config.as_str())];
@@ -396,7 +400,8 @@ impl Member {
 
     /// Runs `kapacitor WORDS…` against this member, with its configuration if the command reads one.
     pub fn cli(&self, words: &[&str]) -> Said {
-        let (url, config) = (self.url(), self.config().display().to_string());
+        let url = self.url();
+        let config = self.config().display().to_string();
         let environment = [("KAPACITOR_URL", &*url), ("KAPACITOR_CONFIG_PATH", &*config)];
         program::run_with("kapacitor", words, &environment)
     }

@@ -14,7 +14,8 @@ pub fn until<T, E: Display>(
     what: &str,
     mut ask: impl FnMut() -> Result<T, E>,
 ) -> T {
-    let (start, within) = (Instant::now(), within * timeout_factor());
+    let start = Instant::now();
+    let within = within * timeout_factor();
     loop {
         match ask() {
             Ok(found) => return found,

@@ -78,10 +78,12 @@ fn checkov_finds_nothing_that_is_not_explained() {
     let text = |json: &Json| json.as_str().unwrap_or("?").to_owned();
     let mut found = BTreeSet::new();
     for finding in failed {
-        let (check, resource) = (text(&finding["check_id"]), text(&finding["resource"]));
+        let check = text(&finding["check_id"]);
+        let resource = text(&finding["resource"]);
         let kind = resource.split('.').next().unwrap_or_default().to_owned();
         let explained = EXPLAINED.iter().any(|(c, k, _)| (*c, *k) == (&check, &kind));
-        let (file, name) = (text(&finding["file_path"]), text(&finding["check_name"]));
+        let file = text(&finding["file_path"]);
+        let name = text(&finding["check_name"]);
         assert!(explained, "{file}: {resource}: {check} {name}");
         found.insert((check, kind));
     }

@@ -13,7 +13,8 @@ const END: &str = "<!-- end of values -->\n";
 
 /// The comment above each key, by path.
 fn comments(text: &str) -> BTreeMap<String, String> {
-    let (mut path, mut comment) = (Vec::<(usize, String)>::new(), String::new());
+    let mut path = Vec::<(usize, String)>::new();
+    let mut comment = String::new();
     let mut all = BTreeMap::new();
     for line in text.lines() {
         let body = line.trim_start();

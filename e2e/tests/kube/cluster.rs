@@ -171,7 +171,8 @@ impl<'a> Cluster<'a> {
 
     /// The stable host name of a member.
     pub(crate) fn host(&self, ordinal: usize) -> String {
-        let (name, space) = (self.name, &self.space.name);
+        let name = self.name;
+        let space = &self.space.name;
         format!("{name}-{ordinal}.{name}-members.{space}.svc.cluster.local")
     }
 

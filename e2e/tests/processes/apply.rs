@@ -209,7 +209,8 @@ fn prune_deletes_only_what_the_set_has_made() {
     let managed =
         json!({"changes": [{"task": {"id": "managed", "revision": "1", "script": DISK}}]});
     let token = fs::read_to_string(member.data_dir().join("admin.token")).expect("a token");
-    let (login, body) = (format!("Bearer {}", token.trim()), managed.to_string());
+    let login = format!("Bearer {}", token.trim());
+    let body = managed.to_string();
     let headers = [("Authorization", &*login)];
     http::request(member.http(), "POST", "/kapacitor/v1/managed", &headers, body.as_bytes())
         .expect("defined");

@@ -165,7 +165,8 @@ fn an_edited_alert_goes_on_inhibiting() {
         |alert()EVENT.crit(lambda: "state_duration" >= 10).inhibit('TASK', 'host').post('URL')"#;
     let cases = [("message", rule, MESSAGE, KEPT), ("last-node", rule, LAST_NODE, KEPT)];
     let mut trial = Trial::begin(vec![member], &each(&cases, &WAYS));
-    let (services, mut expected) = (Receiver::start(), Vec::new());
+    let services = Receiver::start();
+    let mut expected = Vec::new();
     for Task { id, .. } in &trial.tasks {
         let rule = "stream|from().measurement('service').groupBy('host')\
                     |alert()EVENT.crit(lambda: TRUE).category('TASK').post('URL')";
@@ -283,7 +284,8 @@ impl Trial {
     fn finish(&self, from: u64) {
         self.write(from..END);
         let compare = || {
-            let (sent, mut wrong) = (self.sent(), String::new());
+            let sent = self.sent();
+            let mut wrong = String::new();
             for Task { id, alerts, .. } in &self.tasks {
                 let sent = sent.get(id).cloned().unwrap_or_default();
                 if !agree(&sent, alerts) {
@@ -501,7 +503,8 @@ fn manage(member: &Member, id: &str, script: &str) -> Json {
     let body = json!({"changes": [{"task": task}]}).to_string();
     let token = std::fs::read_to_string(member.data_dir().join("admin.token")).expect("written");
     let login = format!("Bearer {}", token.trim());
-    let (path, headers) = ("/kapacitor/v1/managed", [("Authorization", &*login)]);
+    let path = "/kapacitor/v1/managed";
+    let headers = [("Authorization", &*login)];
     let answer = http::request(member.http(), "POST", path, &headers, body.as_bytes());
     answer.expect("a response").success().expect("accepted").json()["rejections"].clone()
 }

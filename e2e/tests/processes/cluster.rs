@@ -411,7 +411,8 @@ fn impossible_changes_fail_with_a_clear_error() {
     let elsewhere = Member::start().expect("the program exists");
     add(&lone, &elsewhere);
     let nobody = format!("{}:9091", host::fresh());
-    let (api, foreign) = (members[1].http().to_string(), elsewhere.rpc().to_string());
+    let api = members[1].http().to_string();
+    let foreign = elsewhere.rpc().to_string();
     let unknown = "13eeefdd-41b5-453f-928e-cb9c55fd2a5d";
     for (asked, words, parts) in [
         (&members[0], ["member", "add", &nobody], &[nobody.as_str(), "failed to reach"][..]),
@@ -453,7 +454,8 @@ fn an_unreachable_advertised_address_is_reported() {
 #[test]
 fn the_error_for_a_missing_token_says_where_to_find_it() {
     let Some(members) = cluster(1) else { return };
-    let (member, url) = (&members[0], members[0].url());
+    let member = &members[0];
+    let url = members[0].url();
     let token = member.data_dir().join("admin.token").display().to_string();
     let said = e2e::program::run("kapacitorctl", &["member", "remove", &member.id(), "-url", &url]);
     assert_eq!(said.code, Some(1), "{said:?}");

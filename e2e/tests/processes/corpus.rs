@@ -66,9 +66,9 @@ fn the_original_command_line_works_against_us() {
 /// Replays API cases against members started by this command. Known differences must be in one of the
 /// lists.
 fn replay(member: &str, cases_named: &str, cli: Option<PathBuf>, lists: &[&str]) {
-    let (Some(python), Some(cli), Some(influxd)) = (need("python3"), cli, need("influxd")) else {
-        return;
-    };
+    let Some(python) = need("python3") else { return };
+    let Some(cli) = cli else { return };
+    let Some(influxd) = need("influxd") else { return };
     let here = root().join("e2e/conformance");
     let mut command = Command::new(python);
     command.arg(here.join("run_api.py")).args(["--kapacitord", member]);

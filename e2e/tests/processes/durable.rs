@@ -131,7 +131,8 @@ fn nothing_that_was_acknowledged_is_lost_by_kill_9() {
         check(&member, &told);
     }
     let events = lock(&told.events).len();
-    let (tasks, handlers) = (lock(&told.tasks).len(), lock(&told.handlers).len());
+    let tasks = lock(&told.tasks).len();
+    let handlers = lock(&told.handlers).len();
     assert!(
         kills < 100 || events > 100 && tasks > 100 && handlers > 100,
         "too little load: {events} events, {tasks} tasks, {handlers} handlers"

@@ -167,7 +167,8 @@ fn the_gap_is_a_problem(fail: fn(&mut Influxd)) {
     fail(&mut site.influxd);
     site.member.run();
 
-    let (began, second) = (Instant::now(), now() + 1);
+    let began = Instant::now();
+    let second = now() + 1;
     site.define("new", MINUTES);
     let point = |host, time| format!("cpu,host={host} v=95,n=1i {time}000000000\n");
     let points = [point("busy", second - 660), point("busy", second), point("live", second)];
@@ -200,7 +201,8 @@ struct Site {
 impl Site {
     /// `options` are those of `[task]`.
     fn start(options: &[(&str, &str)]) -> Option<Self> {
-        let (influxd, mut member) = (Influxd::start()?, Member::prepare()?);
+        let influxd = Influxd::start()?;
+        let mut member = Member::prepare()?;
         influxd.query("CREATE DATABASE telegraf");
         let end = now() / 10 * 10;
         influxd.write("telegraf", &history(end, 10..4200));
@@ -271,14 +273,16 @@ pub(crate) fn gets_points(member: &Member, influxd: &Influxd) {
 pub(crate) fn sends(member: &Member, receiver: &Receiver, expected: &[(impl AsRef<str>, &str)]) {
     let expected: BTreeMap<_, _> = expected.iter().map(|(id, all)| (id.as_ref(), *all)).collect();
     let compare = || {
-        let (alerts, mut sent) = (receiver.alerts(), BTreeMap::<&str, Vec<&str>>::new());
+        let alerts = receiver.alerts();
+        let mut sent = BTreeMap::<&str, Vec<&str>>::new();
         sent.extend(expected.keys().map(|id| (*id, Vec::new())));
         for alert in alerts.iter().filter(|alert| !alert.id.ends_with(' ')) {
             sent.entry(&alert.id).or_default().push(&alert.level);
         }
         let mut wrong = String::new();
         for (id, levels) in sent {
-            let (wanted, levels) = (expected.get(id).copied().unwrap_or(""), levels.join(" "));
+            let wanted = expected.get(id).copied().unwrap_or("");
+            let levels = levels.join(" ");
             if levels != wanted {
                 let _ = write!(wrong, "\n{id}: expected {wanted:?}; got {levels:?}");
             }

@@ -139,7 +139,8 @@ fn subscriptions_of_others_are_never_touched() {
     create("archive", "udp://127.0.0.1:1");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     let others =
         [("telegraf", foreign, "http://127.0.0.1:1"), ("telegraf", "archive", "udp://127.0.0.1:1")];
     let with_mine: Vec<_> = others.into_iter().chain([("telegraf", &*name, &*url)]).collect();
@@ -157,7 +158,8 @@ fn a_changed_destination_is_replaced_and_exclusions_are_honoured() {
     }
     let Some(mut member) = follower(&influxd) else { return };
     member.set("[influxdb.excluded-subscriptions]", "other", "[\"autogen\"]").run();
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url), ("third", &name, &url)]);
     member.kill();
     member.set("[influxdb.subscriptions]", "telegraf", "[\"autogen\"]");
@@ -185,7 +187,8 @@ fn an_unreachable_influxdb_stops_nothing_and_is_used_when_it_returns() {
     assert_eq!(member.metric("kapacitor_influxdb_up"), Ok(0.0));
     influxd.run();
     influxd.query("CREATE DATABASE telegraf");
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url)]);
     until(SOON, "the warning is gone", || match member.metric("kapacitor_influxdb_up")? {
         1.0 => Ok(()),
@@ -219,7 +222,8 @@ fn credentials_are_used_and_wrong_ones_are_reported() {
     });
     member.kill();
     member.set("[[influxdb]]", "password", "\"it's \\\"secret\\\"\"").run();
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     has(&influxd, login, &[("telegraf", &name, &url)]);
     assert!(!member.log().contains("secret"), "the password is not logged");
 }
@@ -284,7 +288,8 @@ fn each_subscription_logs_in_with_a_separate_token() {
     influxd.query("CREATE DATABASE other");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url), ("other", &name, &url)]);
     member.kill();
     member.set("[auth]", "enabled", "true").set("[http]", "auth-enabled", "true").run();
@@ -337,7 +342,8 @@ fn a_change_over_the_api_links_and_unlinks_at_once_and_outlives_a_crash() {
     influxd.query("CREATE DATABASE telegraf");
     let Some(mut member) = follower(&influxd) else { return };
     member.run();
-    let (name, url) = (own_name(&member), destination(&member));
+    let name = own_name(&member);
+    let url = destination(&member);
     has(&influxd, "", &[("telegraf", &name, &url)]);
     let change = |member: &Member, path: &str, body: serde_json::Value| {
         member.send("POST", path, &body).expect("accepted");

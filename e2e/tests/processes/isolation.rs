@@ -16,7 +16,9 @@ const PART: usize = 20;
 fn bad_handlers_do_not_hold_up_the_good_one() {
     let Some(mut member) = Member::prepare() else { return };
     member.set("[logging]", "level", "\"ERROR\"").set("[http]", "log-enabled", "false").run();
-    let (good, hanging, failing) = (Receiver::start(), Receiver::start(), Receiver::start());
+    let good = Receiver::start();
+    let hanging = Receiver::start();
+    let failing = Receiver::start();
     hanging.behave(Behaviour::Hang);
     failing.behave(Behaviour::Answer(500, Duration::ZERO));
     member.define("every", EVERY);

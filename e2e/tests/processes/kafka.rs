@@ -35,9 +35,9 @@ fn an_alert_is_a_record_with_its_id_as_key() {
 #[test]
 #[ignore = "fetches 46 MB of jars"]
 fn a_real_kafka_accepts_the_alert() {
-    let (Some(java), Some(mvn), Some(kcat)) = (need("java"), need("mvn"), need("kcat")) else {
-        return;
-    };
+    let Some(java) = need("java") else { return };
+    let Some(mvn) = need("mvn") else { return };
+    let Some(kcat) = need("kcat") else { return };
     let jars = root().join("target/kafka");
     let mut fetch = Command::new(mvn);
     fetch.args(["-q", "-B", "dependency:copy-dependencies", "-f"]);
@@ -45,9 +45,11 @@ fn a_real_kafka_accepts_the_alert() {
     fetch.arg(format!("-DoutputDirectory={}", jars.display()));
     assert!(fetch.status().expect("maven runs").success(), "the jars are there");
 
-    let (host, directory) = (host::fresh(), tempfile::tempdir().expect("a directory"));
+    let host = host::fresh();
+    let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
-    let (brokers, settings) = (format!("{host}:9192"), directory.join("kafka.properties"));
+    let brokers = format!("{host}:9192");
+    let settings = directory.join("kafka.properties");
     let text = format!(
         "process.roles=broker,controller\nnode.id=1\nlog.dirs={}\n\
          listeners=PLAINTEXT://{brokers},CONTROLLER://{host}:9193\n\

@@ -63,7 +63,10 @@ fn a_member_takes_over_what_another_kapacitor_runs() {
 
 #[test]
 fn the_package_uses_the_paths_of_the_original() {
-    let (Some(daemon), Some(_)) = (need("kapacitord"), need("dpkg-deb")) else { return };
+    let Some(daemon) = need("kapacitord") else { return };
+    if need("dpkg-deb").is_none() {
+        return;
+    }
     let directory = tempfile::tempdir().expect("a directory");
     let programs = daemon.parent().expect("a folder");
     let build = Command::new(root().join("daemon/package/build.sh"))

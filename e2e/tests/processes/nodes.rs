@@ -115,7 +115,8 @@ fn documented() -> Vec<String> {
 
 #[test]
 fn the_alert_of_each_node_is_sent_once_by_three_members() {
-    let (Some(influxd), Some(python)) = (Influxd::start(), need("python3")) else { return };
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(python) = need("python3") else { return };
     influxd.query("CREATE DATABASE telegraf");
     let agent = root().join("e2e/conformance/udf/agent.py").display().to_string();
     let prepare = |member: &mut Member| {
@@ -131,7 +132,8 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
         }
     };
     let Some(members) = cluster_of(3, prepare) else { return };
-    let (receiver, posted) = (Receiver::start(), Receiver::start());
+    let receiver = Receiver::start();
+    let posted = Receiver::start();
     let url = receiver.url("/");
     let folder = tempfile::tempdir().expect("a directory");
     let mut tasks = scripts();

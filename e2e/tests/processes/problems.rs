@@ -129,7 +129,8 @@ fn these_tests_cause_every_kind() {
 
 #[test]
 fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
-    let (Some(mut influxd), Some(mut members)) = (Influxd::start(), prepare(3)) else { return };
+    let Some(mut influxd) = Influxd::start() else { return };
+    let Some(mut members) = prepare(3) else { return };
     influxd.query("CREATE DATABASE telegraf");
     influxd.query("CREATE DATABASE results");
     influxd.write("results", "cpu value=\"a text\"");
@@ -180,7 +181,8 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
 
 #[test]
 fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
-    let (Some(mut influxd), Some(mut members)) = (Influxd::start(), prepare(2)) else { return };
+    let Some(mut influxd) = Influxd::start() else { return };
+    let Some(mut members) = prepare(2) else { return };
     influxd.query("CREATE DATABASE telegraf");
     for member in &mut members {
         follow(member, &influxd);
@@ -200,7 +202,8 @@ fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
 
 #[test]
 fn absent_members_and_tasks_are_reported_by_every_member() {
-    let (Some(mut members), Some(mut joining)) = (prepare(3), Member::prepare()) else { return };
+    let Some(mut members) = prepare(3) else { return };
+    let Some(mut joining) = Member::prepare() else { return };
     put(
         &members[0],
         "load/tasks/here.tick",
@@ -283,7 +286,8 @@ fn crashes_silence_and_a_full_disk_are_reported_by_every_member() {
     }
     reported(&members, &HOST[1..3], || ());
 
-    let (large, mut n) = (format!("http://127.0.0.1:9/{}", "x".repeat(20_000)), 0);
+    let large = format!("http://127.0.0.1:9/{}", "x".repeat(20_000));
+    let mut n = 0;
     reported(&members, &HOST[3..], || {
         disk.fill();
         n += 1;
@@ -310,7 +314,8 @@ fn crashed_members_and_tasks_are_reported_by_every_member() {
 #[test]
 #[ignore = "takes an hour"]
 fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
-    let (Some(influxd), Some(mut members)) = (Influxd::start(), prepare(3)) else { return };
+    let Some(influxd) = Influxd::start() else { return };
+    let Some(mut members) = prepare(3) else { return };
     let minutes = std::env::var("MINUTES").map_or(60, |text| text.parse().expect("a number"));
     let new = need("kapacitord").expect("the members have it");
     let old = std::env::var_os("UPGRADE_FROM").map_or(new.clone(), PathBuf::from);
@@ -352,7 +357,8 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
             if all.is_empty() { Ok(()) } else { Err(json!(all).to_string()) }
         });
     };
-    let (began, duration) = (Instant::now(), Duration::from_mins(minutes));
+    let began = Instant::now();
+    let duration = Duration::from_mins(minutes);
     for round in (0..).take_while(|_| began.elapsed() < duration) {
         members.rotate_left(1);
         let (member, others) = members.split_first_mut().expect("three");

@@ -138,7 +138,8 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     else {
         return;
     };
-    let (host, directory) = (host::fresh().to_string(), tempfile::tempdir().expect("a directory"));
+    let host = host::fresh().to_string();
+    let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path();
     let start = |program: PathBuf, arguments: &[&str]| {
         let name = program.file_name().expect("a file").to_string_lossy().into_owned();

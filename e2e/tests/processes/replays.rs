@@ -125,7 +125,8 @@ fn a_crash_costs_a_recording_its_last_second() {
 fn recordings_leave_a_tenth_of_a_small_disk_free() {
     let Some(mut member) = Member::prepare() else { return };
     let Some(disk) = SmallDisk::mount(member.directory()) else { return };
-    let (filler, all) = (disk.fill(), 48 << 20);
+    let filler = disk.fill();
+    let all = 48 << 20;
     let filler = std::fs::File::options().write(true).open(filler).expect("exists");
     filler.set_len(all * 3 / 4).expect("cut");
     member.set("[replay]", "dir", &format!("{:?}", disk.0)).run();
@@ -178,7 +179,8 @@ fn a_replay_by_the_real_clock_keeps_the_pauses_and_ends_when_it_is_deleted() {
 
 #[test]
 fn a_replayed_task_has_separate_agents() {
-    let (Some(mut member), Some(python)) = (Member::prepare(), need("python3")) else { return };
+    let Some(mut member) = Member::prepare() else { return };
+    let Some(python) = need("python3") else { return };
     let agent = root().join("e2e/conformance/udf/agent.py").display().to_string();
     member.set("[udf.functions.count]", "prog", &format!("{:?}", python.display().to_string()));
     member.set("[udf.functions.count]", "args", &format!("[{agent:?}, \"count\"]"));
@@ -239,7 +241,8 @@ fn in_a_cluster_each_alert_of_a_replay_comes_once() {
 
 #[test]
 fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
-    let (Some(mut member), Some(mut other)) = (Member::start(), Member::prepare()) else { return };
+    let Some(mut member) = Member::start() else { return };
+    let Some(mut other) = Member::prepare() else { return };
     let receiver = Receiver::start();
     member.define_post_handler("cpu", "post", &receiver.url("/alerts")).expect("defined");
     member.define("every", EVERY);
@@ -266,7 +269,8 @@ fn a_backup_of_a_running_member_brings_everything_back_on_another_disk() {
 
 #[test]
 fn watch_shows_what_a_task_logs() {
-    let (Some(member), Some(program)) = (Member::start(), need("kapacitor")) else { return };
+    let Some(member) = Member::start() else { return };
+    let Some(program) = need("kapacitor") else { return };
     member.define("seen", "stream|from().measurement('cpu')|log().prefix('here')");
     let mut watch = Command::new(program);
     watch.args(["-url", &member.url(), "watch", "seen", "lvl=info+"]).stdout(Stdio::piped());

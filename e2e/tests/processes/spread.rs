@@ -83,7 +83,8 @@ fn any_member_serves_requests_about_a_task_and_stands_in_for_its_member() {
     watch.set_nonblocking(true).expect("a socket");
     let recording = json!({"id": "r", "task": "t", "stop": "2001-01-01T00:00:00Z"});
     other.send("POST", "/recordings/stream", &recording).expect("it records");
-    let (mut log, mut time) = (Vec::new(), 0);
+    let mut log = Vec::new();
+    let mut time = 0;
     until(SOON, "the log of the task arrives", || {
         time += 1;
         for member in &members {

@@ -145,7 +145,8 @@ impl Writer {
     pub(crate) fn start(members: &[Member], topics: u64) -> Self {
         let writer = Self { events: Events::of_subscription(), targets: Arc::default() };
         writer.write_to(members);
-        let (events, targets) = (writer.events.clone(), Arc::downgrade(&writer.targets));
+        let events = writer.events.clone();
+        let targets = Arc::downgrade(&writer.targets);
         std::thread::spawn(move || {
             while let Some(targets) = targets.upgrade() {
                 std::thread::sleep(WRITE_INTERVAL);

@@ -75,7 +75,8 @@ fn measurements(influxd: &Influxd, database: &str) -> Json {
 fn a_team_queries_and_writes_only_with_its_own_login() {
     let Some(influxd) = influxd() else { return };
     let Some(member) = member(&influxd) else { return };
-    let (no_login, not_yours) = (Some("need an InfluxDB login"), Some("may use only InfluxDB"));
+    let no_login = Some("need an InfluxDB login");
+    let not_yours = Some("may use only InfluxDB");
     let copy = "|influxDBOut().cluster('blue').database('lab').measurement('copy').buffer(1)";
     for (id, influxdb, script, expect) in [
         ("plain", None, "stream|from()".to_owned(), None),
@@ -95,7 +96,8 @@ fn a_team_queries_and_writes_only_with_its_own_login() {
     // It does not matter here whether the member sees through this query.
     let is_spying = define(&member, "spy", Some("blue"), SPY).is_none();
     until(SOON, "InfluxDB refuses the other database, and permits the team's", || {
-        let (log, lab) = (member.log(), measurements(&influxd, "lab"));
+        let log = member.log();
+        let lab = measurements(&influxd, "lab");
         let is_done = (!is_spying || log.contains("requires READ on hr"))
             && log.contains("not authorized to write")
             && lab == json!([["copy"], ["m"]]);

@@ -158,7 +158,8 @@ fn every_source_file_is_part_of_a_crate() {
 #[test]
 fn responses_are_read_within_limits() {
     for path in sources() {
-        let (name, text) = (shown(&path), std::fs::read_to_string(&path).expect("readable"));
+        let name = shown(&path);
+        let text = std::fs::read_to_string(&path).expect("readable");
         let text: String = text.split_whitespace().collect();
         if name.contains("/tests/") || name.starts_with("e2e") || READERS.contains(&&*name) {
             continue;

@@ -15,7 +15,8 @@ fn c21_two_leaders_do_no_harm() {
     operator.start_rival();
     cluster.scale(3);
     cluster.await_sync(3, LONG);
-    let (id, ids) = (cluster.cluster_id(3), cluster.member_ids(3));
+    let id = cluster.cluster_id(3);
+    let ids = cluster.member_ids(3);
     cluster.scale(2);
     cluster.await_sync(2, LONG);
     cluster.await_recorded(2, LONG);

@@ -49,7 +49,8 @@ fn e45_content_reaches_members_old_and_new_without_a_restart() {
                 };
                 let task = get("/tasks/hot")?;
                 let handler = get("/alerts/topics/hot/handlers/tell")?;
-                let (script, url) = (text(&task["script"]), text(&handler["options"]["url"]));
+                let script = text(&task["script"]);
+                let url = text(&handler["options"]["url"]);
                 let same = script.contains(&format!("> {threshold}")) && url.ends_with(path);
                 if !same || task["status"] != "enabled" || task["executing"] != true {
                     return Err(format!("member {ordinal}: {script} {url} {}", task["status"]));

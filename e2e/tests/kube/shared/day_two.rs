@@ -41,7 +41,8 @@ fn e32_changes_of_configuration_and_image_roll_one_at_a_time() {
     let Some(space) = Space::new("e32") else { return };
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
-    let (before, ids) = (uids(&cluster), (cluster.cluster_id(3), cluster.member_ids(3)));
+    let before = uids(&cluster);
+    let ids = (cluster.cluster_id(3), cluster.member_ids(3));
     cluster.patch(&json!({"alert": {"delayPerMember": "3s"}}));
     await_roll(&cluster, &before);
     cluster.await_sync(3, SOON);
@@ -61,7 +62,8 @@ fn e34_an_image_that_never_starts_stops_at_the_first_pod_and_can_be_taken_back()
     let Some(space) = Space::new("e34") else { return };
     let cluster = Cluster::apply(&space, THREE);
     cluster.await_sync(3, SOON);
-    let (mut before, ids) = (uids(&cluster), cluster.member_ids(3));
+    let mut before = uids(&cluster);
+    let ids = cluster.member_ids(3);
     cluster.patch(&json!({"image": {"tag": "missing", "pullPolicy": "Never"}}));
     until(SOON, "the last pod is replaced and does not start", || {
         let pod = space.get("pod", "demo-2");

@@ -77,7 +77,8 @@ fn d26_the_resource_is_deleted_and_all_its_subscriptions_with_it() {
 fn d30_a_lost_volume_or_a_replacement_makes_a_new_member_and_no_second_cluster() {
     let Some(space) = Space::new("d30") else { return };
     let (cluster, influx) = subscribed(&space, 3);
-    let (id, lost) = (cluster.cluster_id(3), cluster.member_ids(3)[&0].clone());
+    let id = cluster.cluster_id(3);
+    let lost = cluster.member_ids(3)[&0].clone();
     space.kubectl(&["delete", "pvc", "data-demo-0", "--wait=false"]);
     space.kubectl(&["delete", "pod", "demo-0"]);
     cluster.await_other_id(0, &lost);

@@ -64,7 +64,8 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
     let cluster = Cluster::apply(&space, &subscribing(2, BEST_EFFORT, ""));
     cluster.await_sync(2, LONG);
     await_subscribers(&cluster, influx, 2, false);
-    let (ids, before) = (cluster.member_ids(2), uids(&cluster));
+    let ids = cluster.member_ids(2);
+    let before = uids(&cluster);
 
     let locked = json!({"http": {"authEnabled": true, "usersSecretRef": {"name": "people"}}});
     cluster.patch(&locked);
@@ -95,7 +96,8 @@ fn e50_logins_come_to_the_api_and_go_again_while_members_come_and_go() {
 
     // The operator gets another key, and members come to know it.
     let key = || text(&space.get("secret", "demo-admin-key")["metadata"]["uid"]);
-    let (old, before) = (key(), uids(&cluster));
+    let old = key();
+    let before = uids(&cluster);
     space.kubectl(&["delete", "secret", "demo-admin-key"]);
     until(SOON, "there is another key", || match key() {
         new if new == old || new == "?" => Err(new),

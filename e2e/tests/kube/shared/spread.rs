@@ -22,8 +22,8 @@ fn cpu(cluster: &Cluster<'_>, members: usize, events: &Events) -> Vec<f64> {
             metrics.lines().find_map(|it| it.strip_prefix("kapacitor_cpu_seconds_total "));
         seconds.and_then(|it| it.parse::<f64>().ok()).expect("members report their CPU time")
     };
-    let (before, goal): (Vec<_>, _) =
-        ((0..members).map(used).collect(), events.next() + 10 * POINTS_PER_SECOND);
+    let before: Vec<_> = (0..members).map(used).collect();
+    let goal = events.next() + 10 * POINTS_PER_SECOND;
     until(Duration::from_mins(1), "the points are written", || {
         (events.next() >= goal).then_some(()).ok_or("not yet")
     });
@@ -54,8 +54,8 @@ fn scaling_out_lowers_the_cpu_of_each_member() {
         until(LONG, "each task is warm on two members", || {
             let tasks = cluster.view(0)?["tasks"].as_array().cloned().unwrap_or_default();
             let runs = tasks.iter().flat_map(|task| task["runs"].as_array().into_iter().flatten());
-            let (all, warm) =
-                (runs.clone().count(), runs.clone().filter(|it| it["warm"] == true).count());
+            let all = runs.clone().count();
+            let warm = runs.clone().filter(|it| it["warm"] == true).count();
             let hosts: std::collections::BTreeSet<_> =
                 runs.map(|it| it["member"].to_string()).collect();
             let seen = (all, warm, hosts.len());

@@ -47,10 +47,13 @@ fn e36_volumes_grow_and_no_pod_notices() {
     let spec = format!("{{replicas: 3, storage: {{size: 64Mi, storageClassName: {CLASS}}}}}");
     let cluster = Cluster::apply(&space, &spec);
     cluster.await_sync(3, SOON);
-    let (pods, ids, (old, _)) = (uids(&cluster), cluster.member_ids(3), set(&cluster));
+    let pods = uids(&cluster);
+    let ids = cluster.member_ids(3);
+    let (old, _) = set(&cluster);
     cluster.patch(&json!({"storage": {"size": "96Mi"}}));
     until(SOON, "all claims ask for more, and the set is another one", || {
-        let (asked, (uid, size)) = (requested(&cluster), set(&cluster));
+        let asked = requested(&cluster);
+        let (uid, size) = set(&cluster);
         let grown = asked == BTreeSet::from(["96Mi".to_owned()]) && size == "96Mi";
         if grown && uid != old { Ok(()) } else { Err(format!("{asked:?}, set {uid} {size}")) }
     });

@@ -93,7 +93,8 @@ fn losing_every_fifth_udp_packet_causes_no_duplicates() {
 fn the_doctor_reports_two_members_that_are_connected_only_through_a_third() {
     let Some((lab, members)) = lab_of(3) else { return };
     let doctor = |expect: bool| {
-        let (at, of) = (members[0].http(), members[1].http().ip());
+        let at = members[0].http();
+        let of = members[1].http().ip();
         let wanted = format!("{at} cannot receive UDP from {of}:9090");
         // Five probe rounds per member, plus the duration of a probe.
         until(Duration::from_secs(40), &format!("the doctor finds it: {expect}"), || {

@@ -68,12 +68,16 @@ fn a_full_disk_at_one_member_loses_nothing_and_delays_little() {
 #[test]
 fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
     let members: Option<Vec<Member>> = (0..2).map(|n| prepare(None, n)).collect();
-    let (Some(mut members), Some(_)) = (members, e2e::program::need("kapacitorctl")) else {
+    let Some(mut members) = members else { return };
+    if e2e::program::need("kapacitorctl").is_none() {
         return;
-    };
-    let Some(_) = members[0].set_faulty() else { return };
+    }
+    if members[0].set_faulty().is_none() {
+        return;
+    }
     join(&mut members);
-    let (receiver, events) = (Receiver::start(), Events::default());
+    let receiver = Receiver::start();
+    let events = Events::default();
     watch(&members, TOPICS, &receiver);
     members[0].arm("hang write");
     events.write(&addresses(&members), TOPICS, TOPICS);
@@ -98,7 +102,9 @@ fn a_hanging_disk_holds_up_no_alert_and_is_the_only_problem() {
 #[test]
 fn an_alert_waits_for_its_write_but_not_for_long() {
     let Some(mut member) = Member::prepare() else { return };
-    let Some(_) = member.set_faulty() else { return };
+    if member.set_faulty().is_none() {
+        return;
+    }
     member.run();
     let receiver = Receiver::start();
     member.define(

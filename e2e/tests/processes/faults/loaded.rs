@@ -76,7 +76,8 @@ fn a_cluster_that_grows_to_seven_and_shrinks_to_one_under_load_loses_nothing() {
     let receiver = Receiver::start();
     let events = Events::default();
     watch(&members, TOPICS, &receiver);
-    let (editing, edits) = (AtomicBool::new(true), AtomicU64::new(0));
+    let editing = AtomicBool::new(true);
+    let edits = AtomicU64::new(0);
     let load = Load::start(&events, CHANGING, TOPICS);
     load.set(&events, &addresses(&members));
     let first = members[0].http();
@@ -173,7 +174,8 @@ fn ten_thousand_handlers_converge_on_five_members_and_a_joiner_has_them_in_five_
             let member = &members[part % 5];
             scope.spawn(move || {
                 for n in (part..SPECS).step_by(20) {
-                    let (topic, id) = (format!("t{}", n % MANY_TOPICS), format!("h{n}"));
+                    let topic = format!("t{}", n % MANY_TOPICS);
+                    let id = format!("h{n}");
                     let url = format!("http://127.0.0.1:9/{n}");
                     member.define_post_handler(&topic, &id, &url).expect("defined");
                 }

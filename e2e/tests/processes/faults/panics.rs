@@ -45,7 +45,8 @@ fn a_task_that_panics_starts_again_without_state_and_the_others_go_on() {
     for crashes in 1..=2 {
         member.write("m value=9").expect("accepted");
         until(SOON, "the crash is reported, and the task runs again", || {
-            let (count, task) = (count(&member, "task-crashed"), member.json("/tasks/bad")?);
+            let count = count(&member, "task-crashed");
+            let task = member.json("/tasks/bad")?;
             (count == crashes && task["executing"] == true)
                 .then_some(())
                 .ok_or(format!("{count}: {task}"))

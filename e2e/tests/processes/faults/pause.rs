@@ -52,7 +52,8 @@ fn a_member_that_accepts_but_never_responds_stalls_no_other() {
     // The kernel still accepts its connections, so it is declared down only after a few seconds.
     members[0].signal(Signal::STOP);
     let stopped = Instant::now();
-    let (writers, quick) = (addresses(&members[1..]), Duration::from_secs(2));
+    let writers = addresses(&members[1..]);
+    let quick = Duration::from_secs(2);
     let mut slowest = Duration::ZERO;
     for n in 0..20 {
         let start = Instant::now();

@@ -79,7 +79,8 @@ fn a_restart_with_a_window_of_ten_minutes_raises_nothing_that_a_running_member_w
     let Some(mut members) = three() else { return };
     let Some(mut reference) = prepare(None, 0) else { return };
     reference.run();
-    let (receiver, wanted) = (Receiver::start(), Receiver::start());
+    let receiver = Receiver::start();
+    let wanted = Receiver::start();
     for topic in ["few", "high"] {
         members[0].define_post_handler(topic, "post", &receiver.url("/")).expect("defined");
         reference.define_post_handler(topic, "post", &wanted.url("/")).expect("defined");

@@ -138,7 +138,8 @@ fn members_may_die_at_any_step_of_a_sync() {
     for step in SYNC {
         // The changes to sync come first: a member that dies at once may lose points that it has only in memory.
         scene.members[AWAY].kill();
-        let (id, url) = (step.replace(':', "-"), scene.receiver.url("/"));
+        let id = step.replace(':', "-");
+        let url = scene.receiver.url("/");
         scene.members[0].define_post_handler("missed", &id, &url).expect("defined");
         scene.events.write(&addresses(&scene.members[..AWAY]), TOPICS, TOPICS);
         scene.events.all_received(&scene.receiver, SOON);

@@ -28,7 +28,8 @@ fn cost(lab: &Lab, members: &[Member]) -> f64 {
     let before = syncs();
     lab.meter(0, 9091);
     pass(Duration::from_secs(12));
-    let (bytes, syncs) = (lab.metered(0) as f64, syncs() - before);
+    let bytes = lab.metered(0) as f64;
+    let syncs = syncs() - before;
     assert!(syncs >= 3.0, "they synced: {syncs}");
     bytes / syncs
 }
@@ -42,7 +43,8 @@ fn everywhere(members: &[Member], states: usize) {
     for member in members {
         until(SOON * 4, "every state is there, nothing is pending", || {
             let of = |name: &str| member.metric(name);
-            let (n, pending) = (of("kapacitor_alert_states")?, of("kapacitor_alert_pending")?);
+            let n = of("kapacitor_alert_states")?;
+            let pending = of("kapacitor_alert_pending")?;
             if n >= states as f64 && pending == 0.0 {
                 Ok(())
             } else {
@@ -55,7 +57,8 @@ fn everywhere(members: &[Member], states: usize) {
 /// Waits for a member's view of the other one: their last sync, and whether their digests are equal.
 fn knows(member: &Member, equal: bool) {
     until(SOON, &format!("{} says digest-equal: {equal}", member.host()), || {
-        let (cluster, own) = (member.cluster()?, member.id());
+        let cluster = member.cluster()?;
+        let own = member.id();
         let other =
             cluster["members"].as_array().and_then(|all| all.iter().find(|m| m["id"] != own));
         let other = other.ok_or("it is alone")?;
@@ -72,7 +75,8 @@ fn a_full_sync_is_cheap_when_nothing_or_little_differs() {
     let names: Vec<String> = (0..TOPICS).map(|n| format!("topic-number-{n}")).collect();
     std::thread::scope(|scope| {
         for part in names.chunks(TOPICS / 10) {
-            let (member, url) = (&members[0], receiver.url("/"));
+            let member = &members[0];
+            let url = receiver.url("/");
             scope.spawn(move || {
                 for name in part {
                     member.define_post_handler(name, "post", &url).expect("defined");
