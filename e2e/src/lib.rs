@@ -3,16 +3,19 @@
 //! A test starts members ([`Member`]), a real InfluxDB ([`Influxd`]) and a receiver of
 //! alerts ([`Receiver`]), each on a separate loopback address ([`host::fresh`]), so that any number
 //! of tests can run in parallel. It waits for conditions with [`until`], never for a fixed time. All
-//! processes end with the test, and a failure prints their logs.
+//! processes end with the test, and a failure prints their logs. [`cluster`] joins members, and
+//! [`LineReceiver`] stands in for receivers without HTTP. The harness for Python is `e2e/harness`.
 //!
 //! `KAPACITOR_PROGRAMS` is the directory of the programs under test. The default is the tests' own build.
 //! If a program is missing, the test prints a note and passes; with `CI=true` it fails ([`program::need`]).
 
+pub mod cluster;
 pub mod host;
 pub mod http;
 mod influx;
 mod influxd;
 mod lab;
+mod line_receiver;
 mod load;
 mod member;
 mod process;
@@ -23,6 +26,7 @@ mod wait;
 pub use influx::Influx;
 pub use influxd::Influxd;
 pub use lab::{Host, Lab};
+pub use line_receiver::LineReceiver;
 pub use load::{Events, Load, copies, repeated};
 pub use member::Member;
 pub use process::Process;

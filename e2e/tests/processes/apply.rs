@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use e2e::cluster::cluster_of;
 use e2e::{Member, http, until};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 
-use crate::cluster::cluster_of;
 use crate::state::{SOON, shares};
 
 const TEMPLATE: &str = "var what string\nvar every = 1m\nstream\n    |from()\n        .measurement(what)\n    |httpOut('out')\n";

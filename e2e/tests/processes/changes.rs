@@ -9,11 +9,11 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
+use e2e::cluster::{cluster_of, holds_nothing};
 use e2e::{Member, Receiver, http, until};
 use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{cluster_of, holds_nothing};
 use crate::gaps::sends;
 use crate::problems::{put, set_load_directory};
 use crate::state::{all_warm, shares};

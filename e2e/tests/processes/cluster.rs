@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use e2e::cluster::{NOTICED, add, all_received, cluster, everyone_lists, has_status};
 use e2e::program::need;
-use e2e::{Alert, Behaviour, Member, Receiver, host, until};
+use e2e::{Behaviour, Member, Receiver, host, until};
 use serde_json::json;
 
 use crate::member::EVERY;
@@ -11,109 +12,13 @@ use crate::member::EVERY;
 /// Timeout for a change to spread by gossip or RPC in a healthy cluster.
 const SPREADS: Duration = Duration::from_secs(5);
 
-/// Timeout for anything that depends on failure detection.
-const NOTICED: Duration = Duration::from_secs(20);
-
 /// `delay-per-member` of these tests.
 const DELAY: Duration = Duration::from_secs(3);
-
-/// Time for a member to raise the alerts of a write.
-const RAISED: Duration = Duration::from_secs(1);
-
-/// A cluster of `n` running members, added one by one to the first.
-pub(crate) fn cluster(n: usize) -> Option<Vec<Member>> {
-    cluster_of(n, |_| ())
-}
-
-/// A cluster of `n` running members, configured by `prepare`.
-pub(crate) fn cluster_of(n: usize, prepare: impl Fn(&mut Member)) -> Option<Vec<Member>> {
-    need("kapacitorctl")?;
-    let start = |_| {
-        let mut member = Member::prepare()?;
-        // Most tests define their tasks on each member.
-        member.set("[cluster]", "share-definitions", "false");
-        prepare(&mut member);
-        member.run();
-        Some(member)
-    };
-    let members = (0..n).map(start).collect::<Option<Vec<Member>>>()?;
-    for joiner in &members[1..] {
-        add(&members[0], joiner);
-    }
-    everyone_lists(&members.iter().collect::<Vec<_>>(), n);
-    Some(members)
-}
-
-pub(crate) fn add(to: &Member, joiner: &Member) {
-    let said = to.ctl(&["member", "add", &joiner.rpc().to_string()]);
-    assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
-}
-
-/// The same, for a member with a different key.
-pub(crate) fn invite(to: &Member, joiner: &Member) {
-    let command = joiner.ctl(&["member", "invite"]);
-    assert_eq!(command.code, Some(0), "{command:?}");
-    let words: Vec<&str> = command.out.split_whitespace().skip(1).collect();
-    let said = to.ctl(&words);
-    assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
-}
-
-/// Waits until each of `members` lists `n` members, all alive and ready, of one cluster.
-pub(crate) fn everyone_lists(members: &[&Member], n: usize) {
-    for member in members {
-        until(NOTICED, &format!("{} lists {n} ready members", member.host()), || {
-            let cluster = member.cluster()?;
-            let all = cluster["members"].as_array().expect("a list");
-            let well = all.iter().filter(|m| m["status"] == "alive" && m["ready"] == true).count();
-            let one = cluster["cluster-id"] == members[0].cluster()?["cluster-id"];
-            let whole = all.len() == n && well == n && one && cluster["ready"] == true;
-            if whole { Ok(()) } else { Err(cluster.to_string()) }
-        });
-    }
-}
-
-/// Returns all received alerts, once none of `members` holds an event that it could still send.
-pub(crate) fn all_received<'a>(
-    receiver: &Receiver,
-    members: impl IntoIterator<Item = &'a Member>,
-) -> Vec<Alert> {
-    receiver.settle(RAISED);
-    members.into_iter().for_each(holds_nothing);
-    receiver.alerts()
-}
-
-/// Waits until each member has raised an alert, and holds none that it could still send.
-pub(crate) fn all_have_raised_and_sent(members: &[Member]) {
-    for member in members {
-        until(NOTICED, &format!("{} raises an alert", member.host()), || {
-            let raised = member.metric("kapacitor_alert_events_raised_total")?;
-            if raised > 0.0 { Ok(()) } else { Err("not yet".to_owned()) }
-        });
-        holds_nothing(member);
-    }
-}
-
-/// Waits until a member has no pending events.
-pub(crate) fn holds_nothing(member: &Member) {
-    until(NOTICED, &format!("{} holds no event", member.host()), || {
-        let pending = member.metric("kapacitor_alert_pending")?;
-        if pending == 0.0 { Ok(()) } else { Err(pending.to_string()) }
-    });
-}
 
 /// Raises an alert for host `name` at `second`, on one member.
 fn raise(member: &Member, name: &str, second: u64) {
     let point = format!("cpu,host={name} value=99 {}", (1_700_000_000 + second) * 1_000_000_000);
     member.write(&point).expect("accepted");
-}
-
-pub(crate) fn has_status(asked: &Member, about: &Member, status: &str) {
-    let address = about.rpc().to_string();
-    until(NOTICED, &format!("{address} is {status}"), || {
-        let roster = asked.roster()?;
-        let found = roster.get(&address).map_or("absent", String::as_str);
-        if found == status { Ok(()) } else { Err(format!("{roster:?}")) }
-    });
 }
 
 #[test]

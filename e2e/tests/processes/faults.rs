@@ -17,10 +17,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use e2e::cluster::{add, everyone_lists};
 use e2e::{Events, Lab, Load, Member, Receiver, copies, repeated, until};
 use serde_json::Value as Json;
-
-use crate::cluster::{add, everyone_lists};
 
 /// `delay-per-member` of these tests, unless they say otherwise.
 const DELAY: Duration = Duration::from_secs(3);

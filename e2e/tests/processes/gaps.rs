@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::time::{Duration, Instant, SystemTime};
 
+use e2e::cluster::holds_nothing;
 use e2e::{Influxd, Member, Receiver, until};
 use serde_json::json;
 
-use crate::cluster::holds_nothing;
 use crate::problems::{follow, problems};
 
 const SOON: Duration = Duration::from_secs(30);

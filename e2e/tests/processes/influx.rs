@@ -376,7 +376,7 @@ fn same(seen: f64, wanted: f64) -> Result<(), String> {
 fn chronograf_finds_each_alert_in_the_history_once() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
-    let Some(members) = crate::cluster::cluster_of(2, |member| {
+    let Some(members) = e2e::cluster::cluster_of(2, |member| {
         member.set("[[influxdb]]", "enabled", "true");
         member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
         member.set("[alert]", "history-influxdb", "true");

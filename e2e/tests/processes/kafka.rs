@@ -4,10 +4,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use e2e::cluster::{all_have_raised_and_sent, cluster_of};
 use e2e::program::{need, root};
 use e2e::{Member, Process, host, until};
-
-use crate::cluster::{all_have_raised_and_sent, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 /// The consumer's output for one record.

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::{Duration, SystemTime};
 
+use e2e::cluster::{all_received, cluster_of};
 use e2e::program::{need, root};
 use e2e::{Influxd, Member, Receiver, until};
 use serde_json::json;
-
-use crate::cluster::{all_received, cluster_of};
 
 const SOON: Duration = Duration::from_secs(30);
 

@@ -6,11 +6,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use e2e::cluster::{add, everyone_lists};
 use e2e::program::need;
 use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{add, everyone_lists};
 use crate::durable::SmallDisk;
 use crate::gaps::gets_points;
 

@@ -2,17 +2,13 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use e2e::cluster::{all_have_raised_and_sent, all_received, cluster_of};
 use e2e::program::need;
-use e2e::{Member, Process, Receiver, host, until};
-
-use crate::cluster::{all_have_raised_and_sent, all_received, cluster_of};
+use e2e::{LineReceiver, Member, Process, Receiver, host, until};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -95,42 +91,6 @@ fn every_service_gets_an_alert_once_from_three_members() {
 /// The text that each of the other receivers gets, once.
 const MESSAGE: &str = "load is CRITICAL";
 
-/// Fakes a server with a line-based protocol. Returns its address and the text it has received.
-fn listen(
-    greeting: &'static str,
-    answer: fn(&str) -> &'static str,
-) -> (String, Arc<Mutex<String>>) {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let address = listener.local_addr().expect("it is bound").to_string();
-    let heard = Arc::<Mutex<String>>::default();
-    let all = Arc::clone(&heard);
-    let converse = move |mut stream: TcpStream| {
-        stream.write_all(greeting.as_bytes())?;
-        for line in BufReader::new(stream.try_clone()?).lines() {
-            let line = line?;
-            all.lock().expect("no panic").push_str(&line);
-            stream.write_all(answer(&line).as_bytes())?;
-        }
-        std::io::Result::Ok(())
-    };
-    std::thread::spawn(move || {
-        for stream in listener.incoming().map_while(Result::ok) {
-            let converse = converse.clone();
-            std::thread::spawn(move || converse(stream));
-        }
-    });
-    (address, heard)
-}
-
-fn mail_server(line: &str) -> &'static str {
-    match line.split(' ').next().unwrap_or_default() {
-        "EHLO" | "MAIL" | "RCPT" | "." => "250 fine\r\n",
-        "DATA" => "354 go on\r\n",
-        "QUIT" => "221 bye\r\n",
-        _ => "",
-    }
-}
-
 #[test]
 fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     let (Some(broker), Some(subscriber), Some(traps)) =
@@ -165,17 +125,17 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     let open = "--disableAuthorization=yes";
     let traps = start(traps, &["-f", "-C", "-Lo", "-On", "-m", "", open, &place]);
     says(&traps, "NET-SNMP version");
-    let (mails_at, mails) = listen("220 here\r\n", mail_server);
-    let (sensu_at, checks) = listen("", |_| "ok");
-    let (tcp_at, lines) = listen("", |_| "");
-    let port = mails_at.rsplit(':').next().expect("a port");
+    let mail = LineReceiver::smtp();
+    let sensu = LineReceiver::sensu();
+    let tcp = LineReceiver::silent();
+    let tcp_at = tcp.address();
     let prepare = |member: &mut Member| {
         for (section, key, value) in [
             ("[[mqtt]]", "url", format!("\"tcp://{host}\"")),
             ("[snmptrap]", "addr", format!("\"{host}:1620\"")),
-            ("[sensu]", "addr", format!("{sensu_at:?}")),
+            ("[sensu]", "addr", format!("\"{}\"", sensu.address())),
             ("[smtp]", "host", "\"127.0.0.1\"".to_owned()),
-            ("[smtp]", "port", port.to_owned()),
+            ("[smtp]", "port", mail.address().port().to_string()),
             ("[smtp]", "from", "\"kapacitor@yard\"".to_owned()),
         ] {
             member.set(section, "enabled", "true").set(section, key, &value);
@@ -199,13 +159,12 @@ fn every_receiver_without_http_gets_an_alert_once_from_three_members() {
     }
     let read = |file: &Path| std::fs::read_to_string(file).unwrap_or_default();
     let heard = || {
-        let said = |text: &Arc<Mutex<String>>| text.lock().expect("no panic").clone();
         [
             ("mqtt", subscriber.log()),
             ("snmptrap", traps.log()),
-            ("sensu", said(&checks)),
-            ("smtp", said(&mails)),
-            ("tcp", said(&lines)),
+            ("sensu", sensu.text()),
+            ("smtp", mail.text()),
+            ("tcp", tcp.text()),
             ("log", read(&log)),
             ("exec", read(&program)),
         ]

@@ -5,11 +5,11 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use e2e::cluster::cluster;
 use e2e::program::{need, root};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::cluster;
 use crate::durable::SmallDisk;
 use crate::member::{EVERY, SHUTDOWN};
 

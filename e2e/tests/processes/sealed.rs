@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use e2e::cluster::{all_received, everyone_lists, invite};
 use e2e::program::{make_certificate, need, run};
 use e2e::{Member, Receiver, until};
 use rustix::process::Signal;
 
-use crate::cluster::{all_received, everyone_lists, invite};
 use crate::member::EVERY;
 
 /// Timeout for things that a member does automatically within a few seconds.

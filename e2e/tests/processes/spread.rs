@@ -3,10 +3,10 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use e2e::cluster::{add, cluster_of};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{add, cluster_of};
 use crate::state::{SOON, Writer, all_warm, counting_script, restart, shares};
 
 const TASKS: u64 = 4;

@@ -4,10 +4,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use e2e::cluster::{add, all_received, cluster_of, everyone_lists};
 use e2e::{Events, Member, Receiver, repeated, until};
 use serde_json::Value as Json;
-
-use crate::cluster::{add, all_received, cluster_of, everyone_lists};
 
 pub(crate) const SOON: Duration = Duration::from_mins(1);
 const WRITE_INTERVAL: Duration = Duration::from_millis(40);

@@ -4,11 +4,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use e2e::cluster::{all_received, cluster_of, everyone_lists};
 use e2e::program::need;
 use e2e::{Member, Receiver, until};
 use serde_json::json;
-
-use crate::cluster::{all_received, cluster_of, everyone_lists};
 
 const SOON: Duration = Duration::from_secs(30);
 

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use e2e::cluster::{everyone_lists, has_status};
 use e2e::{Events, Lab, Member, Receiver, until};
 
 use super::{
     RATE, SOON, SYNCED, TOPICS, addresses, all, at_most, each_once, lab_of, pass, produce,
     received_once, states_are_equal, watch,
 };
-use crate::cluster::{everyone_lists, has_status};
 
 /// Duration of the partition.
 const APART: Duration = Duration::from_mins(1);

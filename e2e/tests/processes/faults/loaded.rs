@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use e2e::cluster::{add, everyone_lists};
 use e2e::{Events, Load, Member, Receiver, until};
 use serde_json::json;
 
@@ -11,7 +12,6 @@ use super::{
     DELAY, LONG, SOON, SYNCED, TOPICS, addresses, all, each_once, join, pass, prepare,
     states_are_equal, watch,
 };
-use crate::cluster::{add, everyone_lists};
 
 fn cluster(n: usize) -> Option<Vec<Member>> {
     e2e::program::need("kapacitorctl")?;

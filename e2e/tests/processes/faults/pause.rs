@@ -3,6 +3,7 @@
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
+use e2e::cluster::everyone_lists;
 use e2e::{Events, Lab, Load, Receiver, until};
 use rustix::process::Signal;
 
@@ -10,7 +11,6 @@ use super::{
     DELAY, LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, lab_of, pass, produce,
     received_once, states_are_equal, watch,
 };
-use crate::cluster::everyone_lists;
 
 #[test]
 fn a_member_paused_for_half_a_minute_duplicates_only_what_was_in_flight() {

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use e2e::cluster::everyone_lists;
 use e2e::{Behaviour, Events, Load, Member, Receiver, copies, until};
 
 use super::{
     DELAY, LONG, RATE, SOON, SYNCED, TOPICS, addresses, all, each_once, join, prepare, produce,
     received_once, states_are_equal, watch,
 };
-use crate::cluster::everyone_lists;
 
 /// Three members are killed, with up to one event in flight for each id of two topics.
 const MAX_IN_FLIGHT: usize = 3 * 2;

@@ -1,0 +1,106 @@
+//! Makes members a cluster, and waits until it has settled.
+
+use std::time::Duration;
+
+use crate::member::Member;
+use crate::program::need;
+use crate::receiver::{Alert, Receiver};
+use crate::wait::until;
+
+/// Timeout for anything that depends on failure detection.
+pub const NOTICED: Duration = Duration::from_secs(20);
+
+/// Time for a member to raise the alerts of a write.
+const RAISED: Duration = Duration::from_secs(1);
+
+/// A cluster of `n` running members, added one by one to the first.
+pub fn cluster(n: usize) -> Option<Vec<Member>> {
+    cluster_of(n, |_| ())
+}
+
+/// A cluster of `n` running members, configured by `prepare`.
+pub fn cluster_of(n: usize, prepare: impl Fn(&mut Member)) -> Option<Vec<Member>> {
+    need("kapacitorctl")?;
+    let start = |_| {
+        let mut member = Member::prepare()?;
+        // Most tests define their tasks on each member.
+        member.set("[cluster]", "share-definitions", "false");
+        prepare(&mut member);
+        member.run();
+        Some(member)
+    };
+    let members = (0..n).map(start).collect::<Option<Vec<Member>>>()?;
+    for joiner in &members[1..] {
+        add(&members[0], joiner);
+    }
+    everyone_lists(&members.iter().collect::<Vec<_>>(), n);
+    Some(members)
+}
+
+/// Adds `joiner` to the cluster of `to`.
+pub fn add(to: &Member, joiner: &Member) {
+    let said = to.ctl(&["member", "add", &joiner.rpc().to_string()]);
+    assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
+}
+
+/// The same, for a member with a different key.
+pub fn invite(to: &Member, joiner: &Member) {
+    let command = joiner.ctl(&["member", "invite"]);
+    assert_eq!(command.code, Some(0), "{command:?}");
+    let words: Vec<&str> = command.out.split_whitespace().skip(1).collect();
+    let said = to.ctl(&words);
+    assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
+}
+
+/// Waits until each of `members` lists `n` members, all alive and ready, of one cluster.
+pub fn everyone_lists(members: &[&Member], n: usize) {
+    for member in members {
+        until(NOTICED, &format!("{} lists {n} ready members", member.host()), || {
+            let cluster = member.cluster()?;
+            let all = cluster["members"].as_array().expect("a list");
+            let well = all.iter().filter(|m| m["status"] == "alive" && m["ready"] == true).count();
+            let one = cluster["cluster-id"] == members[0].cluster()?["cluster-id"];
+            let whole = all.len() == n && well == n && one && cluster["ready"] == true;
+            if whole { Ok(()) } else { Err(cluster.to_string()) }
+        });
+    }
+}
+
+/// Returns all received alerts, once none of `members` holds an event that it could still send.
+pub fn all_received<'a>(
+    receiver: &Receiver,
+    members: impl IntoIterator<Item = &'a Member>,
+) -> Vec<Alert> {
+    receiver.settle(RAISED);
+    members.into_iter().for_each(holds_nothing);
+    receiver.alerts()
+}
+
+/// Waits until each member has raised an alert, and holds none that it could still send.
+pub fn all_have_raised_and_sent(members: &[Member]) {
+    for member in members {
+        until(NOTICED, &format!("{} raises an alert", member.host()), || {
+            let raised = member.metric("kapacitor_alert_events_raised_total")?;
+            if raised > 0.0 { Ok(()) } else { Err("not yet".to_owned()) }
+        });
+        holds_nothing(member);
+    }
+}
+
+/// Waits until a member has no pending events.
+pub fn holds_nothing(member: &Member) {
+    until(NOTICED, &format!("{} holds no event", member.host()), || {
+        let pending = member.metric("kapacitor_alert_pending")?;
+        if pending == 0.0 { Ok(()) } else { Err(pending.to_string()) }
+    });
+}
+
+/// Waits until `asked` lists `about` with this status, or not at all for "absent".
+pub fn has_status(asked: &Member, about: &Member, status: &str) {
+    let address = about.rpc().to_string();
+    until(NOTICED, &format!("{address} is {status}"), || {
+        let roster = asked.roster()?;
+        let found = roster.get(&address).map_or("absent", String::as_str);
+        if found == status { Ok(()) } else { Err(format!("{roster:?}")) }
+    });
+}
