@@ -30,11 +30,23 @@ pub fn cluster_of(n: usize, prepare: impl Fn(&mut Member)) -> Option<Vec<Member>
         Some(member)
     };
     let members = (0..n).map(start).collect::<Option<Vec<Member>>>()?;
+    form(&members);
+    Some(members)
+}
+
+/// Starts prepared members, all at once, and makes them a cluster.
+pub fn join(members: &mut [Member]) {
+    members.iter_mut().for_each(Member::spawn);
+    members.iter_mut().for_each(Member::wait_until_it_serves);
+    form(members);
+}
+
+/// Adds running members to the first one, and waits until all are ready.
+fn form(members: &[Member]) {
     for joiner in &members[1..] {
         add(&members[0], joiner);
     }
-    everyone_lists(&members.iter().collect::<Vec<_>>(), n);
-    Some(members)
+    everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
 }
 
 /// Adds `joiner` to the cluster of `to`.

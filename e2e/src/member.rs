@@ -172,8 +172,13 @@ impl Member {
 
     /// Starts the process.
     pub fn spawn(&mut self) {
+        self.spawn_with(&self.write_config());
+    }
+
+    /// Starts the process with this file instead of the options that were set.
+    pub fn spawn_with(&mut self, config: &Path) {
         let mut command = program::clean(&self.program);
-        command.arg("-config").arg(self.write_config()).arg("-pidfile").arg(&self.pidfile);
+        command.arg("-config").arg(config).arg("-pidfile").arg(&self.pidfile);
         if self.faulty {
             command.env("KAPACITOR_FAULT_POINT", self.fault_file());
         }

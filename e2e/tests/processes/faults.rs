@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, everyone_lists};
+use e2e::cluster::join;
 use e2e::{Events, Lab, Load, Member, Receiver, copies, repeated, until};
 use serde_json::Value as Json;
 
@@ -51,16 +51,6 @@ fn prepare(lab: Option<&Lab>, n: usize) -> Option<Member> {
     member.set("[alert]", "delay-per-member", &format!("\"{}ms\"", DELAY.as_millis()));
     member.set("[alert]", "full-sync-interval", "\"5s\"");
     Some(member)
-}
-
-/// Starts prepared members, adds them to the first one, and waits until all are ready.
-fn join(members: &mut [Member]) {
-    members.iter_mut().for_each(Member::spawn);
-    members.iter_mut().for_each(Member::wait_until_it_serves);
-    for n in 1..members.len() {
-        add(&members[0], &members[n]);
-    }
-    everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
 }
 
 /// A cluster in a separate lab.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use e2e::cluster::{add, cluster_of};
 use e2e::program::need;
 use e2e::{Influxd, Member, Receiver, holds, until};
 use serde_json::json;
@@ -242,8 +243,7 @@ fn points_written_once_to_influxdb_raise_one_alert_in_a_cluster_of_two() {
     for member in [&mut first, &mut second] {
         member.set("[[influxdb]]", "subscription-mode", "\"cluster\"").run();
     }
-    let added = first.ctl(&["member", "add", &second.rpc().to_string()]);
-    assert_eq!(added.code, Some(0), "{added:?}");
+    add(&first, &second);
     let receiver = Receiver::start();
     first.define_post_handler("cpu", "one", &receiver.url("/alerts")).expect("defined");
     first.define("every", EVERY);
@@ -376,7 +376,7 @@ fn same(seen: f64, wanted: f64) -> Result<(), String> {
 fn chronograf_finds_each_alert_in_the_history_once() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.query("CREATE DATABASE telegraf");
-    let Some(members) = e2e::cluster::cluster_of(2, |member| {
+    let Some(members) = cluster_of(2, |member| {
         member.set("[[influxdb]]", "enabled", "true");
         member.set("[[influxdb]]", "urls", &format!("[{:?}]", influxd.url()));
         member.set("[alert]", "history-influxdb", "true");

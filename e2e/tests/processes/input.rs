@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
+use e2e::cluster::add;
 use e2e::http::request;
 use e2e::{Member, until};
 use serde_json::json;
@@ -221,8 +222,7 @@ fn replaying_the_messages_of_members_grants_nothing() {
     // A standalone member that knows the cluster's addresses still gets no access.
     let mut stranger = Member::prepare().expect("the program exists").with_own_key();
     stranger.run();
-    let added = member.ctl(&["member", "add", &other.rpc().to_string()]);
-    assert_eq!(added.code, Some(0), "{added:?}");
+    add(&member, &other);
     let body = json!({"rpc-address": member.rpc().to_string()}).to_string();
     let refused = stranger.ask("POST", "/kapacitor/v1/cluster/members", body.as_bytes());
     assert_eq!(refused.expect("a response").status, 401, "without a token");

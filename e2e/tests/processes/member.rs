@@ -33,17 +33,14 @@ fn the_sample_configuration_starts_a_member() {
     assert_ne!(moved, sample.out, "the sample names hostname and ports");
     let file = member.directory().join("sample.conf");
     std::fs::write(&file, moved).expect("written");
-    let mut command = Command::new(need("kapacitord").expect("the program exists"));
-    command.arg("-config").arg(&file).env("KAPACITOR_DATA_DIR", &data);
-    command.env("KAPACITOR_INFLUXDB_0_URLS_0", format!("http://{host}:8086"));
-    let log = member.directory().join("sample.log");
-    let mut process = e2e::Process::start(command, "kapacitord", &log).expect("it starts");
+    member.set_variable("KAPACITOR_DATA_DIR", &data);
+    member.set_variable("KAPACITOR_INFLUXDB_0_URLS_0", &format!("http://{host}:8086"));
+    member.spawn_with(&file);
     until(SOON, "a member with the sample configuration serves", || {
-        assert!(process.ended().is_none(), "it ended: {}", process.log());
+        assert!(member.process().ended().is_none(), "it ended: {}", member.log());
         member.get("/kapacitor/v1/ping").map(|_| ())
     });
-    process.signal(Signal::TERM);
-    assert!(process.wait(SOON).success(), "SIGTERM is a normal end");
+    assert!(member.stop(SOON).success(), "SIGTERM is a normal end");
     member.set("[alert]", "delay-per-member", "\"2s\"");
     let shown =
         run("kapacitord", &["config", "-config", &member.write_config().display().to_string()]);

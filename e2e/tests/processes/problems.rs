@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use e2e::cluster::{add, everyone_lists};
+use e2e::cluster::{add, join};
 use e2e::program::need;
 use e2e::{Behaviour, Influxd, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
@@ -72,12 +72,6 @@ fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
 fn prepare(count: usize) -> Option<Vec<Member>> {
     need("kapacitorctl")?;
     (0..count).map(|_| Member::prepare()).collect()
-}
-
-fn start(members: &mut [Member]) {
-    members.iter_mut().for_each(Member::run);
-    members[1..].iter().for_each(|joiner| add(&members[0], joiner));
-    everyone_lists(&members.iter().collect::<Vec<_>>(), members.len());
 }
 
 pub(crate) fn follow(member: &mut Member, influxd: &Influxd) {
@@ -148,7 +142,7 @@ fn mistakes_and_an_outage_of_influxdb_are_reported_by_every_member() {
     set_load_directory(&mut members[2]);
     members[1].set_variable("TZ", "UTC");
     members[2].set_variable("TZ", "Asia/Tokyo");
-    start(&mut members);
+    join(&mut members);
     reported(&members, &BEFORE_TASKS, || ());
 
     let out = "|influxDBOut().database('results').flushInterval(100ms)";
@@ -187,7 +181,7 @@ fn a_gap_that_cannot_be_filled_is_reported_by_every_member() {
     for member in &mut members {
         follow(member, &influxd);
     }
-    start(&mut members);
+    join(&mut members);
     members[0].define("cpu", &format!("{CPU}|alert().crit(lambda: FALSE).topic('cpu')"));
     for member in &members {
         gets_points(member, &influxd);
@@ -211,7 +205,7 @@ fn absent_members_and_tasks_are_reported_by_every_member() {
     );
     set_load_directory(&mut members[0]);
     joining.set("[cluster]", "seeds", "[\"127.0.0.1:9\"]").run();
-    start(&mut members);
+    join(&mut members);
     members[2].kill();
     // Any change of a task makes a member compare the tasks now instead of within a minute.
     members[0].define("other", &format!("{CPU}|log()"));
@@ -226,7 +220,7 @@ fn a_task_with_a_file_and_a_shared_definition_is_reported_until_the_file_is_remo
     let file = put(&members[1], "load/tasks/oven.tick", &script);
     set_load_directory(&mut members[1]);
     members[1].set("[load]", "watch", "true");
-    start(&mut members);
+    join(&mut members);
     let shared =
         json!({"id": "oven", "script": script.replace("'file'", "'shared'"), "status": "enabled"});
     members[0].send("POST", "/tasks", &shared).expect("defined");
@@ -304,7 +298,7 @@ fn crashed_members_and_tasks_are_reported_by_every_member() {
     let Some(first) = members[0].set_faulty() else { return };
     first.run();
     first.kill();
-    start(&mut members);
+    join(&mut members);
     members[0].define("t", &format!("{CPU}|alert().crit(lambda: TRUE).topic('cpu')"));
     members[0].arm("panic task");
     reported(&members, &CRASHES, || drop(members[0].write("cpu,host=a value=1")));
@@ -325,7 +319,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
         follow(member, &influxd);
         member.set("[logging]", "level", "\"INFO\"").set_program(&old);
     }
-    start(&mut members);
+    join(&mut members);
     let receiver = Receiver::start();
     let alert = "|alert().crit(lambda: \"value\" > 90.0).stateChangesOnly().topic('cpu')";
     let mean = "|window().period(10s).every(10s)|mean('value').as('value')";
@@ -378,7 +372,7 @@ fn ordinary_operation_with_restarts_and_an_upgrade_reports_no_problem() {
 #[test]
 fn a_member_that_keeps_missing_writes_is_reported_with_the_database() {
     let Some(mut members) = prepare(2) else { return };
-    start(&mut members);
+    join(&mut members);
     members[0].define("cpu", &format!("{CPU}|httpOut('last')"));
     members[1].write_as_subscription("cpu value=0 0").expect("accepted");
     let mut times = 1..;

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use e2e::cluster::everyone_lists;
+use e2e::cluster::{everyone_lists, join};
 use e2e::{Events, Member, Receiver, until};
 
-use super::{LONG, SOON, TOPICS, all, each_once, join, prepare, produce, states_are_equal, watch};
+use super::{LONG, SOON, TOPICS, all, each_once, prepare, produce, states_are_equal, watch};
 
 /// Sets the clock of a member that was started with this file.
 fn set(clock: &std::path::Path, seconds: i64) {

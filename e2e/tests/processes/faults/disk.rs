@@ -3,10 +3,11 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use e2e::cluster::join;
 use e2e::{Events, Load, Member, Receiver, until};
 
 use super::{
-    LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, join, pass, prepare, produce,
+    LONG, RATE, SOON, TOPICS, addresses, all, at_most, each_once, pass, prepare, produce,
     received_once, states_are_equal, watch,
 };
 use crate::durable::SmallDisk;

@@ -4,13 +4,13 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, everyone_lists};
+use e2e::cluster::{add, everyone_lists, join};
 use e2e::{Events, Load, Member, Receiver, until};
 use serde_json::json;
 
 use super::{
-    DELAY, LONG, SOON, SYNCED, TOPICS, addresses, all, each_once, join, pass, prepare,
-    states_are_equal, watch,
+    DELAY, LONG, SOON, SYNCED, TOPICS, addresses, all, each_once, pass, prepare, states_are_equal,
+    watch,
 };
 
 fn cluster(n: usize) -> Option<Vec<Member>> {

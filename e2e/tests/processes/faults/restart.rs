@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use e2e::cluster::everyone_lists;
+use e2e::cluster::{everyone_lists, join};
 use e2e::{Behaviour, Events, Load, Member, Receiver, copies, until};
 
 use super::{
-    DELAY, LONG, RATE, SOON, SYNCED, TOPICS, addresses, all, each_once, join, prepare, produce,
+    DELAY, LONG, RATE, SOON, SYNCED, TOPICS, addresses, all, each_once, prepare, produce,
     received_once, states_are_equal, watch,
 };
 

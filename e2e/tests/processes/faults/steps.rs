@@ -4,12 +4,12 @@
 
 use std::time::{Duration, Instant};
 
-use e2e::cluster::{add, everyone_lists, holds_nothing};
+use e2e::cluster::{add, everyone_lists, holds_nothing, join};
 use e2e::http::Answer;
 use e2e::program::need;
 use e2e::{Events, Member, Receiver, copies, until};
 
-use super::{SOON, addresses, all, join, prepare, received_once, states_are_equal, watch};
+use super::{SOON, addresses, all, prepare, received_once, states_are_equal, watch};
 
 /// Longer than a newly started member waits for the others to learn of it.
 const DELAY: Duration = Duration::from_millis(1_200);
