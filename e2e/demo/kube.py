@@ -28,7 +28,8 @@ SPACE = 'kapacitor-demo'
 INFLUXD = InfluxdService(SPACE)
 RESTRICTED = ['pod-security.kubernetes.io/%s=restricted' % what for what in ['enforce', 'warn']]
 START = time.time()
-PAGE = (ROOT / 'docs/kubernetes.md').read_text()
+# The manual installs the published charts, and the demo those of this repository.
+PAGE = re.sub(r'oci://\S+/charts/', 'charts/', (ROOT / 'docs/kubernetes.md').read_text())
 
 
 def say(text):
