@@ -163,7 +163,7 @@ fn followers_get_the_lines_they_ask_for_whatever_the_level_of_the_log() {
         tracing::error!("three");
         tracing::info!("nobody sees this");
     });
-    assert_eq!(untimed(&text), ["lvl=error msg=three service=logging"]);
+    assert_eq!(untimed(&text), ["lvl=error msg=three service=system"]);
 }
 
 #[test]
