@@ -1,5 +1,6 @@
 //! The HTTP API on port 9092: one file per resource, all routes in `api/routes.rs`.
 
+pub(crate) mod acknowledgements;
 pub(crate) mod alerts;
 mod apply;
 mod check;
@@ -7,6 +8,7 @@ mod cluster;
 mod config;
 mod families;
 mod frame;
+pub(crate) mod handler_tests;
 pub(crate) mod history;
 mod json;
 mod login;

@@ -7,6 +7,7 @@
 // Views
 mod alert_view;
 mod alerts_view;
+mod handlers_view;
 mod members_view;
 mod new_silence_view;
 mod silences_view;
@@ -14,6 +15,7 @@ mod task_view;
 mod tasks_view;
 
 // Their parts
+mod deliveries;
 mod filter;
 mod form;
 mod graph;
@@ -67,6 +69,9 @@ pub(crate) fn routes() -> Vec<Route> {
         route("GET /ui/alerts", Read, alerts_view::show),
         route("GET /ui/alert", Read, alert_view::show),
         route("POST /ui/end-alert", Api, alert_view::end),
+        route("POST /ui/acknowledge", Silence, alert_view::acknowledge),
+        route("GET /ui/handlers", Read, handlers_view::show),
+        route("POST /ui/test-handler", Api, handlers_view::test),
         route("GET /ui/silences", Read, silences_view::show),
         route("GET /ui/new-silence", Read, new_silence_view::preview),
         route("POST /ui/new-silence", Silence, new_silence_view::create),

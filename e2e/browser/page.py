@@ -24,6 +24,7 @@ from playwright.sync_api import expect
 import sample
 from browser import DESKTOP, PHONE, ZONE, Browser, other_site
 from harness.checks import check, until
+from harness.socket_receivers import MailReceiver
 from world import NAMES, World
 
 DB_1 = 'ui/alert?topic=servers&id=cpu/db-1'
@@ -36,6 +37,7 @@ VIEWS = [
     'ui/silences',
     'ui/tasks',
     'ui/task?id=requests',
+    'ui/handlers',
     'ui/members',
 ]
 TESTS = []
@@ -207,15 +209,51 @@ def times_are_in_the_readers_zone_and_reading_needs_no_javascript(world, browser
 
 @test
 def a_flood_becomes_one_message(world, browser):
-    until('the summary arrives', lambda: deliveries(world, 'hosts-down'), 60)
+    until('the message arrives', lambda: sample.flood_messages(world), 60)
     for name in NAMES:
-        until('member %s has made the summary' % name, lambda: world.get(name, '/alerts/topics/pager/events')['events'])
         until('member %s has nothing left to send' % name, lambda: world.metric(name, 'kapacitor_alert_pending') == 0)
-    messages = deliveries(world, 'hosts-down')
-    check('one message', [it['message'] for it in messages] == ['Unreachable hosts: 300'], messages)
-    check('it lists each host', len(set(messages[0]['details'].splitlines())) == 300)
+    messages = sample.flood_messages(world)
+    check('one message lists each host', [len(it['alerts']) for it in messages] == [300], len(messages))
+    page = browser.open(world.page('two') + 'ui/alert?topic=hosts&id=ping/app-001')
+    expect(page.locator('#events')).to_contain_text('in the message ' + sample.FLOOD_ID)
     check('no single alert was sent', not deliveries(world, 'ping/app-001'))
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
+
+
+@test
+def a_mail_about_the_flood_leads_to_an_alert_that_one_tap_acknowledges(world, browser):
+    mails = MailReceiver()
+    settings = {'enabled': True, 'host': '127.0.0.1', 'port': mails.port, 'from': 'kapacitor@example.com'}
+    world.members['one'].api('POST', '/config/smtp/', {'set': settings})
+    notify = {'group-by': ['switch'], 'wait': '0s'}
+    handler = {'id': 'mail', 'kind': 'smtp', 'options': {'to': ['ops@example.com']}, 'notify': notify}
+    world.members['one'].define_handler('hosts', handler)
+    until('the mail arrives', lambda: mails.messages)
+    mail = mails.messages[0]
+    check('its subject', mail['subject'] == 'CRITICAL: 300 alerts for switch=sw-07', mail['subject'])
+    page = browser.open('about:blank', {'width': 680, 'height': 580})
+    page.set_content(mail['body'])
+    browser.picture(page, 'mail')
+    page = browser.open(page.get_by_role('link', name='app-003 is unreachable').get_attribute('href'), PHONE)
+    is_on_first_screen(page.get_by_role('button', name='Acknowledge'))
+    page.get_by_role('button', name='Acknowledge').tap()
+    expect(page.locator('#acknowledged')).to_contain_text('Acknowledged by')
+    other = browser.open(world.page('three') + 'ui/alerts?q=app-003', PHONE)
+    expect(other.locator('.row')).to_contain_text('acknowledged by')
+    page.get_by_role('button', name='Unacknowledge').tap()
+    expect(page.locator('#acknowledged')).to_have_count(0)
+
+
+@test
+def the_handlers_show_their_last_results_and_send_a_test(world, browser):
+    page = browser.open(world.page('two') + 'ui/alerts', PHONE)
+    page.get_by_role('link', name='Handlers').tap()
+    pager = page.locator('.row').filter(has_text='hosts/pager')
+    expect(pager).to_contain_text(re.compile('group-by.*switch.*ping/app-.* sent at'))
+    browser.picture(page, 'handlers-phone')
+    page.get_by_role('button', name='Send a test with hosts/pager').tap()
+    expect(page.locator('#result')).to_contain_text('The receiver has taken')
+    check('the receiver has the test', len(deliveries(world, 'kapacitor-test')) == 1)
 
 
 @test
@@ -239,6 +277,20 @@ def two_clicks_silence_a_group_on_all_members(world, browser):
     page.get_by_role('button', name='End silence switch=sw-07').tap()
     expect(page.locator('.row').first).to_contain_text('ENDED')
     expect(browser.open(world.page('one')).get_by_role('heading', level=1)).to_have_text(sample.HEADLINE)
+
+
+@test
+def a_silence_can_begin_later_and_recur(world, browser):
+    page = browser.open(world.page('one') + 'ui/new-silence?task=backup', PHONE)
+    page.get_by_text('Begin later, or repeat').tap()
+    page.get_by_label('Begins in, or at').fill('2h')
+    page.get_by_label('Only during').fill('Sun 02:00-04:00 Europe/Berlin')
+    page.get_by_label('Ends after').fill('52w')
+    page.get_by_role('button', name='Create silence').tap()
+    row = page.locator('.row').filter(has_text='task=backup')
+    expect(row).to_contain_text(re.compile('PLANNED.*Sun 02:00-04:00 Europe/Berlin'))
+    row.get_by_role('button').tap()
+    expect(row).to_contain_text('ENDED')
 
 
 @test
@@ -441,7 +493,6 @@ def prepare(world):
     world.all_alive(NAMES)
     sample.define(world)
     world.write(sample.last_day(time.time()))
-    until('the flood fits into one interval of the summary', lambda: time.time() % 30 < 22)
     world.write(sample.switch_failure(time.time()))
     for name in NAMES:
         until('member %s has the problem' % name, lambda: world.get(name, '/problems')['problems'], 60)

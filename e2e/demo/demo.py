@@ -178,6 +178,11 @@ def start_playground(world):
             'the page of member %s shows the failures' % name,
             lambda: sample.HEADLINE in world.read_page(name),
         )
+    say('A switch has failed, and 300 hosts are unreachable. The pager groups its alerts by switch.')
+    until('the message about the switch arrives', lambda: sample.flood_messages(world))
+    messages = sample.flood_messages(world)
+    check('one message has all hosts', [len(it['alerts']) for it in messages] == [300])
+    say('It gets one message: %s' % messages[0]['message'])
     print(PLAYGROUND % (world.page('one'), world.programs, world.members['one'].url), flush=True)
 
 

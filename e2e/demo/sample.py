@@ -1,16 +1,11 @@
 """Sample tasks and data: an overloaded host, filling disks, a failed switch, and a task with a bug."""
 
 import math
-import os
-import pathlib
 import random
-import re
-import subprocess
 
-from harness.checks import check, until
+from harness.checks import until
 from world import NAMES
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate.md'
 INTERVAL = 5  # seconds between two points of a host
 HEADLINE = '301 critical, 2 warnings'  # of the status page, once all data has arrived
 HOSTS = [
@@ -23,7 +18,20 @@ HOSTS = [
 ]
 MINUTE, HOUR = 60, 3600
 
+FLOOD = {'group-by': ['switch'], 'wait': '5s'}
+FLOOD_ID = 'hosts/pager:switch=sw-07'  # of its message
+
 TASKS = {
+    'ping': """stream
+    |from()
+        .measurement('ping')
+        .groupBy(*)
+    |alert()
+        .id('ping/{{ index .Tags "host" }}')
+        .message('{{ index .Tags "host" }} is {{ if eq .Level "OK" }}back{{ else }}unreachable{{ end }}')
+        .crit(lambda: "percent_packet_loss" >= 100.0)
+        .topic('hosts')
+""",
     'cpu': """var warn = 80.0
 var crit = 90.0
 
@@ -84,14 +92,14 @@ def define(world):
     for handler, match in [('chat', ''), ('on-call', 'level() == CRITICAL')]:
         spec = {'id': handler, 'kind': 'post', 'match': match, 'options': {'url': world.receiver_url}}
         world.members['one'].define_handler('servers', spec)
-    run_flood_recipe(world)
+    pager = {'id': 'pager', 'kind': 'post', 'options': {'url': world.receiver_url}, 'notify': FLOOD}
+    world.members['one'].define_handler('hosts', pager)
     for name in NAMES:
-        for topic, count in [('servers', 2), ('hosts', 1), ('pager', 1)]:
+        for topic, count in [('servers', 2), ('hosts', 1)]:
             until(
                 'member %s has the handlers of %s' % (name, topic),
                 lambda: len(world.members[name].handlers(topic)) == count,
             )
-    wait_for_task(world, 'ping')
 
 
 def define_task(world, task, script):
@@ -104,22 +112,9 @@ def wait_for_task(world, task):
         until('member %s runs task %s' % (name, task), lambda: world.get(name, '/tasks/' + task)['executing'])
 
 
-def run_flood_recipe(world):
-    """Runs the commands that the documentation gives, with only the receiver's address replaced."""
-    recipe = re.search(r'## One message for a flood\n.*?```sh\n(.*?)```', MANUAL.read_text(), re.S).group(1)
-    environment = {
-        **os.environ,
-        'PATH': world.programs + ':' + os.environ['PATH'],
-        'KAPACITOR_URL': world.members['one'].url,
-    }
-    done = subprocess.run(
-        ['sh', '-ec', recipe.replace('https://pager.example.com/alerts', world.receiver_url)],
-        cwd=world.dir,
-        env=environment,
-        capture_output=True,
-        text=True,
-    )
-    check('the recipe for a flood succeeds', done.returncode == 0, done.stderr)
+def flood_messages(world):
+    """The JSON of the messages that the pager has got about the failed switch."""
+    return [it.json for it in world.receiver.received('alerts') if it.json['id'] == FLOOD_ID]
 
 
 def cpu_usage(host, time, age):

@@ -76,6 +76,7 @@ class World:
             kapacitord(self.programs),
             os.path.join(self.dir, name),
             *options,
+            {'http': {'external-url': 'http://%s:%d' % (HOSTS['one'], self.ports.http)}},
             host=HOSTS[name],
             ports=self.ports,
             timeout=RESPONDS_WITHIN,

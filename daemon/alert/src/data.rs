@@ -9,22 +9,40 @@ use template::{Mode, Object, Template, Value};
 
 use crate::{Body, Event, Level, RowValues, json};
 
+/// Maximum number of alerts in the JSON of a group's message. `omitted` counts the rest.
+const MAX_LISTED: usize = 10_000;
+
 impl Event {
     /// The alert data as one line of JSON, with a trailing newline, as the original writes it.
     pub fn alert_data(&self) -> String {
-        let (body, mut out) = (&*self.body, String::with_capacity(1024));
+        let mut out = String::with_capacity(1024);
+        self.write_alert_data(&mut out);
+        out.push('\n');
+        out
+    }
+
+    fn write_alert_data(&self, out: &mut String) {
+        let body = &*self.body;
         out.push_str("{\"id\":");
-        json::write_string(&mut out, &body.id);
+        json::write_string(out, &body.id);
         out.push_str(",\"message\":");
-        json::write_string(&mut out, &body.message);
+        json::write_string(out, &body.message);
         out.push_str(",\"details\":");
-        json::write_string(&mut out, &body.details());
+        json::write_string(out, &body.details());
         let Body { time, duration: Duration(nanos), level, .. } = body;
         let _ = write!(out, r#","time":"{time}","duration":{nanos},"level":"{level}","data":"#);
-        self.write_result(&mut out);
+        self.write_result(out);
         let (previous, recoverable) = (self.previous, body.data.recoverable);
-        let _ = writeln!(out, r#","previousLevel":"{previous}","recoverable":{recoverable}}}"#);
-        out
+        let _ = write!(out, r#","previousLevel":"{previous}","recoverable":{recoverable}"#);
+        if let Some(group) = &self.group {
+            out.push_str(",\"alerts\":[");
+            for (i, alert) in group.alerts.iter().take(MAX_LISTED).enumerate() {
+                out.extend((i > 0).then_some(','));
+                alert.event.write_alert_data(out);
+            }
+            let _ = write!(out, r#"],"omitted":{}"#, group.alerts.len().saturating_sub(MAX_LISTED));
+        }
+        out.push('}');
     }
 
     /// Appends only the rows: `{"series":[…]}`.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Details, EventState, Level, Position, Series, SeriesRow, Source};
+use crate::{AlertGroup, Details, EventState, Level, Position, Series, SeriesRow, Source};
 pub(crate) use cut::pair;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
@@ -34,6 +34,12 @@ pub struct Event {
     pub body: Arc<Body>,
     /// Set for a recovery that no task raised.
     pub forced: Option<Forced>,
+    /// The time of the event that brought its id to this level, if that was an earlier one. Set like `previous`.
+    #[serde(default)]
+    pub level_since: Option<Time>,
+    /// Set for a message of a handler with `notify`. Each member composes its own, so it is never sent or stored.
+    #[serde(skip)]
+    pub group: Option<Arc<AlertGroup>>,
 }
 
 /// Marks a recovery that is due to a change of its task, or to a request. Its script may be gone, so
@@ -102,12 +108,51 @@ pub struct EventOrigin {
 
 impl Event {
     pub fn new(topic: Str, body: Arc<Body>) -> Self {
-        Self { topic, previous: Level::Ok, hops: 0, version: 0, body, forced: None }
+        Self {
+            topic,
+            previous: Level::Ok,
+            hops: 0,
+            version: 0,
+            body,
+            forced: None,
+            level_since: None,
+            group: None,
+        }
     }
 
     /// Decodes the wire form. Returns `None` if it is damaged.
     pub fn from_wire(bytes: &[u8]) -> Option<Self> {
         model::wire::decode_within(MEMORY_FACTOR, bytes).ok()
+    }
+
+    /// The event that a state came from, without the fields of its point.
+    pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
+        let EventState { time, level, message, details, duration, origin, level_since } = state;
+        let EventOrigin { source, task, version, name, group, tags, no_recoveries } = origin;
+        let data = Data {
+            name,
+            task,
+            category: Str::default(),
+            group,
+            tags,
+            fields: Fields::default(),
+            recoverable: !no_recoveries,
+            series: Series::Point,
+        };
+        let details = Details::of_text(details);
+        let body = Body {
+            id,
+            message,
+            details,
+            time,
+            duration,
+            level,
+            data,
+            quiet: false,
+            source,
+            position,
+        };
+        Self { version, level_since, ..Self::new(topic, Arc::new(body)) }
     }
 
     /// The same event for another topic, or `None` after [`MAX_HOPS`] hops.
@@ -125,7 +170,7 @@ impl Event {
 
     /// [`Body::state`] with the version of the task.
     pub fn state(&self) -> EventState {
-        EventState { origin: self.origin(), ..self.body.state() }
+        EventState { origin: self.origin(), level_since: self.level_since, ..self.body.state() }
     }
 
     pub fn origin(&self) -> EventOrigin {
@@ -164,6 +209,7 @@ impl Body {
             duration: self.duration,
             level: self.level,
             origin: self.origin(),
+            level_since: None,
         }
     }
 

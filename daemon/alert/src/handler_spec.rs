@@ -3,10 +3,11 @@
 use std::fmt;
 
 use model::{Str, check_name};
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// A topic handler as the user defined it. The JSON form is `{id, topic, kind, options, match}`;
+/// A topic handler as the user defined it. The JSON form is `{id, topic, kind, options, match, notify}`;
 /// missing members are empty and unknown ones are ignored.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -21,6 +22,9 @@ pub struct HandlerSpec {
     /// A lambda that selects events. Empty selects all.
     #[serde(rename = "match")]
     pub matching: String,
+    /// Makes the handler remember what it has sent: see `notify::Policy`. Sorted by key.
+    #[serde(deserialize_with = "read_notify", skip_serializing_if = "Option::is_none")]
+    pub notify: Option<Map<String, Value>>,
     /// True if its author had the permission `exec`. The member that accepts the handler sets this,
     /// and ignores the value that the author sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -80,7 +84,8 @@ pub const MAX_SPEC_BYTES: usize = 64 * 1024;
 
 impl HandlerSpec {
     /// The keys of the JSON form, including the `link` of responses.
-    pub const KEYS: [&str; 7] = ["id", "topic", "kind", "options", "match", "link", "modified-by"];
+    pub const KEYS: [&str; 8] =
+        ["id", "topic", "kind", "options", "match", "notify", "link", "modified-by"];
 
     pub fn name(&self) -> HandlerName {
         HandlerName { topic: self.topic.as_str().into(), handler: self.id.as_str().into() }
@@ -160,6 +165,20 @@ fn read_options<'de, D: Deserializer<'de>>(d: D) -> Result<Map<String, Value>, D
     options.sort_keys();
     options.values_mut().for_each(Value::sort_all_objects);
     Ok(options)
+}
+
+/// An empty `notify:` in YAML is null, and means the defaults.
+fn read_notify<'de, D: Deserializer<'de>>(d: D) -> Result<Option<Map<String, Value>>, D::Error> {
+    match Value::deserialize(d)? {
+        Value::Null => Ok(Some(Map::new())),
+        Value::Object(mut block) => {
+            block.sort_keys();
+            Ok(Some(block))
+        }
+        other => Err(D::Error::custom(format!(
+            "notify is {other}, but must be a map such as {{group-by: [host]}}, or {{}} for the defaults"
+        ))),
+    }
 }
 
 #[cfg(test)]

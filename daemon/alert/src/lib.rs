@@ -19,7 +19,9 @@ mod row_template;
 mod series;
 
 mod glob;
+mod group;
 mod handler_spec;
+mod report;
 mod topics;
 
 pub mod sample;
@@ -32,11 +34,13 @@ pub use event::{
     Body, Data, Event, EventOrigin, Forced, MAX_EVENT_BYTES, MAX_HOPS, MEMORY_FACTOR, head, text_of,
 };
 pub use glob::{BadPattern, Glob};
+pub use group::{AlertGroup, GroupedAlert};
 pub use handler_spec::{
     HandlerName, HandlerSpec, InvalidSpec, MAX_SPEC_BYTES, ManagedHandler, REDACTED,
 };
 pub use level::{InvalidLevel, Level};
 pub use position::{Position, Positions};
+pub use report::{GroupKey, Report, ReportedAlert};
 pub use row_template::RowTemplate;
 pub use series::{RowValues, Series, SeriesRow};
 pub use source::{AnonymousTopic, Source};

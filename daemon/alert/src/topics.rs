@@ -13,7 +13,7 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{AnonymousTopic, Event, EventOrigin, Glob, Level};
+use crate::{AnonymousTopic, Event, EventOrigin, Glob, Level, Position};
 pub use current::CurrentAlert;
 pub use shared::{SharedTopics, TopicReader};
 
@@ -41,6 +41,9 @@ pub struct EventState {
     pub duration: Duration,
     /// Empty for a state that was imported from another Kapacitor.
     pub origin: EventOrigin,
+    /// The time of the event that brought it to this level, if that was not the last one.
+    #[serde(default)]
+    pub level_since: Option<Time>,
 }
 
 /// The result of [`Topics::collect`].
@@ -103,6 +106,14 @@ impl Entry {
         }
     }
 
+    fn level_since(&self) -> Time {
+        let since = match self {
+            Self::Event(event) => event.level_since,
+            Self::Restored(state) => state.level_since,
+        };
+        since.unwrap_or(self.time())
+    }
+
     fn state(&self) -> EventState {
         match self {
             Self::Event(event) => event.state(),
@@ -124,7 +135,9 @@ impl Topics {
         let limits = self.limits;
         let topic = self.open_topic(&event.topic);
         topic.collected += 1;
-        event.previous = topic.states.get(&event.body.id).map_or(Level::Ok, Entry::level);
+        let known = topic.states.get(&event.body.id);
+        event.previous = known.map_or(Level::Ok, Entry::level);
+        event.level_since = known.filter(|_| !event.changed()).map(Entry::level_since);
         let event = Arc::new(event);
         let entry = Entry::Event(Arc::clone(&event));
         let put = topic.put(event.body.id.clone(), entry, limits);
@@ -190,6 +203,17 @@ impl Topics {
     pub fn stored(&self, topic: &str, id: &str) -> Option<EventState> {
         let topic = self.open.get(topic).or_else(|| self.closed.get(topic))?;
         topic.states.get(id).map(Entry::state)
+    }
+
+    /// The state of an event id in an open or closed topic as an event. `position` is that of the state.
+    pub fn last_event(&self, topic: &Str, id: &Str, position: Position) -> Option<Arc<Event>> {
+        let states = &self.open.get(topic).or_else(|| self.closed.get(topic))?.states;
+        Some(match states.get(id)? {
+            Entry::Event(event) => Arc::clone(event),
+            Entry::Restored(state) => {
+                Arc::new(Event::of_state(topic.clone(), id.clone(), position, state.clone()))
+            }
+        })
     }
 
     /// An open topic.

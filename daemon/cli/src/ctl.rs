@@ -4,13 +4,12 @@ mod cluster_status;
 mod doctor;
 mod keys_generate;
 mod member;
-mod silence;
 
 #[cfg(test)]
 mod tests;
 
 use crate::tool::{ExitCodes, Tool};
-use crate::{completion, version};
+use crate::{completion, silence, version};
 
 pub static KAPACITORCTL: Tool = Tool {
     name: "kapacitorctl",

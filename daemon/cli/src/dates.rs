@@ -13,6 +13,20 @@ pub(crate) fn duration(text: &str) -> Result<Duration, Failure> {
     duration.filter(|duration| duration.0 > 0).ok_or_else(|| Failure::Usage(invalid()))
 }
 
+/// Parses a time from now such as `2h`, a time in RFC 3339, or a date and a time of day in `zone`.
+pub(crate) fn later(text: &str, zone: &TimeZone) -> Result<Time, Failure> {
+    let local = || {
+        let time = text.parse::<jiff::civil::DateTime>().ok()?.to_zoned(zone.clone()).ok()?;
+        i64::try_from(time.timestamp().as_nanosecond()).ok().map(Time)
+    };
+    let time =
+        duration(text).map(|it| now().plus(it)).ok().or_else(|| text.parse().ok()).or_else(local);
+    let invalid = || {
+        format!("invalid time {text:?}: expected 2h, '2026-01-31 22:00' or 2026-01-31T22:00:00Z")
+    };
+    time.ok_or_else(|| Failure::Usage(invalid()))
+}
+
 pub(crate) fn now() -> Time {
     Time(i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX))
 }

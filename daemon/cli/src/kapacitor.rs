@@ -1,6 +1,7 @@
 //! `kapacitor`: tasks, templates, topics and handlers. Flags, messages, tables and exit codes are those of the original:
 //! 0 success, 1 unknown command, 2 invalid command line, 3 failure, 4 invalid URL.
 
+mod ack;
 mod apply;
 mod backup;
 mod define;
@@ -29,7 +30,7 @@ mod value;
 mod tests;
 
 use crate::tool::{ExitCodes, Tool};
-use crate::{completion, version};
+use crate::{completion, silence, version};
 
 pub static KAPACITOR: Tool = Tool {
     name: "kapacitor",
@@ -50,6 +51,10 @@ pub static KAPACITOR: Tool = Tool {
         show_topic::TOPIC,
         show_topic::HANDLER,
         history::COMMAND,
+        ack::COMMAND,
+        silence::ADD,
+        silence::LIST,
+        silence::END,
         test::COMMAND,
         record::COMMAND,
         replay::RECORDING,

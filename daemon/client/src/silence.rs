@@ -1,4 +1,4 @@
-//! `/silences`
+//! `/silences` and `/acknowledgements`
 
 use notify::Silence;
 use serde::Deserialize;
@@ -14,6 +14,12 @@ pub struct NewSilence {
 }
 
 impl Client {
+    /// `author` counts only without a login.
+    pub async fn acknowledge(&self, alert: &str, author: &str, comment: &str) -> Result<(), Error> {
+        let body = json!({"alert": alert, "author": author, "comment": comment});
+        self.post(&["acknowledgements"], body).await.map(drop)
+    }
+
     pub async fn add_silence(&self, silence: &Silence) -> Result<NewSilence, Error> {
         self.post(&["silences"], json!(silence)).await?.decode()
     }

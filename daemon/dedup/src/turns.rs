@@ -302,6 +302,15 @@ impl Dedup {
         withdrawn
     }
 
+    /// Drops all events of one queue, without marking them as done.
+    pub fn withdraw_queue(&mut self, now: Duration, id: QueueId, cluster: &impl Cluster) {
+        self.now = now;
+        self.stop(id);
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        self.backlog.subtract(std::mem::take(&mut queue.events).into_values());
+        self.decide(id, cluster);
+    }
+
     /// Reports all deliveries in progress to a member that may have just started.
     pub fn report_deliveries(&mut self, to: MemberId) {
         for id in self.queues_where(|queue| queue.sending.is_some()) {

@@ -175,6 +175,11 @@ impl Plan {
         self.all::<Alert>().any(Alert::uses_inhibition)
     }
 
+    /// True if an alert has the default id, which has only the measurement and the group.
+    pub fn has_default_id(&self) -> bool {
+        self.all::<Alert>().any(|alert| alert.id.is_none())
+    }
+
     /// The named topics of its alerts.
     pub fn topics(&self) -> impl Iterator<Item = &Str> {
         self.all::<Alert>().map(|alert| &alert.topic).filter(|topic| !topic.is_empty())

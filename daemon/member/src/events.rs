@@ -11,6 +11,8 @@ mod history_records;
 mod journal;
 mod late;
 mod raise;
+mod reports;
+mod shared_ids;
 pub(crate) mod states;
 mod tasks;
 mod unconfirmed;
@@ -18,10 +20,10 @@ mod unconfirmed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use alert::{Event, SharedTopics, Topics};
+use alert::{Event, GroupKey, SharedTopics, Topics};
 use dedup::{Cluster as _, Dedup, Message, PendingEvent};
 use model::{MemberId, Str};
-use notify::{Delivery, DeliveryLimits, Handlers, Publisher, Silence};
+use notify::{Acknowledgements, Delivery, DeliveryLimits, Handlers, Publisher, Reporter, Silence};
 use rpc::RowKey;
 
 use crate::config::Config;
@@ -31,6 +33,8 @@ use crate::output::Output;
 use crate::persist::Record;
 use delivery_order::DeliveryOrder;
 use late::LateDeliveries;
+use reports::DueMessages;
+use shared_ids::SharedIds;
 use states::States;
 use tasks::LocalTask;
 
@@ -45,6 +49,8 @@ pub(crate) enum Effect {
     Send(MemberId, Message),
     /// Push an event state to a member.
     PushState(MemberId, RowKey),
+    /// Push the report of a group to all members.
+    PushReport(GroupKey),
     /// The local tasks have changed.
     TasksChanged,
     /// Pass this on to the driver.
@@ -72,6 +78,13 @@ pub(crate) struct Events {
     pub(crate) delivery: Delivery,
     late: LateDeliveries,
     publisher: Publisher,
+    pub(crate) reporter: Reporter,
+    pub(crate) acknowledgements: Acknowledgements,
+    due_messages: DueMessages,
+    /// The topics and ids of the alerts that are on, and that no handler of their topic matched.
+    pub(crate) unrouted: BTreeSet<(Str, Str)>,
+    shared_ids: SharedIds,
+    delay_per_member: Duration,
     /// Set if this is the only member. From that time on, no other member can have sent an event that is raised here.
     alone_from: Option<Duration>,
     effects: VecDeque<Effect>,
@@ -98,6 +111,12 @@ impl Events {
             delivery: new_delivery(config),
             late: LateDeliveries::default(),
             publisher: Publisher::default(),
+            reporter: Reporter::default(),
+            acknowledgements: Acknowledgements::default(),
+            due_messages: DueMessages::default(),
+            unrouted: BTreeSet::new(),
+            shared_ids: SharedIds::new(),
+            delay_per_member: config.delay_per_member,
             alone_from: Some(Duration::ZERO),
             effects: VecDeque::new(),
             counters: EventCounters::default(),
@@ -116,6 +135,8 @@ impl Events {
                 self.handle_dedup_output(output);
             } else if let Some(event) = self.publisher.poll_event() {
                 self.accept(event);
+            } else if let Some(output) = self.reporter.poll_output() {
+                self.handle_reporter_output(output);
             } else if let Some(finished) = self.delivery.poll_finished() {
                 self.delivery_finished(&finished);
             } else {
@@ -126,7 +147,7 @@ impl Events {
         while self.order.not_before <= self.now.elapsed
             && let Some(attempt) = self.delivery.poll_attempt()
         {
-            self.attempt(attempt);
+            was_busy |= !self.attempt(attempt);
         }
         was_busy
     }
@@ -139,10 +160,13 @@ impl Events {
     pub(crate) fn timeout(&self) -> Option<Duration> {
         let window = Publisher::poll_timeout(&self.handlers);
         let window = window.map(|at| self.now.at(at).max(self.now.elapsed));
+        let report = self.reporter.poll_timeout(self.now.wall).filter(|_| self.order.may_report());
+        let report = report.map(|at| self.now.at(at).max(self.now.elapsed));
         // Retries wait for this time, too.
         let held =
             Some(self.order.not_before).filter(|at| self.now.elapsed < *at && *at < Duration::MAX);
-        let timeouts = [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window, held];
+        let timeouts =
+            [self.dedup.poll_timeout(), self.delivery.poll_timeout(), window, report, held];
         timeouts.into_iter().flatten().min()
     }
 
@@ -151,8 +175,12 @@ impl Events {
         if self.delivery.poll_timeout().is_some_and(|at| at <= now) {
             self.delivery.handle_timeout(now);
         }
+        self.drop_outdated_shared_ids();
         self.dedup.handle_timeout(now, &self.order);
         self.publisher.handle_timeout(&mut self.handlers, self.now.wall);
+        if self.order.may_report() {
+            self.report(|reporter, facts, _| reporter.handle_timeout(facts));
+        }
     }
 
     /// Sets or removes a silence.
@@ -161,6 +189,7 @@ impl Events {
             Some(silence) => self.order.silences.put(id, silence),
             None => self.order.silences.remove(id),
         }
+        self.reporter.reconsider(self.now.wall);
         self.cluster_changed();
     }
 
@@ -215,8 +244,10 @@ impl Events {
     pub(crate) fn leave_cluster(&mut self, config: &Config) {
         let old = std::mem::replace(&mut self.dedup, new_dedup(self.me, config));
         let is_local = |event: &Event| self.order.order(event).iter().all(|id| *id == self.me);
-        let local: Vec<PendingEvent> = old.waiting().filter(|p| is_local(&p.event)).collect();
+        let local: Vec<PendingEvent> =
+            old.waiting().filter(|p| p.event.group.is_none() && is_local(&p.event)).collect();
         self.delivery = new_delivery(config);
+        self.forget_due_messages();
         for handler in self.handlers.iter() {
             self.delivery.set_parallel(&handler.name(), handler.parallel());
         }

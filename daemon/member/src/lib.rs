@@ -38,5 +38,5 @@ pub use persist::{
 };
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,
-    TaskRun, TaskView, TopicView,
+    SharedId, TaskRun, TaskView, TopicView,
 };

@@ -6,8 +6,7 @@
 use std::sync::Arc;
 
 use gossip::Key;
-use model::wire;
-use model::{BootGeneration, ClusterId, MemberId, Str};
+use model::{BootGeneration, ClusterId, MemberId, Str, wire};
 use rpc::{ClusterState, Digests, SpecKey, TopicState};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -46,6 +45,9 @@ impl Write {
             Ok(Record::Dropped(_)) => "dropped",
             Ok(Record::Forget) => "forget",
             Ok(Record::Withdrawn(..)) => "withdrawn",
+            Ok(Record::Report(_)) => "report",
+            Ok(Record::Unreported(_)) => "unreported",
+            Ok(Record::Collected(_)) => "collected",
             Ok(Record::Unknown) => "unknown",
             Err(_) => "damaged",
         }
@@ -102,6 +104,12 @@ pub(crate) enum Record {
     Forget,
     /// The events of an id in a topic, from the first position to the second, are neither pending nor its state.
     Withdrawn(Str, Str, (alert::Position, alert::Position)),
+    /// What a handler with `notify` has reported about a group.
+    Report(alert::Report),
+    /// The timers of an alert that such a handler has not reported yet.
+    Unreported(notify::SavedAlert),
+    /// An event in the open window of an `aggregate` handler.
+    Collected(notify::CollectedEvent),
     /// A record of a later release, which is ignored. New variants go before this one.
     #[serde(other)]
     Unknown,

@@ -12,6 +12,7 @@ mod once;
 mod pace;
 mod placement;
 mod releases;
+mod reports;
 mod states;
 mod stopped;
 pub(crate) mod world;

@@ -8,6 +8,15 @@ use rpc::{ClusterState, Header};
 
 use crate::specs::Conflict;
 
+/// Two tasks have an alert with the same id, and send it to the same topic or the same kind of receiver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedId {
+    /// Sorted.
+    pub tasks: [Str; 2],
+    /// One such id.
+    pub id: Str,
+}
+
 /// The data behind `GET /kapacitor/v1/cluster`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterView {

@@ -19,7 +19,7 @@ const MAX_SUMMARY_ROWS: usize = 10_000;
 const MAX_SUMMARY_DETAILS: usize = 1 << 20;
 
 /// Windows are aligned to multiples of the interval (wall clock), so all members that receive the
-/// same events produce the same summary. As in the original, a restart loses the open window.
+/// same events produce the same summary.
 ///
 /// Inputs: [`Aggregate::collect`] and [`Aggregate::handle_timeout`]. Call
 /// [`Aggregate::poll_timeout`] after each.
@@ -123,6 +123,17 @@ impl Aggregate {
         };
         body.data.recoverable = false;
         Some(Event { hops: window.hops + 1, ..Event::new(self.topic.clone(), Arc::new(body)) })
+    }
+
+    /// Goes on with the open window of the handler's previous definition.
+    pub(crate) fn succeed(&mut self, old: Self) {
+        self.window = old.window;
+        self.positions = old.positions;
+    }
+
+    /// The topic and the id of its summaries.
+    pub(crate) fn target(&self) -> (&Str, &Str) {
+        (&self.topic, &self.id)
     }
 
     /// Wall-clock time at which to call [`Aggregate::handle_timeout`].

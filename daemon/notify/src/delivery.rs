@@ -9,7 +9,8 @@
 //! The first attempts of a handler start in the order of the offers. Events with different ids are
 //! sent concurrently, events with the same id one at a time. Failed attempts are retried with
 //! exponential backoff in separate slots, so they delay only later events with the same id. An
-//! event is given up after the timeout. The caller limits how many events it offers.
+//! event is given up after the timeout. A receiver that asks for a pause gets no attempt
+//! until that is over. The caller limits how many events it offers.
 
 mod queue;
 #[cfg(test)]
@@ -204,6 +205,13 @@ impl Delivery {
         self.shared.now = self.shared.now.max(now);
         if let Some(handler) = self.running.remove(&token) {
             self.update(&handler, |queue, shared| queue.end_attempt(token.0, outcome, shared));
+        }
+    }
+
+    /// Ends an attempt that was not started after all, and cancels its event.
+    pub fn abandon(&mut self, token: Token) {
+        if let Some(handler) = self.running.remove(&token) {
+            self.update(&handler, |queue, shared| queue.abandon(token.0, shared));
         }
     }
 

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, HandlerSpec};
+use alert::{Event, HandlerName, HandlerSpec, Level};
 use receiver::{Action, KindError};
 
 use crate::matching::Match;
+use crate::policy::{InvalidPolicy, Policy};
 use crate::route::Verdict;
 
 #[derive(Clone, Debug)]
@@ -13,6 +14,7 @@ pub struct Handler {
     spec: Arc<HandlerSpec>,
     action: Action,
     matching: Option<Match>,
+    policy: Option<Arc<Policy>>,
 }
 
 /// A spec that cannot be compiled (HTTP 500, `failed to create handler: …`).
@@ -22,6 +24,8 @@ pub enum HandlerError {
     Kind(#[from] KindError),
     #[error("{0}")]
     Match(String),
+    #[error(transparent)]
+    Policy(#[from] InvalidPolicy),
     /// It would publish to the topic that it listens to.
     #[error("handler {handler:?} would publish events of topic {topic:?} to the same topic")]
     Cycle { handler: String, topic: String },
@@ -39,7 +43,19 @@ impl Handler {
             "" => None,
             text => Some(Match::compile(text).map_err(HandlerError::Match)?),
         };
-        Ok(Self { spec, action, matching })
+        let policy = spec.notify.as_ref().map(Policy::parse).transpose()?.map(Arc::new);
+        let refuse = |why: &str| Err(InvalidPolicy(why.to_owned()).into());
+        if policy.is_some() && action.is_internal() {
+            return refuse(
+                "publish and aggregate send nothing; put it on the handlers of the topic that they lead to",
+            );
+        }
+        if policy.is_some() && calls(&spec.matching, "changed") {
+            return refuse(
+                "remove changed() from the match: the handler sends only changes anyway",
+            );
+        }
+        Ok(Self { spec, action, matching, policy })
     }
 
     pub fn spec(&self) -> &Arc<HandlerSpec> {
@@ -55,6 +71,31 @@ impl Handler {
         if self.action.kind.name == "log" { 1 } else { crate::DeliveryLimits::PARALLEL }
     }
 
+    /// Its `notify` block.
+    pub fn policy(&self) -> Option<&Policy> {
+        self.policy.as_deref()
+    }
+
+    /// True if it matches an alert in this state, whatever came before. The state of its `match` does not change.
+    pub fn takes(&self, event: &Event) -> bool {
+        self.matching.as_ref().is_none_or(|matching| matching.takes(event))
+    }
+
+    /// Advice for a handler that opens incidents, and seems unable to close them.
+    pub fn advice(&self) -> Option<&'static str> {
+        let is_sent = |level| self.takes(&alert::sample::event("", "", level, 0));
+        let reads_tags = self.spec.matching.contains('"');
+        let drops_ends = self.policy.is_none()
+            && !self.action.is_internal()
+            && calls(&self.spec.matching, "level")
+            && !is_sent(Level::Ok)
+            && (reads_tags || Level::ALL.into_iter().any(is_sent));
+        drops_ends.then_some(
+            "its match seems to drop recoveries, so the receiver never learns that an alert has ended: \
+             add `notify: {}` to the handler, and it sends the end of every alert that it has sent",
+        )
+    }
+
     pub fn name(&self) -> HandlerName {
         self.spec.name()
     }
@@ -67,6 +108,11 @@ impl Handler {
             Err(why) => Verdict::MatchFailed(why),
         }
     }
+}
+
+/// True if a match calls this function without arguments.
+fn calls(matching: &str, function: &str) -> bool {
+    matching.replace(char::is_whitespace, "").contains(&format!("{function}()"))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Event, HandlerName, HandlerSpec};
-use model::Str;
+use model::{Str, Time};
 
 use crate::aggregate::Aggregate;
 use crate::{Handler, HandlerError};
@@ -69,9 +69,13 @@ impl Handlers {
         name: &HandlerName,
         spec: HandlerSpec,
     ) -> Result<Arc<Handler>, HandlerError> {
+        let old_aggregate = self.aggregates.remove(name);
         self.remove(name);
         let handler = Arc::new(Handler::compile(Arc::new(spec))?);
-        if let Some(aggregate) = Aggregate::of(&handler) {
+        if let Some(mut aggregate) = Aggregate::of(&handler) {
+            if let Some(old) = old_aggregate {
+                aggregate.succeed(old);
+            }
             self.aggregates.insert(name.clone(), aggregate);
         }
         let topic = self.active.entry(name.topic.clone()).or_default();
@@ -97,6 +101,20 @@ impl Handlers {
         if let Some(handlers) = self.active.remove(topic) {
             self.retired.entry(topic.clone()).or_default().extend(handlers);
         }
+    }
+
+    /// The end of the open window of an `aggregate` handler.
+    pub fn open_window(&self, name: &HandlerName) -> Option<Time> {
+        self.aggregates.get(name)?.poll_timeout()
+    }
+
+    /// The topic and the id of the summaries of an `aggregate` handler.
+    pub fn summary_of(&self, name: &HandlerName) -> Option<(&Str, &Str)> {
+        self.aggregates.get(name).map(Aggregate::target)
+    }
+
+    pub fn has_aggregates(&self) -> bool {
+        !self.aggregates.is_empty()
     }
 
     pub fn has_retired(&self, topic: &str) -> bool {

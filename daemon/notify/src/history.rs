@@ -90,6 +90,8 @@ fn is_zero(n: &u32) -> bool {
 pub enum DeliveryState {
     /// The topic has no handler that sends anything.
     Unhandled,
+    /// A `publish` or `aggregate` handler has passed it on. The reason names the topics.
+    Published,
     /// Waiting to be sent.
     Waiting,
     /// An attempt failed and will be retried.
@@ -98,6 +100,8 @@ pub enum DeliveryState {
     Done,
     /// The handler's `match` rejected it.
     Filtered,
+    /// A handler with `notify` has nothing new to tell.
+    Unchanged,
     Silenced,
     /// Suppressed by another alert.
     Inhibited,

@@ -8,18 +8,20 @@
 //! |---|---|---|---|
 //! | 1 | [`route`] | which handlers of the topic match | [`Verdict`] |
 //! | 2 | [`Publisher`] | which other topics get the event, or a summary | [`Unpublished`] |
-//! | 3 | [`release`] | whether a [`Silence`] holds it back, and what is sent when that ends | [`ReleaseReason`] |
+//! | 3 | [`release`], without `notify` | whether a [`Silence`] holds it back, and what is sent when that ends | [`ReleaseReason`] |
+//! | 3 | [`Reporter`], with `notify` | its group, and when a message is due: silences, hours, acknowledgements, timers | [`WaitReason`] |
 //! | | the crate `dedup` | which member sends it | |
 //! | 4 | [`Delivery`] | when it is attempted, retried or given up | [`End`] |
 //! | 5 | [`AlertRecord`] | what the history says about all of this | [`DeliveryState`] |
 //!
-//! `member::events` runs the stages in a member, and `replay::Receivers` the first two in a rule test.
+//! `member::events` runs the stages in a member, and `replay::Receivers` runs them in a rule test.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 // The handlers that the stages work for.
 mod handler;
 mod handlers;
 mod matching;
+mod policy;
 
 // Stage 1
 mod route;
@@ -29,6 +31,9 @@ mod aggregate;
 mod publish;
 
 // Stage 3
+mod acknowledgement;
+mod calendar;
+mod reporter;
 mod silence;
 
 // Stage 4
@@ -37,13 +42,18 @@ mod delivery;
 // Stage 5
 mod history;
 
+pub use acknowledgement::{Acknowledgement, Acknowledgements};
+pub use calendar::{Calendar, InvalidPeriod};
 pub use delivery::{
     Attempt, Delivery, DeliveryCounters, DeliveryLimits, End, Finished, Outcome, Token,
 };
 pub use handler::{Handler, HandlerError};
 pub use handlers::Handlers;
 pub use history::{AlertRecord, AlertUpdate, DeliveryRecord, DeliveryState, History, HistoryQuery};
-pub use publish::{Publisher, Unpublished};
-pub use route::{Route, Verdict, route};
+pub use policy::{InvalidPolicy, Policy};
+pub use publish::{CollectedEvent, Publisher, Unpublished};
+pub use receiver::keeps_incidents;
+pub use reporter::{Facts, Message, Reporter, ReporterOutput, SavedAlert, WaitReason};
+pub use route::{Route, Verdict, is_unrouted, route};
 pub use silence::release::{Release, ReleaseReason, release};
 pub use silence::{InvalidSilence, Silence, Silences};

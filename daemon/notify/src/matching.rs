@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use alert::Event;
-use model::Time;
+use model::{Str, Time};
 use tick::lambda::{Compiled, Env, Expected, Extra, Found, FunctionState, LKind, LValue, Scope};
 use tick::limit::Work;
 
@@ -46,12 +46,29 @@ impl Match {
         Ok(Self { text: text.into(), code, state: Arc::default() })
     }
 
-    /// True if the handler gets the event. Callers treat an error, such as a missing tag, as false.
+    /// True if the handler gets the event. Callers treat an error as false.
     pub(crate) fn matches(&self, event: &Event) -> Result<bool, String> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        self.test(&mut state, event, event.changed())
+    }
+
+    /// Like [`Self::matches`] for the first event of an alert.
+    pub(crate) fn takes(&self, event: &Event) -> bool {
+        self.test(&mut FunctionState::default(), event, true) == Ok(true)
+    }
+
+    /// A missing tag counts as empty. It must be missing at first, for `isPresent`.
+    fn test(
+        &self,
+        state: &mut FunctionState,
+        event: &Event,
+        changed: bool,
+    ) -> Result<bool, String> {
         let zone = jiff::tz::TimeZone::UTC;
         let env = Env { now: event.body.time, zone: &zone, seed: 0, work: &Work::new(MAX_WORK) };
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        self.code.test(&mut state, &EventScope(event), &env).map_err(|e| e.to_string())
+        let mut test =
+            |missing_tag| self.code.test(state, &EventScope { event, changed, missing_tag }, &env);
+        test(None).or_else(|error| test(Some(Str::default())).map_err(|_| error.to_string()))
     }
 }
 
@@ -61,25 +78,36 @@ impl fmt::Debug for Match {
     }
 }
 
-struct EventScope<'a>(&'a Event);
+struct EventScope<'a> {
+    event: &'a Event,
+    changed: bool,
+    /// The value of a tag that the event lacks.
+    missing_tag: Option<Str>,
+}
 
 impl Scope for EventScope<'_> {
     fn lookup(&self, name: &str) -> Found<'_> {
-        self.0.body.data.tags.get(name).map_or(Found::Missing, Found::Tag)
+        self.event
+            .body
+            .data
+            .tags
+            .get(name)
+            .or(self.missing_tag.as_ref())
+            .map_or(Found::Missing, Found::Tag)
     }
 
     fn time(&self) -> Option<Time> {
-        Some(self.0.body.time)
+        Some(self.event.body.time)
     }
 
     fn names(&self) -> Vec<String> {
-        self.0.body.data.tags.iter().map(|(key, _)| key.to_string()).collect()
+        self.event.body.data.tags.iter().map(|(key, _)| key.to_string()).collect()
     }
 
     fn call(&self, function: &str) -> Option<LValue> {
-        let body = &self.0.body;
+        let body = &self.event.body;
         Some(match function {
-            "changed" => LValue::Bool(self.0.changed()),
+            "changed" => LValue::Bool(self.changed),
             "level" => LValue::Int(i64::from(body.level.number())),
             "name" => LValue::Str(body.data.name.clone()),
             "taskName" => LValue::Str(body.data.task.clone()),
@@ -107,13 +135,16 @@ mod tests {
             ("\"bay\" == 'a'", Ok(true)),
             ("\"bay\" =~ /^b/", Ok(false)),
             ("name() == 'kiln' AND taskName() == 'al'", Ok(true)),
+            ("\"gone\" == 'a'", Ok(false)),
+            ("\"gone\" != 'a' AND \"gone\" == ''", Ok(true)),
+            ("isPresent(\"gone\")", Ok(false)),
             ("alertDuration() >= 2s", Ok(false)),
             ("strHasPrefix(\"bay\", 'a')", Ok(true)),
         ] {
             let matching = Match::compile(text).expect(text);
             assert_eq!(matching.matches(&event), wanted, "{text}");
         }
-        for text in ["level()", "\"gone\" == 'a'"] {
+        for text in ["level()", "\"gone\" > 5"] {
             let matching = Match::compile(text).expect(text);
             assert!(matching.matches(&event).is_err(), "{text}");
         }

@@ -3,7 +3,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use alert::{Event, HandlerName, Level, Source};
-use model::{Str, Time};
+use model::{Duration, Str, Time};
+use serde::{Deserialize, Serialize};
 
 use crate::aggregate::Aggregate;
 use crate::{Handlers, Verdict};
@@ -17,6 +18,21 @@ pub struct Publisher {
     events: VecDeque<Event>,
     /// Without this, events would multiply wherever several paths lead from one topic to another.
     visited: BTreeSet<Visit>,
+    collected: VecDeque<CollectedEvent>,
+}
+
+/// An event in the open window of an `aggregate` handler. Save it, for [`Publisher::restore`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CollectedEvent {
+    pub handler: Str,
+    pub window_end: Time,
+    pub event: Event,
+}
+
+impl CollectedEvent {
+    pub fn handler_name(&self) -> HandlerName {
+        HandlerName { topic: self.event.topic.clone(), handler: self.handler.clone() }
+    }
 }
 
 /// The reason why a handler did not pass an event on.
@@ -42,12 +58,13 @@ struct Visit {
 }
 
 impl Publisher {
-    /// Gives an event to the `publish` and `aggregate` handlers of its topic.
+    /// Gives an event to the `publish` and `aggregate` handlers of its topic. Summaries leave out silenced events.
     pub fn publish(
         &mut self,
         handlers: &mut Handlers,
         now: Time,
         event: &Event,
+        is_silenced: bool,
     ) -> Vec<Unpublished> {
         let mut unpublished = Vec::new();
         let internal = handlers.of_topic(&event.topic).filter(|it| it.action().is_internal());
@@ -62,8 +79,16 @@ impl Publisher {
                 }
             }
             if let Some(aggregate) = handlers.aggregates.get_mut(&handler.name()) {
+                if is_silenced {
+                    continue;
+                }
                 let omitted = aggregate.omitted();
                 self.events.extend(aggregate.collect(now, event));
+                self.collected.extend(aggregate.poll_timeout().map(|window_end| CollectedEvent {
+                    handler: handler.name().handler,
+                    window_end,
+                    event: event.clone(),
+                }));
                 if aggregate.omitted() > omitted {
                     unpublished.push(Unpublished::SummaryFull);
                 }
@@ -78,6 +103,19 @@ impl Publisher {
             }
         }
         unpublished
+    }
+
+    /// Puts an event back into its window after a restart. Call it in the order of the windows.
+    pub fn restore(&mut self, handlers: &mut Handlers, saved: &CollectedEvent) {
+        if let Some(aggregate) = handlers.aggregates.get_mut(&saved.handler_name()) {
+            self.events
+                .extend(aggregate.collect(saved.window_end.minus(Duration(1)), &saved.event));
+        }
+    }
+
+    /// Returns the next event that an `aggregate` handler has collected.
+    pub fn poll_collected(&mut self) -> Option<CollectedEvent> {
+        self.collected.pop_front()
     }
 
     /// Closes the windows of `aggregate` that have ended.

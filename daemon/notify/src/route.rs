@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::Event;
+use alert::{Event, Level};
 use model::Str;
 
 use crate::handlers::carried_by;
@@ -33,7 +33,32 @@ pub fn route(handlers: &Handlers, event: &Event) -> Vec<Route> {
     let is_replaced = |id: &Str| event.forced.is_some() && handlers.is_inline(&event.topic, id);
     let loaded = handlers.external(&event.topic).filter(|(id, _)| !is_replaced(id));
     let loaded = loaded.map(|(id, handler)| (id.clone(), Arc::clone(handler)));
-    let judge =
-        |(id, handler): (Str, Arc<Handler>)| Route { id, verdict: handler.judge(event), handler };
+    let judge = |(id, handler): (Str, Arc<Handler>)| {
+        let verdict = match handler.judge(event) {
+            Verdict::Matched if yields(handlers, &handler, event) => Verdict::Filtered,
+            verdict => verdict,
+        };
+        Route { id, handler, verdict }
+    };
     loaded.chain(carried_by(event)).map(judge).collect()
+}
+
+/// True if a handler with `notify` should report an alert in this state.
+pub(crate) fn takes(handlers: &Handlers, handler: &Handler, event: &Event) -> bool {
+    handler.takes(event) && !yields(handlers, handler, event)
+}
+
+/// True if the alert is on and its topic has handlers, but none of them matches it.
+pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
+    let mut all = handlers.of_topic(&event.topic).peekable();
+    event.body.level != Level::Ok
+        && all.peek().is_some()
+        && !all.any(|handler| handler.takes(event))
+}
+
+/// True for a `fallback` handler if another handler matches.
+fn yields(handlers: &Handlers, handler: &Handler, event: &Event) -> bool {
+    let is_fallback = |handler: &Handler| handler.policy().is_some_and(|policy| policy.is_fallback);
+    is_fallback(handler)
+        && handlers.of_topic(&event.topic).any(|other| !is_fallback(other) && other.takes(event))
 }

@@ -4,10 +4,13 @@ pub(crate) mod release;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 
-use alert::{CurrentAlert, Event, Level, Topics};
+use alert::{Body, CurrentAlert, Event, Level, Topics};
 use model::{Str, Tags, Time};
 use serde::{Deserialize, Serialize};
+
+use crate::{Calendar, InvalidPeriod};
 
 /// Maximum size of each string in a silence, in bytes.
 const MAX_TEXT: usize = 1_000;
@@ -33,6 +36,9 @@ pub struct Silence {
     pub begin: Time,
     #[serde(with = "time")]
     pub end: Time,
+    /// If there are any, the silence holds only in these weekly periods: see [`Calendar`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub during: Vec<String>,
     pub author: String,
     pub comment: String,
 }
@@ -49,6 +55,8 @@ pub enum InvalidSilence {
     Times,
     #[error("{0} is longer than {MAX_TEXT} bytes")]
     TooLong(&'static str),
+    #[error("during: {0}")]
+    Period(#[from] InvalidPeriod),
 }
 
 impl Silence {
@@ -69,6 +77,7 @@ impl Silence {
         if self.end <= self.begin {
             return Err(InvalidSilence::Times);
         }
+        Calendar::parse(&self.during)?;
         Ok(())
     }
 
@@ -86,9 +95,29 @@ impl Silence {
         }
     }
 
-    /// True from its beginning until its end.
+    /// True from its beginning until its end, within its periods.
     pub fn is_active(&self, now: Time) -> bool {
-        (self.begin..self.end).contains(&now)
+        self.active_until(now).is_some()
+    }
+
+    /// The end of the silence or of its current period, if it is active.
+    pub fn active_until(&self, now: Time) -> Option<Time> {
+        self.latest(&self.calendar(), now).map(|range| range.end).filter(|end| now < *end)
+    }
+
+    fn calendar(&self) -> Calendar {
+        Calendar::parse(&self.during).unwrap_or_default()
+    }
+
+    /// The last time range in which it has held by `now`.
+    fn latest(&self, calendar: &Calendar, now: Time) -> Option<Range<Time>> {
+        let period = if self.during.is_empty() {
+            self.begin..self.end
+        } else {
+            calendar.latest(now.min(self.end))?
+        };
+        let range = period.start.max(self.begin)..period.end.min(self.end);
+        (range.start <= now && !range.is_empty()).then_some(range)
     }
 
     fn matches(&self, topic: &str, task: &str, id: &str, tags: &Tags, steps: &mut usize) -> bool {
@@ -110,7 +139,7 @@ impl fmt::Display for Silence {
         for (n, (name, pattern)) in given.chain(tags).enumerate() {
             write!(f, "{}{name}={pattern}", if n == 0 { "" } else { " " })?;
         }
-        Ok(())
+        self.during.iter().try_for_each(|period| write!(f, " during '{period}'"))
     }
 }
 
@@ -131,11 +160,12 @@ pub(crate) mod time {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Silences(BTreeMap<Str, Silence>);
+pub struct Silences(BTreeMap<Str, (Silence, Calendar)>);
 
 impl Silences {
     pub fn put(&mut self, id: &Str, silence: Silence) {
-        self.0.insert(id.clone(), silence);
+        let calendar = silence.calendar();
+        self.0.insert(id.clone(), (silence, calendar));
     }
 
     pub fn remove(&mut self, id: &str) {
@@ -144,23 +174,30 @@ impl Silences {
 
     /// All silences, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &Silence> {
-        self.0.values()
+        self.0.values().map(|(silence, _)| silence)
     }
 
     /// The latest end of the silences that hold back an event which has been waiting since `since`.
     /// That end may be in the past, even before a restart: then the event's own time shows that it
     /// was silenced.
     pub fn end_for(&self, event: &Event, since: Time, now: Time) -> Option<Time> {
-        let holds = |silence: &&Silence| {
-            let is_within = (silence.begin..silence.end).contains(&event.body.time);
-            silence.begin <= now && (silence.end > since || is_within)
-        };
+        let holds = |range: &Range<Time>| range.end > since || range.contains(&event.body.time);
+        self.ranges_for(event, now).filter(holds).map(|range| range.end).max()
+    }
+
+    /// The latest end of the silences that hold an event back now.
+    pub fn active_until(&self, event: &Event, now: Time) -> Option<Time> {
+        self.ranges_for(event, now).map(|range| range.end).filter(|end| now < *end).max()
+    }
+
+    /// For each silence that matches an event, the last time range in which it has held.
+    fn ranges_for(&self, event: &Event, now: Time) -> impl Iterator<Item = Range<Time>> {
         let mut steps = MAX_STEPS;
-        let holding = self.0.values().filter(holds);
-        let (topic, id, data) = (&event.topic, &event.body.id, &event.body.data);
-        let matching =
-            holding.filter(|it| it.matches(topic, &data.task, id, &data.tags, &mut steps));
-        matching.map(|silence| silence.end).max()
+        let Body { id, data, .. } = &*event.body;
+        let matching = self.0.values().filter(move |(silence, _)| {
+            silence.matches(&event.topic, &data.task, id, &data.tags, &mut steps)
+        });
+        matching.filter_map(move |(silence, calendar)| silence.latest(calendar, now))
     }
 }
 

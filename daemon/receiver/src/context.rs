@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{AlertData, Body, Event, template_tags, template_value};
+use alert::{
+    AlertData, AlertGroup, Body, Event, GroupedAlert, Level, template_tags, template_value,
+};
 use serde_json::{Map, Value as Json};
 use template::{Mode, Object, Template, Value};
 
@@ -19,6 +21,8 @@ pub struct Context<'a> {
     pub section: &'a Options,
     /// Base URL of this member's HTTP API, for links.
     pub api: &'a str,
+    /// `[http] external-url` without a final slash, for links to the status page. May be empty.
+    pub external_url: &'a str,
 }
 
 impl<'a> Context<'a> {
@@ -71,7 +75,7 @@ impl<'a> Context<'a> {
         if !template.contains("{{") {
             return Ok(template.to_owned());
         }
-        Template::parse(name, template, Mode::Text)?.render(&HandlerData(self.event))
+        Template::parse(name, template, Mode::Text)?.render(&HandlerData(Arc::clone(self.event)))
     }
 
     /// The entries of a map, with strings rendered as templates.
@@ -119,15 +123,48 @@ pub fn origin(url: &str) -> &str {
 /// Validates a template in a handler option.
 pub(crate) fn check_template(name: &str, text: &str) -> Result<(), String> {
     let template = Template::parse(name, text, Mode::Text)?;
-    Event::samples().try_for_each(|event| template.check(&HandlerData(&event)))
+    Event::samples().try_for_each(|event| template.check(&HandlerData(event)))
+}
+
+/// Parses and validates the template of a message of a handler with `notify`.
+pub fn parse_message(text: &str) -> Result<Template, String> {
+    let template = Template::parse("message", text, Mode::Text)?;
+    let listed = |event| GroupedAlert { event, was_missed: false, acknowledged_by: None };
+    let group = Arc::new(AlertGroup {
+        alerts: Event::samples().map(listed).collect(),
+        ..AlertGroup::default()
+    });
+    for event in Event::samples() {
+        template.check(&HandlerData(Arc::new(Event {
+            group: Some(Arc::clone(&group)),
+            ..Event::clone(&event)
+        })))?;
+    }
+    Ok(template)
+}
+
+/// Renders a template from [`parse_message`].
+pub fn render(template: &Template, event: &Arc<Event>) -> Result<String, String> {
+    template.render(&HandlerData(Arc::clone(event)))
 }
 
 /// The data of templates in handler options.
-struct HandlerData<'a>(&'a Arc<Event>);
+struct HandlerData(Arc<Event>);
 
-impl Object for HandlerData<'_> {
+impl HandlerData {
+    /// The alerts of a message that have such a level.
+    fn alerts(&self, is_wanted: fn(Level) -> bool) -> Option<Value> {
+        let events = self.0.group.as_ref()?.alerts.iter().map(|alert| &alert.event);
+        let wanted = events.filter(|event| is_wanted(event.body.level));
+        Some(Value::List(
+            wanted.map(|event| Value::Object(Arc::new(Self(Arc::clone(event))))).collect(),
+        ))
+    }
+}
+
+impl Object for HandlerData {
     fn fields(&self) -> &'static [&'static str] {
-        &[
+        const ALL: &[&str] = &[
             "ID",
             "Message",
             "Level",
@@ -142,7 +179,11 @@ impl Object for HandlerData<'_> {
             "Fields",
             "Recoverable",
             "Result",
-        ]
+            "Alerts",
+            "Ended",
+        ];
+        // Only the message of a handler with `notify` has the last two.
+        if self.0.group.is_some() { ALL } else { &ALL[..ALL.len() - 2] }
     }
 
     fn field(&self, name: &str) -> Option<Value> {
@@ -158,9 +199,11 @@ impl Object for HandlerData<'_> {
                 let fields = data.fields.iter().map(|(k, v)| (k.to_string(), template_value(v)));
                 Value::Map(Arc::new(fields.collect::<BTreeMap<_, _>>()))
             }
-            "Result" => return AlertData(Arc::clone(self.0)).field("Data"),
+            "Result" => return AlertData(Arc::clone(&self.0)).field("Data"),
+            "Alerts" => self.alerts(|level| level != Level::Ok)?,
+            "Ended" => self.alerts(|level| level == Level::Ok)?,
             "Data" | "PreviousLevel" => return None,
-            _ => return AlertData(Arc::clone(self.0)).field(name),
+            _ => return AlertData(Arc::clone(&self.0)).field(name),
         })
     }
 }

@@ -119,6 +119,11 @@ pub enum Work {
 
 type Render = fn(&Context<'_>) -> Result<HandlerRequest, String>;
 
+/// True for the kinds that keep one incident for each alert id.
+pub fn keeps_incidents(kind: &str) -> bool {
+    ["opsgenie", "opsgenie2", "pagerduty", "pagerduty2", "victorops"].contains(&kind)
+}
+
 impl HandlerKind {
     pub(crate) const fn sender(name: &'static str, render: Render) -> Self {
         Self::new(name, Work::Send(render))

@@ -13,6 +13,7 @@ pub mod kind;
 
 mod context;
 mod fit;
+mod layout;
 mod options;
 mod parameter;
 mod request;
@@ -23,11 +24,12 @@ mod sections;
 mod tests;
 
 pub use action::Action;
-pub use context::{Context, origin};
+pub use context::{Context, origin, parse_message, render};
 use fit::{fit, fit_key, head};
-pub use kind::{HandlerKind, KINDS, KindError, Script, Work, post, sections};
+pub use kind::{HandlerKind, KINDS, KindError, Script, Work, keeps_incidents, post, sections};
+use layout::{Layout, Markup};
 pub use options::Options;
-pub use parameter::{Form, Parameter, whole_number};
+pub use parameter::{Form, Parameter, whole_number, written_duration};
 pub use request::{HandlerRequest, Http, KafkaRecord, Mail, MqttMessage};
 use sample::Sample;
 use schema::ConfigSection;

@@ -1,6 +1,7 @@
 //! The parameters of handlers. One table describes both the options of topic handlers and the
 //! properties in scripts.
 
+use model::Duration;
 use serde_json::{Map, Value};
 use tick::{ArgType, Signature};
 
@@ -30,7 +31,7 @@ pub enum Form {
     Choice(&'static [&'static str]),
     /// In scripts, a method without arguments sets it.
     Bool,
-    /// Nanoseconds.
+    /// Written as `30s`, or in nanoseconds. It is stored in nanoseconds.
     Duration,
     /// Strings by name.
     TextMap,
@@ -133,6 +134,9 @@ impl Parameter {
                 None => Err(format!("{:?} must be one of {}", self.name, words.join(", "))),
             };
         }
+        if let Some(duration) = written_duration(value).filter(|_| self.form == Form::Duration) {
+            return Ok(duration.0.into());
+        }
         let fits = match self.form {
             Form::Text | Form::Template => value.is_string(),
             Form::Texts | Form::Templates => is_list(value, Value::is_string),
@@ -168,7 +172,7 @@ impl Form {
             Self::Texts | Self::Templates => "list of strings",
             Self::Bool => "bool",
             Self::Int | Self::Choice(_) => "integer",
-            Self::Duration => "integer (nanoseconds)",
+            Self::Duration => "duration (such as 30s)",
             Self::TextMap => "map of strings",
             Self::Values | Self::Data => "map",
             Self::Records(members) => return format!("list of {{{}}}", members.join(", ")),
@@ -191,6 +195,15 @@ fn check_texts(name: &str, value: &Value) -> Result<(), String> {
 pub fn whole_number(value: &Value) -> Option<i64> {
     let whole = |f: f64| (f.trunc() == f && f.abs() < 9e18).then_some(f as i64);
     value.as_i64().or_else(|| value.as_f64().and_then(whole))
+}
+
+/// Reads a duration such as `30s`, `1h30m` or `2d`, or 0. It is never negative.
+pub fn written_duration(value: &Value) -> Option<Duration> {
+    if whole_number(value) == Some(0) {
+        return Some(Duration(0));
+    }
+    let text = value.as_str()?;
+    Duration::parse_go(text).or_else(|| Duration::parse_influx(text)).filter(|it| it.0 >= 0)
 }
 
 fn is_map(value: &Value, fits: impl Fn(&str, &Value) -> bool) -> bool {

@@ -27,8 +27,12 @@ pub(crate) fn sent(kind: &str, options: Value, section: &Value, level: Level) ->
 }
 
 fn sent_of(kind: &str, options: Value, section: &Value, body: Body) -> String {
+    sent_event(kind, options, section, Event::new("t".into(), Arc::new(body)))
+}
+
+pub(crate) fn sent_event(kind: &str, options: Value, section: &Value, event: Event) -> String {
     let action = parse(kind, options).expect("valid options");
-    let event = Arc::new(Event::new("t".into(), Arc::new(body)));
+    let event = Arc::new(event);
     let sections = match &action.kind.section {
         Some(section_of) => BTreeMap::from([(section_of.name, vec![element(section)])]),
         None => BTreeMap::new(),
@@ -43,6 +47,7 @@ fn sent_of(kind: &str, options: Value, section: &Value, body: Body) -> String {
         options: &action.options,
         section,
         api: "http://me:9092/kapacitor/v1",
+        external_url: "https://k.example.com",
     };
     let Work::Send(render) = action.kind.work else { panic!("{kind} sends nothing") };
     match render(&context) {
@@ -177,8 +182,8 @@ fn options_are_strict() {
         ),
         (
             "post",
-            json!({"url": "http://x", "timeout": "5s"}),
-            "failed to decode options into *post.HandlerConfig: \"timeout\" expected type integer (nanoseconds), got string",
+            json!({"url": "http://x", "timeout": "soon"}),
+            "failed to decode options into *post.HandlerConfig: \"timeout\" expected type duration (such as 30s), got string",
         ),
         (
             "post",

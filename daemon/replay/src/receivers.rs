@@ -1,15 +1,18 @@
 //! Works out which receivers an event reaches, without delivering it.
 //!
-//! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish` and
-//! `aggregate` are evaluated by the same code as in a member. The events that a member would send
+//! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish`,
+//! `aggregate` and `notify` are evaluated by the same code as in a member. The events that a member would send
 //! are returned instead.
 
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{Event, EventState, HandlerName, HandlerSpec, Topics};
+use alert::{Event, EventState, HandlerName, HandlerSpec, Position, Topics};
 use model::{Str, Time, nearest};
-use notify::{Handler, HandlerError, Handlers, Publisher, Route, Unpublished, Verdict};
+use notify::{
+    Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Publisher, Reporter,
+    ReporterOutput, Route, Silences, Unpublished, Verdict,
+};
 use receiver::{HandlerKind, KINDS, Work};
 
 /// Topics with their states and handlers.
@@ -17,6 +20,8 @@ pub struct Receivers {
     topics: Topics,
     handlers: Handlers,
     publisher: Publisher,
+    reporter: Reporter,
+    acknowledgements: Acknowledgements,
     mistakes: Vec<String>,
 }
 
@@ -40,11 +45,20 @@ impl Receivers {
     /// `specs` holds both topic handlers and inline handlers (see [`engine::Task::handlers`]).
     pub fn new(specs: impl IntoIterator<Item = HandlerSpec>) -> Result<Self, HandlerError> {
         let mut handlers = Handlers::default();
+        let mut reporter = Reporter::default();
         for spec in specs {
-            handlers.put(&spec.name(), spec)?;
+            let name = spec.name();
+            handlers.put(&name, spec)?;
+            reporter.set_handlers(Time::default(), &handlers, &name.topic);
         }
-        let publisher = Publisher::default();
-        Ok(Self { topics: Topics::new(true), handlers, publisher, mistakes: Vec::new() })
+        Ok(Self {
+            topics: Topics::new(true),
+            handlers,
+            publisher: Publisher::default(),
+            reporter,
+            acknowledgements: Acknowledgements::default(),
+            mistakes: Vec::new(),
+        })
     }
 
     /// The state of an event in a topic, for [`engine::World::topic_state`].
@@ -62,22 +76,68 @@ impl Receivers {
         let mut sent = self.advance(now);
         self.collect(now, event, &mut sent);
         self.collect_published(now, &mut sent);
+        self.send_due_messages(now, &mut sent);
         sent
     }
 
-    /// Advances the time. Returns the notifications for the `aggregate` summaries that are due.
+    /// Advances the time. Returns the notifications that are due: summaries of `aggregate`, and messages of `notify`.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
         let mut sent = Vec::new();
-        while let Some(due) = Publisher::poll_timeout(&self.handlers).filter(|due| *due <= now) {
+        loop {
+            let timeouts =
+                [Publisher::poll_timeout(&self.handlers), self.reporter.poll_timeout(now)];
+            let Some(due) = timeouts.into_iter().flatten().min().filter(|due| *due <= now) else {
+                return sent;
+            };
             self.publisher.handle_timeout(&mut self.handlers, due);
             self.collect_published(due, &mut sent);
+            self.send_due_messages(due, &mut sent);
         }
-        sent
+    }
+
+    /// Acknowledges an alert. Returns false if no topic has it as on. Call [`Self::advance`] first.
+    pub fn acknowledge(&mut self, now: Time, id: &Str) -> bool {
+        let Some(acknowledgement) = Acknowledgement::of(&self.topics, id, now) else {
+            return false;
+        };
+        self.acknowledgements.set(id, Some(acknowledgement));
+        self.reporter.reconsider(now);
+        true
     }
 
     /// Returns the errors of `match` expressions since the last call.
     pub fn take_mistakes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.mistakes)
+    }
+
+    /// Gives an input to the reporter.
+    fn report<T>(
+        &mut self,
+        now: Time,
+        input: impl FnOnce(&mut Reporter, &Facts<'_>, &Handlers) -> T,
+    ) -> T {
+        let facts = Facts {
+            now,
+            silences: &Silences::default(),
+            acknowledgements: &self.acknowledgements,
+            state: &|topic, id| self.topics.last_event(topic, id, Position::FIRST),
+        };
+        input(&mut self.reporter, &facts, &self.handlers)
+    }
+
+    /// Sends the messages of handlers with `notify` that are due. Every receiver takes them at once.
+    fn send_due_messages(&mut self, now: Time, sent: &mut Vec<Notification>) {
+        self.report(now, |reporter, facts, _| reporter.handle_timeout(facts));
+        while let Some(output) = self.reporter.poll_output() {
+            let ReporterOutput::Due { key, handler, .. } = output else { continue };
+            let message = self.report(now, |reporter, facts, _| reporter.compose(facts, key));
+            let Some((message, handler)) = message.zip(self.handlers.get(&handler)) else {
+                continue;
+            };
+            self.reporter.merge(now, message.report(now));
+            let receiver = Receiver::Handler(Arc::clone(handler));
+            sent.push(Notification { at: now, event: Arc::new(message.event), receiver });
+        }
     }
 
     fn collect_published(&mut self, now: Time, sent: &mut Vec<Notification>) {
@@ -88,6 +148,7 @@ impl Receivers {
 
     fn collect(&mut self, now: Time, event: Event, sent: &mut Vec<Notification>) {
         let event = self.topics.collect(event).event;
+        self.report(now, |reporter, facts, handlers| reporter.observe(facts, handlers, &event));
         if event.body.quiet {
             return;
         }
@@ -97,16 +158,19 @@ impl Receivers {
         }
         for Route { handler, verdict, .. } in notify::route(&self.handlers, &event) {
             match verdict {
+                Verdict::Matched if handler.policy().is_some() => {}
                 Verdict::Matched => sent.push(notification(Receiver::Handler(handler))),
                 Verdict::Filtered => {}
                 Verdict::MatchFailed(why) => self.note_mistake(&handler.name(), &why),
             }
         }
-        for reason in self.publisher.publish(&mut self.handlers, now, &event) {
+        for reason in self.publisher.publish(&mut self.handlers, now, &event, false) {
             if let Unpublished::MatchFailed(handler, why) = reason {
                 self.note_mistake(&handler, &why);
             }
         }
+        // Nothing restarts here, so nothing is saved.
+        while self.publisher.poll_collected().is_some() {}
     }
 
     fn note_mistake(&mut self, HandlerName { topic, handler }: &HandlerName, why: &str) {

@@ -32,6 +32,8 @@ pub enum SpecKey {
     Silence { id: Str },
     /// Receiver settings that were changed through the API. The path is section and element: `slack/ops`.
     Override { path: Str },
+    /// The acknowledgement of an alert id.
+    Acknowledgement { alert: Str },
     /// A kind of a later release. The member stores it and passes it on, but does not use it.
     Unknown { kind: Str, name: Arc<[Str]> },
 }
@@ -48,6 +50,7 @@ impl From<SpecKey> for KindAndName {
             SpecKey::Task { id } => ("task".into(), [id].into()),
             SpecKey::Silence { id } => ("silence".into(), [id].into()),
             SpecKey::Override { path } => ("settings".into(), [path].into()),
+            SpecKey::Acknowledgement { alert } => ("acknowledgement".into(), [alert].into()),
             SpecKey::Unknown { kind, name } => (kind, name),
         }
     }
@@ -62,6 +65,7 @@ impl From<KindAndName> for SpecKey {
             ("task", [id]) => Self::task(id),
             ("silence", [id]) => Self::Silence { id: id.clone() },
             ("settings", [path]) => Self::Override { path: path.clone() },
+            ("acknowledgement", [alert]) => Self::Acknowledgement { alert: alert.clone() },
             _ => Self::Unknown { kind, name },
         }
     }
@@ -103,6 +107,7 @@ impl fmt::Display for SpecKey {
             Self::Task { id } => write!(f, "task {id}"),
             Self::Silence { id } => write!(f, "silence {id}"),
             Self::Override { path } => write!(f, "settings of {path}"),
+            Self::Acknowledgement { alert } => write!(f, "acknowledgement of {alert}"),
             Self::Unknown { kind, name } => write!(f, "{kind} {}", name.join("/")),
         }
     }

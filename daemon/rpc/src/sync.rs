@@ -1,6 +1,6 @@
 //! Messages of the sync procedure, and the rows of the shared tables. See `daemon/member/SYNC.md`.
 
-use alert::{EventState, Level, Position};
+use alert::{EventState, Level, Position, Report};
 use dedup::QueueId;
 use model::{BootGeneration, Str};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::spec::{SpecKey, SpecState, Stamp};
 use crate::task::TaskList;
 
-/// The tables that members share, in the order in which they are synced.
+/// The tables that members share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SharedTable {
     /// The position up to which each queue is done.
@@ -21,6 +21,8 @@ pub enum SharedTable {
     States,
     /// Event states that are OK.
     OkStates,
+    /// What each handler with `notify` has reported, for each group.
+    Reports,
 }
 
 /// Identifies a row within its table: a hash of the row's name.
@@ -39,6 +41,9 @@ pub struct Digests {
     pub tasks: u64,
     /// True once the sender has synced, or has given up waiting for a sync.
     pub ready: bool,
+    /// `None` from a member that has no table of reports.
+    #[serde(default)]
+    pub reports: Option<u64>,
 }
 
 /// Asks for the rows in all key ranges where the callee's digest differs from the caller's.
@@ -73,6 +78,8 @@ pub struct SharedRows {
     pub specs: Vec<(SpecKey, SpecState)>,
     pub tasks: Option<TaskList>,
     pub states: Vec<TopicState>,
+    #[serde(default)]
+    pub reports: Vec<Report>,
 }
 
 /// The latest state of an event id in a topic.

@@ -118,6 +118,7 @@ impl<'a> ChaosRun<'a> {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
         }
+        world.define_reporting_handlers();
         world.run(Duration::from_secs(12));
         world.define_tasks(if plan.task_members > 0 { SPREAD_TASKS } else { 1 });
         Self {
@@ -242,6 +243,7 @@ impl<'a> ChaosRun<'a> {
             world.run(MEMORY);
             world.calm(&main, limit);
         }
+        world.check_reports(&main, limit);
         world.check_limits();
         world.check_specs();
         world.check_resurrection(&main, &self.forgiven);

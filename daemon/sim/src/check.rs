@@ -8,6 +8,7 @@
 //! | `late` | without faults an event arrives promptly |
 //! | `missed` | while some member gets all points of a task in order, every level of the undisturbed run is sent |
 //! | `level` | after the calm period the last level that each handler got is that of the undisturbed run |
+//! | `reported` | after the calm period the receiver of each handler with `notify` has exactly the alerts that are on |
 //! | `silent` | no task is quiet on all of its members for 35 s, even if none of them has all points |
 //! | `state` | after the calm period each task has the same state on all of its members |
 //! | `filling` | an alert from half-filled windows is not sent while a member with full windows is available |
@@ -27,6 +28,7 @@ mod deliver;
 mod filling;
 mod limits;
 mod news;
+pub(crate) mod reports;
 #[cfg(test)]
 pub(crate) mod tests;
 mod watched;
@@ -41,9 +43,9 @@ use crate::counts::Counts;
 use crate::observed::EventName;
 
 /// Invariants that a campaign with all faults must have checked at least once.
-pub(crate) const INVARIANTS: [&str; 11] = [
+pub(crate) const INVARIANTS: [&str; 12] = [
     "lost", "missed", "level", "silent", "state", "filling", "agree", "deleted", "removed",
-    "ready", "limits",
+    "ready", "limits", "reported",
 ];
 /// Further violations in the same run rarely add information.
 const MAX_VIOLATIONS: usize = 20;

@@ -118,6 +118,7 @@ impl Fault {
 
 #[derive(Clone, Debug, Default)]
 pub struct Observed {
+    pub(crate) told: crate::check::reports::Told,
     pub(crate) events: BTreeMap<EventName, EventHistory>,
     /// Ordered by start time.
     pub(crate) faults: Vec<Fault>,

@@ -84,6 +84,8 @@ pub(crate) enum Happening {
     Arrival(usize, EventName, Str),
     /// The receiver finally refuses such an attempt.
     Refusal(usize, EventName, Str),
+    /// The receiver takes or finally refuses the message of a handler with `notify`.
+    Message(usize, Box<notify::Attempt>),
 }
 
 /// The kind of request that waits for a response.
@@ -361,6 +363,9 @@ impl World {
                 }
             }
             Happening::Arrival(n, name, handler) => self.arrive(n, name, handler),
+            Happening::Message(n, attempt) => {
+                self.message_arrives(n, attempt.handler, &attempt.event)
+            }
             Happening::Refusal(n, name, handler) => self.refuse(n, &name, handler),
         }
         true

@@ -85,6 +85,7 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
         rpc::SpecKey::Deletion { topic } => ("topic-deletion", &**topic, None),
         rpc::SpecKey::Template { id } => ("template", "", Some(&**id)),
         rpc::SpecKey::Task { id } => ("task", "", Some(&**id)),
+        rpc::SpecKey::Acknowledgement { alert } => ("acknowledgement", "", Some(&**alert)),
         rpc::SpecKey::Silence { id } => ("silence", "", Some(&**id)),
         rpc::SpecKey::Override { path } => ("settings", "", Some(&**path)),
         rpc::SpecKey::Unknown { kind, name } => (&**kind, "", name.last().map(|id| &**id)),

@@ -10,8 +10,9 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::response::ApiError;
 use super::{
-    alerts, apply, check, cluster, config, history, logs, managed, metrics, problems, recordings,
-    server, service_tests, silences, storage, tasks, topics, users, vars, write,
+    acknowledgements, alerts, apply, check, cluster, config, history, logs, managed, metrics,
+    problems, recordings, server, service_tests, silences, storage, tasks, topics, users, vars,
+    write,
 };
 use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
@@ -74,6 +75,9 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /silences", Read, silences::list),
         route("POST /silences", Silence, silences::create),
         route("DELETE /silences/{id}", Silence, silences::end),
+        route("GET /acknowledgements", Read, acknowledgements::list),
+        route("POST /acknowledgements", Silence, acknowledgements::create),
+        route("DELETE /acknowledgements/{*alert}", Silence, acknowledgements::delete),
         route("GET /history", Read, history::get),
         route("GET /cluster", Read, cluster::get),
         route("GET /cluster/check", Read, check),

@@ -47,13 +47,7 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
     if silence.begin == Time::default() {
         silence.begin = clock::now();
     }
-    // Without a login, anyone can claim any name.
-    let is_claimed = caller.name().is_empty() && !silence.author.is_empty();
-    silence.author = if is_claimed {
-        format!("{} ({})", silence.author, caller.address)
-    } else {
-        caller.author()
-    };
+    silence.author = caller.author_claiming(&silence.author);
     silence.validate().map_err(ApiError::bad)?;
     if encode(&silence).len() > MAX_SILENCE_BYTES {
         return Err(ApiError::bad(format!(

@@ -9,14 +9,13 @@ use axum::extract::{Extension, OriginalUri, Path};
 use axum::http::StatusCode;
 use member::{Command, CommandError, Member};
 use model::{Duration, Str, Time};
-use receiver::Action;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::AppState;
 use super::request::{Params, read};
 use super::response::{ApiError, ApiResult, no_content, ok, with_notes};
 use super::routes::{Route, route};
+use super::{AppState, handler_tests};
 use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
 use crate::access::auth::permissions::Needs::{Api, Read};
@@ -43,6 +42,7 @@ pub(super) fn routes() -> Vec<Route> {
         route("PUT /alerts/topics/{topic}/handlers/{*id}", Api, put_handler),
         route("PATCH /alerts/topics/{topic}/handlers/{*id}", Api, patch_handler),
         route("DELETE /alerts/topics/{topic}/handlers/{*id}", Api, delete_handler),
+        route("POST /alerts/topics/{topic}/handler-tests/{*id}", Api, handler_tests::post),
     ];
     for end in ["", "/"] {
         let line = |start: &str| format!("{start}{end}");
@@ -118,7 +118,8 @@ async fn put_event(app: AppState, Path((topic, id)): InTopic, body: Bytes) -> Ap
     let known = app.member.look(move |m| m.topics().event(&key.0, &key.1)).await?;
     if known.is_none_or(|known| known.time < time) {
         let origin = alert::EventOrigin::default();
-        let state = EventState { message, details, time, duration, level, origin };
+        let state =
+            EventState { message, details, time, duration, level, origin, level_since: None };
         app.member.tell(member::Input::RestoreState { topic, id, state });
         app.member.command(Command::Barrier).await?;
     }
@@ -292,11 +293,13 @@ async fn save(app: &App, spec: Arc<HandlerSpec>, create: bool, context: &str) ->
         )),
         error => error.into(),
     })?;
-    let action = Action::parse(&spec.kind, &spec.options).ok();
-    let finding = action.and_then(|action| missing_section(&app.services.sections(), &action));
+    let handler = notify::Handler::compile(spec.clone()).ok();
+    let finding =
+        handler.as_ref().and_then(|it| missing_section(&app.services.sections(), it.action()));
+    let advice = handler.as_ref().and_then(notify::Handler::advice).map(str::to_owned);
     Ok(with_notes(
         super::login::about(&spec.id, ok(&handler_json(&spec))),
-        finding.map(|finding| finding.to_string()),
+        finding.map(|finding| finding.to_string()).into_iter().chain(advice),
     ))
 }
 
@@ -335,14 +338,18 @@ fn event_json(topic: &str, id: &str, state: &EventState) -> Json {
 }
 
 fn handler_json(spec: &HandlerSpec) -> Json {
-    json!({
+    let mut shown = json!({
         "link": Link::to(format_args!("/alerts/topics/{}/handlers/{}", spec.topic, spec.id)),
         "id": spec.id,
         "kind": spec.kind,
         "options": spec.public_options(),
         "match": spec.matching,
         "modified-by": spec.modified_by,
-    })
+    });
+    if let Some(notify) = &spec.notify {
+        shown["notify"] = notify.clone().into();
+    }
+    shown
 }
 
 #[cfg(test)]

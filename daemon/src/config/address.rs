@@ -106,6 +106,15 @@ fn split(text: &str) -> Result<(Option<String>, Option<u16>), String> {
     Ok(((!host.is_empty()).then(|| host.to_owned()), port))
 }
 
+/// Accepts an HTTP or HTTPS URL, or nothing. The error does not quote it, because it may contain a token.
+pub(super) fn parse_url(text: &str) -> Result<Option<String>, String> {
+    match reqwest::Url::parse(text) {
+        _ if text.is_empty() => Ok(None),
+        Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(Some(text.to_owned())),
+        _ => Err("expected a URL such as https://example.com/path".to_owned()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

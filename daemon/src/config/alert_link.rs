@@ -84,6 +84,7 @@ mod tests {
             level: Level::Critical,
             message: "".into(),
             since: Time(7_200_000_000_000),
+            level_since: Time(0),
             time: Time(0),
             origin: EventOrigin { task: "a-b".into(), tags, ..EventOrigin::default() },
         };

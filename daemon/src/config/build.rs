@@ -11,7 +11,7 @@ use receiver::{self, Sections};
 use template::{Mode, Template};
 
 use super::Flags;
-use super::address::{Advertise, Listen, parse_origin, parse_seed};
+use super::address::{Advertise, Listen, parse_origin, parse_seed, parse_url};
 use super::alert_link::AlertLink;
 use super::draft::{Draft, Element};
 use super::error::{ConfigError, Origin};
@@ -24,7 +24,7 @@ use super::typed::{
 };
 use super::user::Permission;
 use super::users_file::read_users;
-use crate::system::logging::{Format, Level, Logging, Target};
+use crate::system::logging::{Format, Level, Logging, Secret, Target};
 use crate::system::text_file;
 
 /// The result is only meaningful if `draft` has no errors afterwards.
@@ -94,11 +94,19 @@ fn build_http(v: &Element<'_>, auth: &Auth) -> Http {
     if v.get("auth-enabled") && !auth.enabled {
         v.invalid("auth-enabled", "requires [auth] enabled = true, or any password would be valid");
     }
+    let external_url = v.parse("external-url", parse_url);
+    let own_origin =
+        external_url.as_deref().and_then(|url| parse_origin(receiver::origin(url)).ok());
     Http {
         bind: v.parse("bind-address", Listen::parse),
         advertise: v.parse("advertise-address", Advertise::parse),
         auth_enabled: v.get("auth-enabled"),
-        allowed_origins: v.parse_each("allowed-origins", parse_origin),
+        allowed_origins: v
+            .parse_each("allowed-origins", parse_origin)
+            .into_iter()
+            .chain(own_origin)
+            .collect(),
+        external_url: external_url.map(|url| url.trim_end_matches('/').to_owned()),
         alert_link: v.parse("alert-link", AlertLink::parse),
         log_enabled: v.get("log-enabled"),
         https,
@@ -160,6 +168,7 @@ fn build_alert(v: &Element<'_>) -> Alert {
         history_time: v.duration("history-time"),
         history_size: v.get::<u64>("history-size") << 20,
         history_influxdb: v.get("history-influxdb"),
+        heartbeat_url: v.parse("heartbeat-url", parse_url).map(Secret::new),
         allow_exec: v.get("allow-exec"),
     }
 }

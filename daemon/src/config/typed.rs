@@ -78,6 +78,8 @@ pub struct Http {
     /// Web origins that may use the API, such as `http://host:port`.
     pub allowed_origins: Vec<String>,
     pub alert_link: Option<AlertLink>,
+    /// Without a final slash.
+    pub external_url: Option<String>,
     pub log_enabled: bool,
     /// `Some` if `https-enabled` is set.
     pub https: Option<Https>,
@@ -143,6 +145,7 @@ pub struct Alert {
     /// In bytes.
     pub history_size: u64,
     pub history_influxdb: bool,
+    pub heartbeat_url: Option<Secret>,
     pub allow_exec: bool,
 }
 

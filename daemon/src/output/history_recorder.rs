@@ -190,6 +190,8 @@ fn log(update: &AlertUpdate) {
             DeliveryState::Silenced => line!(debug, "alert silenced"),
             DeliveryState::Inhibited => line!(debug, "alert inhibited"),
             DeliveryState::Unhandled
+            | DeliveryState::Published
+            | DeliveryState::Unchanged
             | DeliveryState::Waiting
             | DeliveryState::Failing
             | DeliveryState::Done

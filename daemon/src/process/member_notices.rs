@@ -101,6 +101,7 @@ impl MemberNotices {
                 }
                 SpecKey::Deletion { .. }
                 | SpecKey::Silence { .. }
+                | SpecKey::Acknowledgement { .. }
                 | SpecKey::Override { .. }
                 | SpecKey::Unknown { .. } => continue,
             };

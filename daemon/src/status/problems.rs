@@ -1,9 +1,12 @@
 //! The cluster's list of problems: everything that keeps alerts from being raised or delivered.
 //!
 //! Each member observes itself ([`observer`]), finds its problems ([`kinds`]) and sends them to the others ([`share`]). So
-//! every member can show the whole list without waiting for another one.
+//! every member can show the whole list without waiting for another one. One member turns the list into [`alerts`], and
+//! sends the [`heartbeat`].
 
+mod alerts;
 mod clocks;
+mod heartbeat;
 mod kinds;
 mod losses;
 mod observer;

@@ -1,7 +1,9 @@
 //! Finds reasons why a running task gets no points, or why its alerts cannot be sent. They appear as
 //! notes of `define`, and in the list of problems.
 
-use engine::Filter;
+use std::collections::BTreeSet;
+
+use engine::{Filter, Plan};
 use model::nearest;
 use receiver::{Action, Sections};
 
@@ -55,7 +57,37 @@ impl Tasks {
         if !windows.is_empty() {
             notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
         }
+        notes.extend(self.note_shared_id(&task));
         notes
+    }
+
+    /// Warns if a running task gives its alerts the same ids, and sends them to the same place.
+    fn note_shared_id(&self, task: &TaskDefinition) -> Option<String> {
+        let own = self.check_script(task).ok().map(|it| it.plan).filter(Plan::has_default_id)?;
+        let places = |plan: &Plan| {
+            let pagers = plan
+                .handlers()
+                .map(|(kind, _)| kind)
+                .filter(|kind| receiver::keeps_incidents(kind));
+            plan.topics()
+                .map(|topic| format!("topic {topic}"))
+                .chain(pagers.map(str::to_owned))
+                .collect::<BTreeSet<_>>()
+        };
+        let (reads, own_places) = (own.measurements(), places(&own));
+        let shared_place = |other: &Plan| {
+            let is_alike = other.has_default_id() && other.measurements() == reads;
+            is_alike
+                .then(|| places(other).into_iter().find(|place| own_places.contains(place)))
+                .flatten()
+        };
+        let (other, place) = self
+            .runner
+            .find_in_plans(|id, plan| (id != task.id).then(|| shared_place(plan)).flatten())?;
+        Some(format!(
+            "task {other} reads the same measurement and also sends to {place} with the default alert ID, so the recovery \
+             of one may end the other's incident: add .id('{{{{ .TaskName }}}}/{{{{ .Group }}}}') to the alert"
+        ))
     }
 
     /// Examines the definition of a task. Missing data is reported only with an inventory.

@@ -498,6 +498,17 @@ impl Runner {
     pub(crate) fn running(&self) -> Vec<String> {
         self.handles.lock().keys().cloned().collect()
     }
+
+    /// The first running task for whose id and plan `find` returns a value.
+    pub(super) fn find_in_plans<T>(
+        &self,
+        find: impl Fn(&str, &Plan) -> Option<T>,
+    ) -> Option<(String, T)> {
+        self.handles
+            .lock()
+            .iter()
+            .find_map(|(id, (handle, _))| Some((id.clone(), find(id, &handle.spec.plan)?)))
+    }
 }
 
 impl TaskHandle {

@@ -9,19 +9,21 @@ use axum::response::Redirect;
 use engine::JudgedValues;
 use maud::{Markup, html};
 use member::Member;
-use model::Time;
-use notify::{AlertRecord, DeliveryRecord, DeliveryState, History, HistoryQuery, Silence};
+use model::{Str, Time};
+use notify::{Acknowledgement, AlertRecord, History, HistoryQuery, Silence, WaitReason};
 
+use super::deliveries::delivery;
 use super::filter::AlertFilter;
 use super::layout::{self, Tab, card, task_address};
 use super::plot::plot;
 use super::rows::{headline, silence_address};
 use super::strip::{DAY, strip};
 use super::text::{
-    LINE, NAME, PARAGRAPH, badge, cut, level_word, literal, moment, pair, period, time_of_day,
+    LINE, NAME, PARAGRAPH, address, badge, cut, level_word, literal, moment, pair, period,
 };
 use super::{PageResult, form, inspect_task};
 use crate::access::auth::permissions::Caller;
+use crate::api::acknowledgements::{self, NewAcknowledgement};
 use crate::api::request::Params;
 use crate::api::response::ApiError;
 use crate::api::{AppState, alerts, history};
@@ -48,8 +50,9 @@ struct AlertFacts {
     details: String,
     /// The active silences.
     silences: Vec<Silence>,
-    /// The topics that `publish` and `aggregate` handlers of its topic lead to.
-    next_topics: Vec<String>,
+    acknowledgement: Option<Acknowledgement>,
+    /// The handlers with `notify` that have not reported its level yet, and why.
+    waiting: Vec<(Str, WaitReason)>,
 }
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
@@ -68,7 +71,7 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
     let (history, token) = (history?, form::token_field(&app, &caller).await?);
     let content = html! {
-        (tokio::task::block_in_place(|| heading(&app, &facts, now)))
+        (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
         div #columns .columns {
             div {
                 (card("Last 24 hours", &strip(&changes(&facts.alert, &history.history), now)))
@@ -95,15 +98,37 @@ pub(super) async fn end(
     Ok(Redirect::to("alerts"))
 }
 
+/// `POST /ui/acknowledge`
+pub(super) async fn acknowledge(
+    app: AppState,
+    caller: Extension<Caller>,
+    body: Bytes,
+) -> PageResult<Redirect> {
+    let fields = form::read(&app, &caller, &body).await?;
+    let alert = fields.get("id").into();
+    if fields.get("undo").is_empty() {
+        let new = NewAcknowledgement { alert, author: String::new(), comment: String::new() };
+        acknowledgements::add(&app, &caller, new).await?;
+    } else {
+        acknowledgements::remove(&app, alert).await?;
+    }
+    Ok(Redirect::to(&address("alert", ["topic", "id"].map(|name| (name, fields.get(name))))))
+}
+
 impl AlertFacts {
     fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
         let alert = member.topics().alert(topic, id)?;
         let silences = member.silences().filter(|silence| silence.is_active(now));
-        let targets = member.handlers_of(topic).flat_map(|handler| handler.action().targets());
+        let acknowledgement =
+            member.acknowledgements().get(id).filter(|it| it.covers(alert.level, alert.since));
+        let names = member.handlers_of(topic).map(|handler| handler.name());
+        let waiting = names
+            .filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, &alert.id)?)));
         Some(Self {
             details: cut(&member.topics().stored(topic, id)?.details, PARAGRAPH),
             silences: silences.cloned().collect(),
-            next_topics: targets.map(str::to_owned).collect(),
+            acknowledgement: acknowledgement.cloned(),
+            waiting: waiting.collect(),
             alert,
         })
     }
@@ -139,7 +164,8 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
     changes
 }
 
-fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time) -> Markup {
+fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
+    let AlertFacts { alert, silences, acknowledgement, .. } = facts;
     let silence = silences.iter().filter(|it| it.matcher()(alert)).max_by_key(|it| it.end);
     let link = app.config.http.alert_link.as_ref().map(|link| link.render(alert));
     let age = period(now.since(alert.since));
@@ -150,16 +176,20 @@ fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time
                     (badge(alert.level)) " "
                     span .meta {
                         @if alert.level == Level::Ok { (age) " ago, at " }
+                        @else if alert.level_since > alert.since {
+                            "for " (period(now.since(alert.level_since))) ", firing for " (age) ", since "
+                        }
                         @else { "for " (age) ", since " }
                         (moment(alert.since))
                     }
                 }
                 h1 { (headline(alert)) }
             }
-            p .buttons {
+            div .buttons {
                 @if let Some(Ok(link)) = &link {
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
                 }
+                @if alert.level > Level::Ok { (acknowledge_form(alert, acknowledgement.is_some(), token)) }
                 @if silence.is_none() {
                     a #silence .button .primary href=(silence_address(alert)) { "Silence" }
                 }
@@ -171,11 +201,33 @@ fn heading(app: &App, AlertFacts { alert, silences, .. }: &AlertFacts, now: Time
         @if alert.level > Level::Ok && app.tasks.is_disabled(&alert.origin.task) {
             p #disabled .notice .warning { "Its task is disabled, so this alert cannot recover." }
         }
+        @if let Some(Acknowledgement { author, at, comment, .. }) = acknowledgement {
+            p #acknowledged .notice {
+                "Acknowledged by " (cut(author, NAME)) " at " (moment(*at))
+                @if !comment.is_empty() { ": " (comment) }
+            }
+        }
         @if let Some(silence) = silence {
             p #silenced .notice {
-                a href="silences" { "Silenced" } " until " (moment(silence.end))
+                a href="silences" { "Silenced" } " until " (moment(silence.active_until(now).unwrap_or(silence.end)))
                 @if !silence.author.is_empty() { " by " (silence.author) }
                 @if !silence.comment.is_empty() { ": " (silence.comment) }
+            }
+        }
+    }
+}
+
+fn acknowledge_form(alert: &CurrentAlert, is_acknowledged: bool, token: &Markup) -> Markup {
+    html! {
+        form #acknowledge method="post" action="acknowledge" {
+            (token)
+            input type="hidden" name="topic" value=(alert.topic);
+            input type="hidden" name="id" value=(alert.id);
+            @if is_acknowledged {
+                input type="hidden" name="undo" value="true";
+                button .button { "Unacknowledge" }
+            } @else {
+                button .button { "Acknowledge" }
             }
         }
     }
@@ -223,52 +275,26 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
                 "No response from " (history.unanswered.join(", ")) ": some deliveries may be missing."
             }
         }
+        @if !facts.waiting.is_empty() {
+            ul #waiting {
+                @for (handler, reason) in facts.waiting.iter().take(MAX_ITEMS) {
+                    li .dot { b { (cut(handler, NAME)) } " is waiting: " (reason) }
+                }
+            }
+        }
         @if history.history.is_empty() { p .meta { "The history has no record of this alert." } }
         ol #events {
             @for record in history.history.iter().rev().take(MAX_EVENTS) {
                 li {
                     p { (badge(record.level)) " " span .meta { (moment(record.time)) } }
                     ul {
-                        @for it in record.deliveries.iter().take(MAX_ITEMS) { (delivery(it, facts)) }
+                        @for it in record.deliveries.iter().take(MAX_ITEMS) { (delivery(it)) }
                     }
                 }
             }
         }
         @if history.history.len() > MAX_EVENTS {
             p .meta { code { "kapacitor history" } " lists earlier events." }
-        }
-    }
-}
-
-fn delivery(record: &DeliveryRecord, facts: &AlertFacts) -> Markup {
-    let DeliveryRecord { topic, handler, state, at, member, attempts, reason } = record;
-    let is_passed_on = *topic == facts.alert.topic && !facts.next_topics.is_empty();
-    let at = time_of_day(*at);
-    let (tone, outcome) = match state {
-        DeliveryState::Sent => ("ok", html! { "sent at " (at) " by " (member) }),
-        DeliveryState::Done => {
-            ("", html! { "handled at " (at) " by another member, result unknown" })
-        }
-        DeliveryState::Waiting => ("warning", html! { "waiting to be sent" }),
-        DeliveryState::Failing => ("critical", html! { "failing since " (at) ", still retrying" }),
-        DeliveryState::Refused => ("critical", html! { "refused by the receiver at " (at) }),
-        DeliveryState::GivenUp => ("critical", html! { "given up at " (at) }),
-        DeliveryState::Silenced => ("", html! { "not sent: silenced" }),
-        DeliveryState::Filtered if record.is_withdrawn() => ("", html! { "not sent" }),
-        DeliveryState::Filtered => ("", html! { "not sent: filtered by its match" }),
-        DeliveryState::Inhibited => ("", html! { "not sent: inhibited by another alert" }),
-        DeliveryState::Unhandled if is_passed_on => {
-            ("", html! { "only forwards to topic " (cut(&facts.next_topics.join(", "), LINE)) })
-        }
-        DeliveryState::Unhandled => ("warning", html! { "not sent: the topic has no handler" }),
-        DeliveryState::Unknown => ("", html! { "recorded at " (at) " by a later release" }),
-    };
-    html! {
-        li .dot .(tone) {
-            @if handler.is_empty() { "Topic " b { (cut(topic, NAME)) } } @else { b { (cut(handler, NAME)) } }
-            " " (outcome)
-            @if *attempts > 1 { ", after " (attempts) " attempts" }
-            @if !reason.is_empty() && *state != DeliveryState::Silenced { ": " (cut(reason, LINE)) }
         }
     }
 }

@@ -9,7 +9,7 @@ use model::{Duration, Time};
 
 use super::PageResult;
 use super::filter::{AlertFilter, Shown};
-use super::groups::{AlertGroup, GroupKey, Grouping, TagCounts};
+use super::groups::{GroupedBy, Grouping, ListedGroup, TagCounts};
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::group_row;
 use super::snapshot::{AlertSnapshot, ListedAlert};
@@ -106,12 +106,12 @@ fn headline(firing: &[ListedAlert<'_>], problems: usize) -> String {
 /// The line below the headline. It does not depend on the filter.
 fn explanation(firing: &[ListedAlert<'_>], silenced: usize) -> Markup {
     let groups = Grouping::best(firing, &TagCounts::of(firing)).apply(firing);
-    let is_flood = |it: &&AlertGroup<'_>| it.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
+    let is_flood = |it: &&ListedGroup<'_>| it.alerts.len() >= FLOOD.max(firing.len() / 2 + 1);
     let flood = groups.iter().find(is_flood).map(|it| (it.key, count(it.alerts.len(), "alert")));
     html! {
         @match flood {
-            Some((GroupKey::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
-            Some((GroupKey::Task(task), alerts)) => { (alerts) " come from task " b { (cut(task, NAME)) } "." }
+            Some((GroupedBy::Tag(name, value), alerts)) => { (alerts) " share " b { (pair(name, value)) } "." }
+            Some((GroupedBy::Task(task), alerts)) => { (alerts) " come from task " b { (cut(task, NAME)) } "." }
             _ if !firing.is_empty() => {}
             _ if silenced > 0 => { "Nothing is firing, apart from " (count(silenced, "silenced alert")) "." }
             _ => "Nothing is firing.",

@@ -128,7 +128,12 @@ mod tests {
     #[test]
     fn all_parts_of_a_filter_must_match() {
         let alert = alert("disk", "host=web1 dc=fra");
-        let listed = ListedAlert { alert: &alert, silenced_until: None, is_disabled: false };
+        let listed = ListedAlert {
+            alert: &alert,
+            silenced_until: None,
+            is_disabled: false,
+            acknowledged_by: None,
+        };
         for (query, expect) in [
             ("", true),
             ("q=FULL+critical+dc%3Dfra", true),

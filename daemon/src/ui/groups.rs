@@ -21,15 +21,15 @@ pub(super) enum Grouping<'a> {
 
 /// The property that the alerts of a group share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum GroupKey<'a> {
+pub(super) enum GroupedBy<'a> {
     Tag(&'a str, &'a str),
     Task(&'a str),
     /// An alert by itself, with its place in the list.
     Single(usize),
 }
 
-pub(super) struct AlertGroup<'a> {
-    pub(super) key: GroupKey<'a>,
+pub(super) struct ListedGroup<'a> {
+    pub(super) key: GroupedBy<'a>,
     /// Worst and newest first; never empty.
     pub(super) alerts: Vec<ListedAlert<'a>>,
 }
@@ -82,29 +82,29 @@ impl<'a> Grouping<'a> {
     }
 
     /// Groups sorted alerts. The worst and newest groups come first.
-    pub(super) fn apply(self, alerts: &[ListedAlert<'a>]) -> Vec<AlertGroup<'a>> {
-        let mut groups: BTreeMap<GroupKey<'a>, Vec<ListedAlert<'a>>> = BTreeMap::new();
+    pub(super) fn apply(self, alerts: &[ListedAlert<'a>]) -> Vec<ListedGroup<'a>> {
+        let mut groups: BTreeMap<GroupedBy<'a>, Vec<ListedAlert<'a>>> = BTreeMap::new();
         for (place, listed) in alerts.iter().enumerate() {
             groups.entry(self.key(place, listed.alert)).or_default().push(*listed);
         }
-        let groups = groups.into_iter().map(|(key, alerts)| AlertGroup { key, alerts });
+        let groups = groups.into_iter().map(|(key, alerts)| ListedGroup { key, alerts });
         let mut groups: Vec<_> = groups.collect();
         groups.sort_by_cached_key(|group| (Reverse(group.level()), Reverse(group.since())));
         groups
     }
 
-    fn key(self, place: usize, CurrentAlert { origin, .. }: &'a CurrentAlert) -> GroupKey<'a> {
+    fn key(self, place: usize, CurrentAlert { origin, .. }: &'a CurrentAlert) -> GroupedBy<'a> {
         match self {
             Self::Tag(name) if let Some(value) = origin.tags.get(name) => {
-                GroupKey::Tag(name, value)
+                GroupedBy::Tag(name, value)
             }
-            Self::Tag(_) | Self::Task if !origin.task.is_empty() => GroupKey::Task(&origin.task),
-            _ => GroupKey::Single(place),
+            Self::Tag(_) | Self::Task if !origin.task.is_empty() => GroupedBy::Task(&origin.task),
+            _ => GroupedBy::Single(place),
         }
     }
 }
 
-impl AlertGroup<'_> {
+impl ListedGroup<'_> {
     pub(super) fn level(&self) -> Level {
         self.alerts[0].alert.level
     }
@@ -150,6 +150,7 @@ mod tests {
                 alert,
                 silenced_until: None,
                 is_disabled: false,
+                acknowledged_by: None,
             });
             let listed: Vec<_> = listed.collect();
             let best = Grouping::best(&listed, &TagCounts::of(&listed));

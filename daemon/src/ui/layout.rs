@@ -23,6 +23,7 @@ pub(super) enum Tab {
     Alerts,
     Silences,
     Tasks,
+    Handlers,
     Members,
 }
 
@@ -40,6 +41,7 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
         (Tab::Alerts, "alerts", "Alerts", 0, ""),
         (Tab::Silences, "silences", "Silences", silences, "active"),
         (Tab::Tasks, "tasks", "Tasks", failing, "failing"),
+        (Tab::Handlers, "handlers", "Handlers", 0, ""),
         (Tab::Members, "members", "Members", down, "down"),
     ];
     let navigation = html! {
@@ -67,7 +69,6 @@ pub(super) async fn page(app: &App, tab: Tab, title: &str, content: Markup) -> P
     Ok(document(title, &script, &navigation, &content, &footer))
 }
 
-/// An error page has no script, because a refresh could replace the error with another view.
 pub(super) fn error(error: &ApiError) -> Response {
     let title = error.status.canonical_reason().unwrap_or("Error");
     let content = html! {
@@ -75,7 +76,12 @@ pub(super) fn error(error: &ApiError) -> Response {
         p .notice .critical .sentence { (cut(&error.text, PARAGRAPH)) }
         p { a href="alerts" { "Back to the alerts" } }
     };
-    document(title, &html! {}, &html! {}, &content, &html! {})
+    result(title, &content)
+}
+
+/// The response to a form. It has no script, because a refresh could replace it with another view.
+pub(super) fn result(title: &str, content: &Markup) -> Response {
+    document(title, &html! {}, &html! {}, content, &html! {})
 }
 
 fn document(

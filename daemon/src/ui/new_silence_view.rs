@@ -13,7 +13,7 @@ use notify::Silence;
 use super::layout::{self, Tab, first_row, paged};
 use super::rows::{alert_row, level_counts};
 use super::snapshot::AlertSnapshot;
-use super::text::{NAME, address, count, cut, literal};
+use super::text::{address, count};
 use super::{PageResult, form};
 use crate::access::auth::permissions::Caller;
 use crate::api::request::Params;
@@ -71,9 +71,23 @@ pub(super) async fn create(
     body: Bytes,
 ) -> PageResult<Redirect> {
     let fields = form::read(&app, &caller, &body).await?;
-    let duration = Duration::parse_influx(fields.get("for"))
-        .ok_or_else(|| ApiError::bad("invalid duration: expected one such as 2h"))?;
-    silences::add(&app, &caller, parse(&fields, clock::now(), duration)?).await?;
+    let duration = |name: &str| {
+        let invalid = || {
+            ApiError::bad(format!(
+                "invalid duration {:?}: expected one such as 2h",
+                fields.get(name)
+            ))
+        };
+        Duration::parse_influx(fields.get(name).trim()).ok_or_else(invalid)
+    };
+    let begin = match fields.get("from").trim() {
+        "" => clock::now(),
+        time => time.parse().or_else(|_| duration("from").map(|it| clock::now().plus(it)))?,
+    };
+    let length = duration(if fields.get("length").is_empty() { "for" } else { "length" })?;
+    let during = fields.get("during").split(';').map(str::trim).filter(|it| !it.is_empty());
+    let during = during.map(str::to_owned).collect();
+    silences::add(&app, &caller, Silence { during, ..parse(&fields, begin, length)? }).await?;
     Ok(Redirect::to("silences"))
 }
 
@@ -129,12 +143,6 @@ fn confirmation(
     html! {
         h1 { "New silence" }
         (snapshot.warning())
-        @for topic in snapshot.summaries_of(silence).into_iter().take(MAX_TAGS) {
-            p .notice .warning .summaries {
-                "These alerts will still count in the summaries of an " code { "aggregate" } " handler. To stop those, "
-                a href=(address("new-silence", [("topic", &*literal(topic))])) { "silence the topic " (cut(topic, NAME)) } "."
-            }
-        }
         div .columns .form-first {
             div .card .padded {
                 form #confirm method="post" action="new-silence" {
@@ -153,6 +161,12 @@ fn confirmation(
                                 }
                             }
                         }
+                    }
+                    details #schedule {
+                        summary { "Begin later, or repeat" }
+                        label { span .label { "Begins in, or at" } input name="from" placeholder="2h, or 2026-01-31T22:00:00Z" autocomplete="off"; }
+                        label { span .label { "Only during" } input name="during" placeholder="Sun 02:00-04:00 Europe/Berlin" autocomplete="off"; }
+                        label { span .label { "Ends after, in place of the choice above" } input name="length" placeholder="52w" autocomplete="off"; }
                     }
                     label { span .label { "Reason (optional)" } input name="comment" maxlength="250" autocomplete="off"; }
                     p .buttons {

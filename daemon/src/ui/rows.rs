@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use model::Time;
 
 use super::filter::{AlertFilter, Shown};
-use super::groups::{AlertGroup, GroupKey, TagCounts};
+use super::groups::{GroupedBy, ListedGroup, TagCounts};
 use super::snapshot::ListedAlert;
 use super::text::{
     LINE, NAME, address, badge, count, cut, element_id, level_word, literal, number, pair, period,
@@ -19,7 +19,7 @@ const ROW_TAGS: usize = 4;
 
 /// `is_actionable` adds the button that silences it.
 pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool) -> Markup {
-    let ListedAlert { alert, silenced_until, is_disabled } = *listed;
+    let ListedAlert { alert, silenced_until, is_disabled, acknowledged_by } = *listed;
     let own = address("alert", [("topic", &*alert.topic), ("id", &*alert.id)]);
     html! {
         li .row id=(element_id(&own)) {
@@ -31,6 +31,7 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool
                         @if let Some(end) = silenced_until.filter(|_| alert.level > Level::Ok) {
                             span { "silence ends in " (period(end.since(now))) } " "
                         }
+                        @if let Some(author) = acknowledged_by { span { "acknowledged by " (cut(author, NAME)) } " " }
                         @if is_disabled && alert.level > Level::Ok { span { "task is disabled" } " " }
                         @for (name, value) in alert.origin.tags.iter().take(ROW_TAGS) {
                             span .tag { (pair(name, value)) } " "
@@ -46,15 +47,15 @@ pub(super) fn alert_row(listed: &ListedAlert<'_>, now: Time, is_actionable: bool
     }
 }
 
-pub(super) fn group_row(group: &AlertGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
-    let AlertGroup { key, alerts } = group;
+pub(super) fn group_row(group: &ListedGroup<'_>, filter: &AlertFilter, now: Time) -> Markup {
+    let ListedGroup { key, alerts } = group;
     let mut all = AlertFilter { group: "none".to_owned(), ..filter.clone() };
     let (name, value) = match *key {
-        GroupKey::Tag(name, value) if alerts.len() > 1 => {
+        GroupedBy::Tag(name, value) if alerts.len() > 1 => {
             all.tags.push(format!("{name}={value}"));
             (name, value)
         }
-        GroupKey::Task(task) if alerts.len() > 1 => {
+        GroupedBy::Task(task) if alerts.len() > 1 => {
             task.clone_into(&mut all.task);
             ("task", task)
         }

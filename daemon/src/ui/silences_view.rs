@@ -55,8 +55,10 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
         ("", "ENDED", format!("{} ago", period(now.since(*end))))
     } else if *begin > now {
         ("", "PLANNED", format!("in {}", period(begin.since(now))))
+    } else if let Some(until) = silence.active_until(now) {
+        ("info", "ACTIVE", format!("{} left", period(until.since(now))))
     } else {
-        ("info", "ACTIVE", format!("{} left", period(end.since(now))))
+        ("", "RECURS", String::new())
     };
     html! {
         li .row id=(element_id(id)) {
@@ -70,6 +72,7 @@ fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
                             @if *end > now {
                                 a href=(preview_address(silence)) { (count(snapshot.matching(silence).len(), "firing alert")) } " · "
                             }
+                            @for period in &silence.during { (period) " · " }
                             "until " (moment(*end))
                             @if !author.is_empty() { " · by " (author) }
                         }

@@ -1,13 +1,13 @@
 //! A copy of the member's alerts and silences, so that views do their work outside the member's thread.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use alert::{AnonymousTopic, CurrentAlert, Level, Source};
 use maud::{Markup, html};
 use member::Member;
 use model::{Str, Time};
-use notify::Silence;
+use notify::{Acknowledgements, Silence};
 
 use super::PageResult;
 use super::text::count;
@@ -25,8 +25,7 @@ pub(super) struct AlertSnapshot {
     pub(super) silences: Vec<Silence>,
     /// The tasks that are disabled on this member.
     disabled: BTreeSet<Str>,
-    /// The topics to which the `aggregate` handlers of each topic publish.
-    pub(super) summary_topics: BTreeMap<Str, Vec<String>>,
+    pub(super) acknowledgements: Acknowledgements,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -36,18 +35,13 @@ pub(super) struct ListedAlert<'a> {
     pub(super) silenced_until: Option<Time>,
     /// True if its task is disabled.
     pub(super) is_disabled: bool,
+    pub(super) acknowledged_by: Option<&'a Str>,
 }
 
 impl AlertSnapshot {
     pub(super) async fn take(app: &App) -> PageResult<Self> {
         let disabled = app.tasks.disabled();
         let look = |member: &Member| {
-            let with_targets = |topic: Str| {
-                let actions = member.handlers_of(&topic).map(|handler| handler.action());
-                let aggregates = actions.filter(|action| action.kind.name == "aggregate");
-                let targets = aggregates.flat_map(|it| it.targets()).map(str::to_owned).collect();
-                (topic, targets)
-            };
             // The anonymous topics of a disabled task are closed.
             let topics = member.topics();
             let is_closed = |it: &CurrentAlert| {
@@ -60,7 +54,7 @@ impl AlertSnapshot {
                 alerts: alerts.take(MAX_ALERTS).collect(),
                 disabled,
                 silences: member.silences().cloned().collect(),
-                summary_topics: member.aggregated_topics().into_iter().map(with_targets).collect(),
+                acknowledgements: member.acknowledgements().clone(),
             }
         };
         Ok(app.member.look(look).await?)
@@ -79,8 +73,9 @@ impl AlertSnapshot {
 
     /// All alerts, worst and newest first.
     pub(super) fn listed(&self) -> Vec<ListedAlert<'_>> {
-        let active = self.silences.iter().filter(|silence| silence.is_active(self.now));
-        let mut tests: Vec<_> = active.map(|silence| (silence.end, silence.matcher())).collect();
+        let active =
+            self.silences.iter().filter_map(|it| Some((it.active_until(self.now)?, it.matcher())));
+        let mut tests: Vec<_> = active.collect();
         // Summaries of `aggregate` never recover, and their alerts are listed anyway.
         let alerts =
             self.alerts.iter().filter(|alert| !matches!(alert.origin.source, Source::Aggregate(_)));
@@ -90,9 +85,20 @@ impl AlertSnapshot {
         }))
     }
 
-    fn list<'a>(&self, alert: &'a CurrentAlert, silenced_until: Option<Time>) -> ListedAlert<'a> {
+    fn list<'a>(
+        &'a self,
+        alert: &'a CurrentAlert,
+        silenced_until: Option<Time>,
+    ) -> ListedAlert<'a> {
         let is_disabled = self.disabled.contains(&alert.origin.task);
-        ListedAlert { alert, silenced_until, is_disabled }
+        let acknowledgement =
+            self.acknowledgements.get(&alert.id).filter(|it| it.covers(alert.level, alert.since));
+        ListedAlert {
+            alert,
+            silenced_until,
+            is_disabled,
+            acknowledged_by: acknowledgement.map(|it| &it.author),
+        }
     }
 
     /// The firing alerts that a silence matches, worst and newest first.
@@ -102,14 +108,6 @@ impl AlertSnapshot {
         let mut found = once_each(found.map(|alert| self.list(alert, None)));
         found.retain(|it| it.alert.level > Level::Ok);
         found
-    }
-
-    /// The topics with summaries in which the alerts of a silence will still count.
-    pub(super) fn summaries_of(&self, silence: &Silence) -> BTreeSet<&str> {
-        let mut matches = silence.matcher();
-        let found = self.alerts.iter().filter(|alert| matches(alert));
-        let topics = found.filter_map(|alert| self.summary_topics.get(&alert.topic));
-        topics.flatten().map(String::as_str).collect()
     }
 }
 
@@ -141,6 +139,7 @@ pub(super) mod tests {
             level: Level::Critical,
             message: "Disk is full".into(),
             since: Time(1),
+            level_since: Time(0),
             time: Time(1),
             origin: EventOrigin {
                 source: Source::of_node(None, task, "alert2"),
@@ -170,22 +169,17 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_silence_shows_the_summaries_that_it_matches_and_those_that_it_misses() {
+    fn a_silence_shows_the_summaries_that_it_matches() {
         let origin =
             EventOrigin { source: Source::Aggregate("aggregate:t:sum".into()), ..<_>::default() };
         let summary = CurrentAlert { topic: "pager".into(), origin, ..alert("", "hosts-down") };
-        let snapshot = AlertSnapshot {
-            alerts: vec![alert("ping", "host=a"), summary],
-            summary_topics: [("t".into(), vec!["pager".to_owned()])].into(),
-            ..<_>::default()
-        };
+        let snapshot =
+            AlertSnapshot { alerts: vec![alert("ping", "host=a"), summary], ..<_>::default() };
         assert_eq!(snapshot.listed().len(), 1);
-        for (topic, id, missed) in [("t", "host=a", vec!["pager"]), ("pager", "hosts-down", vec![])]
-        {
+        for (topic, id) in [("t", "host=a"), ("pager", "hosts-down")] {
             let silence = Silence { topic: topic.into(), ..Silence::default() };
             let ids: Vec<_> = snapshot.matching(&silence).iter().map(|it| &*it.alert.id).collect();
             assert_eq!(ids, [id]);
-            assert_eq!(Vec::from_iter(snapshot.summaries_of(&silence)), missed);
         }
     }
 }

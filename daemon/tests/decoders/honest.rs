@@ -87,6 +87,7 @@ fn state(n: usize) -> TopicState {
         after_deletion: None,
         position: POSITION,
         state: EventState {
+            level_since: None,
             time: Time(1_600_000_000_000_000_000),
             level: Level::Warning,
             message: "m".into(),

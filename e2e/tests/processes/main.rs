@@ -18,6 +18,7 @@ mod member;
 mod memory;
 mod moving;
 mod nodes;
+mod notify;
 mod problems;
 mod receivers;
 mod replays;

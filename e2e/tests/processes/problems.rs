@@ -44,6 +44,7 @@ const SOURCES: [&str; 1] = ["two-sources"];
 const MISSED_WRITES: [&str; 1] = ["behind"];
 const JOINING: [&str; 1] = ["member-not-ready"];
 const CRASHES: [&str; 2] = ["member-crashed", "task-crashed"];
+pub(crate) const ROUTES: [&str; 2] = ["no-handler", "shared-id"];
 const HOST: [&str; 4] = ["crash", "no-points", "clock", "disk"];
 
 pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
@@ -51,7 +52,7 @@ pub(crate) fn problems(member: &Member) -> Result<Vec<Json>, String> {
 }
 
 /// Waits until every member reports all `kinds`, each with its time, place, text and remedy. Calls `meanwhile` in between.
-fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
+pub(crate) fn reported(members: &[Member], kinds: &[&str], mut meanwhile: impl FnMut()) {
     until(REPORTED, &format!("every member reports {kinds:?}"), || {
         meanwhile();
         for member in members {
@@ -115,6 +116,7 @@ fn these_tests_cause_every_kind() {
         &JOINING,
         &MISSED_WRITES,
         &CRASHES,
+        &ROUTES,
         &HOST,
     ]
     .concat();

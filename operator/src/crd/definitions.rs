@@ -114,6 +114,12 @@ pub struct KapacitorHandlerSpec {
     #[serde(default, rename = "match", skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 4096))]
     pub matching: String,
+
+    /// Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are
+    /// group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
+    #[serde(default, deserialize_with = "bounded::value", skip_serializing_if = "Value::is_null")]
+    #[schemars(schema_with = "any_object")]
+    pub notify: Value,
 }
 
 /// The state of the definition in the clusters that select it.

@@ -210,7 +210,13 @@ pub(super) fn handler_spec(
             format!("spec.options.{name}: invalid secretKeyRef: expected {{name: NAME, key: KEY}}")
         })?;
     }
+    let notify = match &handler.notify {
+        Value::Null => None,
+        Value::Object(block) => Some(block.clone()),
+        _ => return Err(format!("spec.notify is too deep, or has over {MAX_VALUES} values")),
+    };
     Ok(HandlerSpec {
+        notify,
         id: id.to_owned(),
         topic: handler.topic.clone(),
         kind: handler.kind.clone(),

@@ -14,6 +14,8 @@ pub struct CurrentAlert {
     pub message: Str,
     /// The event time at which it left OK or, if it is OK, at which it recovered.
     pub since: Time,
+    /// The event time at which it reached its level.
+    pub level_since: Time,
     /// The time of its last event.
     pub time: Time,
     pub origin: EventOrigin,
@@ -35,7 +37,16 @@ impl Entry {
         };
         let (level, time, message) = (self.level(), self.time(), message.clone());
         let since = if level == Level::Ok { time } else { time.minus(duration) };
-        CurrentAlert { topic: topic.clone(), id: id.clone(), level, message, since, time, origin }
+        CurrentAlert {
+            topic: topic.clone(),
+            id: id.clone(),
+            level,
+            message,
+            since,
+            level_since: self.level_since(),
+            time,
+            origin,
+        }
     }
 }
 

@@ -128,7 +128,7 @@ impl Export {
     }
 
     fn handler(&mut self, handler: HandlerSpec) {
-        let HandlerSpec { id, topic, kind, mut options, matching, .. } = handler;
+        let HandlerSpec { id, topic, kind, mut options, matching, notify, .. } = handler;
         let name = self.name("KapacitorHandler", &format!("{topic}-{id}"));
         self.refer_to_secret(&name, &mut options);
         let mut spec = json!({"topic": topic, "kind": kind});
@@ -137,6 +137,9 @@ impl Export {
         }
         if !matching.is_empty() {
             spec["match"] = matching.into();
+        }
+        if let Some(notify) = notify {
+            spec["notify"] = notify.into();
         }
         self.print("KapacitorHandler", &name, spec);
     }

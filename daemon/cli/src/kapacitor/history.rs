@@ -95,7 +95,11 @@ fn result(of: &DeliveryRecord, zone: &TimeZone) -> String {
     let by = if of.member.is_empty() { "another member" } else { &of.member };
     let mut text = match of.state {
         DeliveryState::Unhandled => "not sent: the topic has no handler".to_owned(),
+        DeliveryState::Published => return format!("passed on to topic {}", of.reason),
+        DeliveryState::Waiting if !of.reason.is_empty() => "waiting".to_owned(),
         DeliveryState::Waiting => "waiting to be sent".to_owned(),
+        DeliveryState::Unchanged if !of.reason.is_empty() => "not sent".to_owned(),
+        DeliveryState::Unchanged => "not sent: nothing new for the receiver".to_owned(),
         DeliveryState::Failing => format!("failing since {at}, still retrying"),
         DeliveryState::Done => format!("handled at {at} by {by}, result unknown"),
         DeliveryState::Filtered if of.is_withdrawn() => "not sent".to_owned(),

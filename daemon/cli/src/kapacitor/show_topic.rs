@@ -61,7 +61,9 @@ async fn handler(call: Call) -> CommandResult {
     let spec = call.client()?.get(&["alerts", "topics", topic, "handlers", id], &[]).await?;
     let spec = HandlerSpec { topic: topic.to_owned(), ..spec };
     let (HandlerSpec { id, kind, matching, .. }, options) = (&spec, json!(spec.options));
+    let notify =
+        spec.notify.as_ref().map(|it| format!("Notify: {}\n", json!(it))).unwrap_or_default();
     Ok(call.show(&spec, || {
-        format!("ID: {id}\nTopic: {topic}\nKind: {kind}\nMatch: {matching}\nOptions: {options}\n")
+        format!("ID: {id}\nTopic: {topic}\nKind: {kind}\nMatch: {matching}\nOptions: {options}\n{notify}")
     }))
 }

@@ -105,7 +105,7 @@ pub(crate) struct Alert {
     conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
     /// Templates; `None` selects the default.
-    id: Option<Str>,
+    pub(crate) id: Option<Str>,
     message: Option<Str>,
     details: Option<Str>,
     /// The named topic; may be empty.

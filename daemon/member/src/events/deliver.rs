@@ -15,6 +15,10 @@ impl Events {
         match output {
             dedup::Output::Done(queue, position) => {
                 self.effects.push_back(Effect::Write(Record::Done(queue, position)));
+                self.queue_is_done(queue);
+            }
+            dedup::Output::Send(to, Message::Offer(offer)) if offer.event.group.is_some() => {
+                self.offer_states(to, &offer.event, &offer.handler);
             }
             dedup::Output::Send(_, Message::Offer(offer))
                 if self.order.unconfirmed.contains(&offer.event) => {}
@@ -36,8 +40,19 @@ impl Events {
     }
 
     pub(super) fn delivery_finished(&mut self, finished: &Finished) {
-        self.record_finished(finished);
         let Finished { event, handler, key, end, .. } = finished;
+        if event.group.is_some() {
+            self.message_finished(finished);
+            return self.dedup.ended(
+                self.now.elapsed,
+                QueueId(*key),
+                *end != End::Cancelled,
+                &self.order,
+            );
+        }
+        if let Some(record) = self.finished_record(event, finished) {
+            self.record(event, record);
+        }
         if *end == End::Delivered {
             self.confirm_delivered(event);
             self.restore_if_withdrawn(event);
@@ -47,11 +62,20 @@ impl Events {
         self.resend_if_overtaken(&event.topic, &event.body.id);
     }
 
-    pub(super) fn attempt(&mut self, attempt: Attempt) {
+    /// Returns false if the attempt is no longer needed.
+    pub(super) fn attempt(&mut self, mut attempt: Attempt) -> bool {
+        if attempt.event.group.is_some() {
+            let Some(message) = self.compose(QueueId(attempt.key)) else {
+                self.delivery.abandon(attempt.token);
+                return false;
+            };
+            attempt.event = message;
+        }
         match self.handlers.for_event(&attempt.handler, &attempt.event) {
             Some(handler) => self.output(Output::Attempt { attempt, handler }),
             None => self.delivery.remove_handler(&attempt.handler),
         }
+        true
     }
 
     /// Merges a position from a sync with `peer`.
@@ -69,6 +93,7 @@ impl Events {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
         self.topics.write().touch(&name.topic);
+        self.handlers_changed(&name.topic);
         Ok(())
     }
 
@@ -77,5 +102,6 @@ impl Events {
         self.handlers.remove(name);
         self.dedup.forget_handler(name);
         self.delivery.remove_handler(name);
+        self.handlers_changed(&name.topic);
     }
 }

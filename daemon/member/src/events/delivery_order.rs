@@ -72,6 +72,17 @@ impl DeliveryOrder {
         order(topic, self.members.keys().copied())
     }
 
+    pub(crate) fn first_ready(&self, topic: &str) -> Option<MemberId> {
+        self.of_topic(topic).into_iter().find(|id| self.members[id])
+    }
+
+    /// True if this member's states and reports are fit to decide that a message of a group is due.
+    pub(super) fn may_report(&self) -> bool {
+        self.members.get(&self.me) == Some(&true)
+            && self.not_before <= self.now.elapsed
+            && !self.unconfirmed.awaits_verdict()
+    }
+
     /// True if the event's task is ready on another member but not here, so that the event may be false.
     pub(super) fn is_ready_only_elsewhere(&self, event: &Event) -> bool {
         let is_ready = |member: MemberId| {
@@ -86,20 +97,23 @@ impl DeliveryOrder {
 
     /// The end of the silence that currently holds the event back.
     pub(crate) fn silenced_until(&self, event: &Event) -> Option<Time> {
-        let now = self.now.wall;
-        self.silences.end_for(event, now, now).filter(|end| *end > now)
+        self.silences.active_until(event, self.now.wall)
     }
 
-    /// The end of the silence that holds or has held a waiting event back.
+    /// The end of the silence that holds or has held a waiting event back. For the message of a group, the
+    /// reporter has dealt with silences.
     fn silence_end(&self, Waiting { event, since }: &Waiting) -> Option<Duration> {
         let waited = self.now.elapsed.saturating_sub(*since);
         let since = self.now.wall.minus(model::Duration(waited.as_nanos() as i64));
-        self.silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
+        let silences = Some(&self.silences).filter(|_| event.group.is_none())?;
+        silences.end_for(event, since, self.now.wall).map(|end| self.now.at(end))
     }
 
     /// The earliest start of this member's wait for its turn. By then, all members agree on the order.
     fn may_send_from(&self, event: &Event) -> Duration {
-        if self.unconfirmed.holds(event) {
+        if self.unconfirmed.holds(event)
+            || (event.group.is_some() && self.unconfirmed.awaits_verdict())
+        {
             return Duration::MAX;
         }
         let task = self.task(self.me, &event.body.data.task);
@@ -124,8 +138,8 @@ impl Cluster for DeliveryOrder {
         if is_replayed || (inline && !self.deduplicate_inline) {
             return vec![self.me];
         }
-        if event.forced.is_some() {
-            // Its task is changing, so members would not agree on who runs it.
+        if event.forced.is_some() || event.group.is_some() {
+            // Its task is changing, so members would not agree on who runs it, or it comes from many tasks.
             let mut order = self.of_topic(&event.topic);
             order.sort_by_key(|id| !self.members[id]);
             return order;
@@ -151,7 +165,7 @@ impl Cluster for DeliveryOrder {
         let events = waiting.map(|waiting| (&waiting.event, self.silence_end(waiting)));
         let Release { event, reason, superseded } = notify::release(self.now.elapsed, events)?;
         let (due, is_skipped) = match reason {
-            ReleaseReason::NotSilenced => (Duration::ZERO, false),
+            ReleaseReason::NotSilenced | ReleaseReason::Recovery => (Duration::ZERO, false),
             ReleaseReason::SilenceEnds(at) => (at, false),
             ReleaseReason::LevelUnchanged(at) => (at, true),
         };

@@ -13,6 +13,12 @@ use crate::output::Output;
 impl Events {
     /// Records an event raised here, with its first state at each handler.
     pub(super) fn record_raised(&mut self, event: &Event, mut deliveries: Vec<DeliveryRecord>) {
+        let internal = self.handlers.of_topic(&event.topic).filter(|it| it.action().is_internal());
+        for handler in internal.filter(|it| it.takes(event)) {
+            let record = self.new_record(event, handler.name().handler, DeliveryState::Published);
+            deliveries
+                .push(DeliveryRecord { reason: handler.action().targets().join(", "), ..record });
+        }
         if deliveries.is_empty() {
             deliveries.push(self.new_record(event, "".into(), DeliveryState::Unhandled));
         }
@@ -30,23 +36,26 @@ impl Events {
         DeliveryRecord { reason, ..self.new_record(event, handler, state) }
     }
 
-    /// Records the end of a delivery by this member.
-    pub(super) fn record_finished(&mut self, finished: &Finished) {
+    /// The end of a delivery by this member, unless it was cancelled.
+    pub(super) fn finished_record(
+        &self,
+        event: &Event,
+        finished: &Finished,
+    ) -> Option<DeliveryRecord> {
         let (state, reason) = match &finished.end {
             End::Delivered => (DeliveryState::Sent, String::new()),
             End::Refused(why) => (DeliveryState::Refused, why.clone()),
             End::GivenUp(why) => (DeliveryState::GivenUp, why.clone()),
-            End::Cancelled => return,
+            End::Cancelled => return None,
         };
-        let record = self.new_record(&finished.event, finished.handler.handler.clone(), state);
-        let record = DeliveryRecord { attempts: finished.attempts, reason, ..record };
-        self.record(&finished.event, record);
+        let record = self.new_record(event, finished.handler.handler.clone(), state);
+        Some(DeliveryRecord { attempts: finished.attempts, reason, ..record })
     }
 
     /// Records the pending events that another member reports as done.
     pub(super) fn record_done(&mut self, by: MemberId, queue: QueueId, to: Position) {
         let done = self.dedup.waiting_in(queue).take_while(|p| p.event.body.position <= to);
-        for PendingEvent { event, handler, .. } in done {
+        for PendingEvent { event, handler, .. } in done.filter(|it| it.event.group.is_none()) {
             let record = self.new_record(&event, handler, DeliveryState::Done);
             let record = DeliveryRecord { member: by.to_string().into(), ..record };
             self.effects.push_back(update(&event, false, vec![record]));

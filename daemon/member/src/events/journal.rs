@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use alert::{AnonymousTopic, Level};
 use model::wire::encode;
+use notify::CollectedEvent;
 use rpc::{RowKey, StateVersion, TopicState};
 
 use super::Events;
@@ -20,6 +21,9 @@ impl Events {
         let (mut pending, mut positions) = (Vec::new(), Vec::new());
         // Each range applies to the pending events that came before it, which the number counts.
         let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
+        let mut collected = Vec::new();
+        let mut reports = Vec::new();
+        let mut unreported = BTreeMap::new();
         for bytes in journal {
             let mut state = None;
             match Record::decode(bytes)? {
@@ -39,6 +43,11 @@ impl Events {
                         states.remove(&key);
                     }
                     withdrawn.entry(key).or_default().push((pending.len(), first..=last));
+                }
+                Record::Collected(saved) => collected.push(saved),
+                Record::Report(report) => reports.push(report),
+                Record::Unreported(saved) => {
+                    _ = unreported.insert((saved.handler_name(), saved.id.clone()), saved)
                 }
                 Record::Unknown => {}
             }
@@ -62,6 +71,11 @@ impl Events {
                 }
             }
         }
+        self.restore_windows(collected);
+        self.restore_reports(
+            reports,
+            unreported.into_values().filter(|saved| saved.candidate.is_some()),
+        );
         for (index, (event, handler)) in pending.into_iter().enumerate() {
             let mut ranges =
                 withdrawn.get(&row_key(&event.topic, &event.body.id)).into_iter().flatten();
@@ -70,6 +84,19 @@ impl Events {
             }
         }
         Ok(())
+    }
+
+    /// Fills the windows of `aggregate` handlers whose summaries were not raised yet.
+    fn restore_windows(&mut self, mut collected: Vec<CollectedEvent>) {
+        collected.sort_by_key(|saved| saved.window_end);
+        for saved in collected {
+            let summary = self.handlers.summary_of(&saved.handler_name());
+            if summary
+                .is_some_and(|(topic, id)| self.states.position(topic, id).time < saved.window_end)
+            {
+                self.publisher.restore(&mut self.handlers, &saved);
+            }
+        }
     }
 
     /// Returns the part of a record that is still needed when its segment is dropped.
@@ -84,6 +111,15 @@ impl Events {
             }
             Record::EventState(state) => self.is_current(&state.topic, &state.id, state.version()),
             Record::Done(queue, position) => self.dedup.done(queue) == position,
+            Record::Collected(saved) => {
+                self.handlers.open_window(&saved.handler_name()) == Some(saved.window_end)
+            }
+            Record::Report(report) => self.reporter.report(report.group_key()) == Some(&report),
+            Record::Unreported(saved) => {
+                let current = self.reporter.saved(&saved.handler_name(), &saved.id);
+                let is_needed = saved.candidate.is_some() && current.candidate.is_some();
+                return is_needed.then(|| encode(&Record::Unreported(current)));
+            }
             Record::Dropped(_) | Record::Forget | Record::Withdrawn(..) | Record::Unknown => false,
         };
         is_needed.then(|| bytes.to_vec())

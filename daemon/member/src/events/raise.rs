@@ -30,6 +30,7 @@ impl Events {
         self.place(&mut event);
         self.note_if_unconfirmed(&event);
         self.note_if_outdated(&event);
+        self.note_if_shared(&event);
         let event = self.collect(event);
         let handlers = if event.body.quiet { Vec::new() } else { self.match_handlers(&event) };
         self.enqueue(&event, handlers, None);
@@ -136,6 +137,7 @@ impl Events {
         let collected = self.topics.write().collect(event);
         if collected.remembered {
             self.states.put(&collected.event.topic, &collected.event.body.id, version);
+            self.state_changed(&collected.event.topic, &collected.event.body.id);
         }
         self.hide_unless_running(&collected.event.topic);
         collected.event
@@ -143,12 +145,19 @@ impl Events {
 
     /// Runs the `publish` and `aggregate` handlers.
     fn publish(&mut self, event: &Event) {
-        for reason in self.publisher.publish(&mut self.handlers, self.now.wall, event) {
+        let is_silenced =
+            self.handlers.has_aggregates() && self.order.silenced_until(event).is_some();
+        for reason in self.publisher.publish(&mut self.handlers, self.now.wall, event, is_silenced)
+        {
             match reason {
                 Unpublished::MatchFailed(..) => self.counters.match_errors += 1,
                 Unpublished::Loop => self.counters.too_many_hops += 1,
                 Unpublished::SummaryFull => self.counters.omitted += 1,
             }
+        }
+        while let Some(collected) = self.publisher.poll_collected() {
+            self.effects
+                .extend(self.persist_topics.then_some(Effect::Write(Record::Collected(collected))));
         }
     }
 
@@ -156,8 +165,11 @@ impl Events {
     fn match_handlers(&mut self, event: &Event) -> Vec<Str> {
         let mut matching = Vec::new();
         let mut records = Vec::new();
-        for Route { id, verdict, .. } in notify::route(&self.handlers, event) {
+        for Route { id, handler, verdict } in notify::route(&self.handlers, event) {
             records.push(match verdict {
+                Verdict::Matched | Verdict::Filtered if handler.policy().is_some() => {
+                    self.reported_record(event, id, &verdict)
+                }
                 Verdict::Matched => {
                     matching.push(id.clone());
                     self.matched_record(event, id)
@@ -169,6 +181,7 @@ impl Events {
                 }
             });
         }
+        self.note_if_unrouted(event);
         self.record_raised(event, records);
         matching
     }

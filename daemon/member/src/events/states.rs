@@ -122,6 +122,12 @@ impl States {
             .collect()
     }
 
+    /// The ids in a topic that are not OK.
+    pub(super) fn ids_on(&self, topic: &str) -> impl Iterator<Item = Str> {
+        let on = self.slots.values().filter(move |slot| !slot.is_ok() && *slot.topic == *topic);
+        on.map(|slot| slot.id.clone())
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.slots.len()
     }
@@ -198,6 +204,7 @@ impl Events {
             self.hide_unless_running(topic);
         }
         self.states.put(topic, id, version);
+        self.state_changed(topic, id);
         self.resend_if_overtaken(topic, id);
         // If only the texts were missing, the journal already has this state.
         if self.persist_topics && own != Some((version, false)) {
@@ -215,31 +222,45 @@ impl Events {
         }
         let position = self.states.position(topic, id).max(Position::at(state.time));
         self.states.put(topic, id, (position, state.level));
+        self.state_changed(topic, id);
         if self.persist_topics {
             let state = TopicState::new(topic, id, position, state);
             self.effects.push_back(Effect::Write(Record::EventState(state)));
         }
     }
 
-    pub(super) fn remove_state(&mut self, topic: &str, id: &str) {
+    pub(super) fn remove_state(&mut self, topic: &Str, id: &Str) {
         self.topics.write().remove(topic, id);
         let key = row_key(topic, id) as u64;
         if let Some(slot) = self.states.slots.remove(&key) {
             self.states.account(key, &slot, -1);
         }
+        self.state_changed(topic, id);
     }
 
     /// Drops all states of a topic.
     pub(crate) fn drop_topic(&mut self, topic: &Str) {
         self.topics.write().delete(topic);
+        let on: Vec<Str> = self.states.ids_on(topic).collect();
         self.states.remove_where(|_, slot| slot.topic == *topic);
+        for id in on {
+            self.state_changed(topic, &id);
+        }
         self.effects.push_back(Effect::Write(Record::Dropped(topic.clone())));
     }
 }
 
 pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> EventState {
     let (message, details, duration) = ("".into(), "".into(), model::Duration(0));
-    EventState { time: position.time, level: Level::Ok, message, details, duration, origin }
+    EventState {
+        time: position.time,
+        level: Level::Ok,
+        message,
+        details,
+        duration,
+        origin,
+        level_since: None,
+    }
 }
 
 /// The key of an event id in a topic. It uses only the lower 64 bits.

@@ -55,6 +55,11 @@ impl Unconfirmed {
         !self.is_cut_off && self.contains(event)
     }
 
+    /// True if any event has to wait for the verdict of its task.
+    pub(super) fn awaits_verdict(&self) -> bool {
+        !self.is_cut_off && self.tasks.values().any(|ids| !ids.is_empty())
+    }
+
     pub(super) fn is_cut_off(&self) -> bool {
         self.is_cut_off
     }
@@ -166,6 +171,10 @@ impl Events {
                     self.merge_state(state);
                 }
             }
+        }
+        if self.reporter.poll_timeout(self.now.wall).is_some() {
+            // Messages of groups have waited for this.
+            self.cluster_changed();
         }
         true
     }

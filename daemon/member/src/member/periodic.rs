@@ -37,6 +37,7 @@ impl Member {
             self.periodic.ping = now + PING_INTERVAL;
             self.ping_silent();
             self.events.drop_retired();
+            self.collect_acknowledgements();
             if std::mem::take(&mut self.periodic.repeat_ready) && self.membership.is_ready() {
                 self.broadcast_ready();
             }

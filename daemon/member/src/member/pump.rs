@@ -43,6 +43,7 @@ impl Member {
             Effect::Write(record) => self.persist(Write::Journal(encode(&record))),
             Effect::Send(to, message) => self.queue_message(to, message),
             Effect::PushState(to, key) => self.push_row(to, SharedTable::States, key),
+            Effect::PushReport(key) => self.push_to_all(SharedTable::Reports, key.0),
             Effect::TasksChanged => {
                 self.tasks_version += 1;
                 self.push_to_all(SharedTable::Tasks, 0);

@@ -122,6 +122,7 @@ impl Member {
             SpecKey::Handler { topic, id } => self
                 .apply_handler(&HandlerName { topic: topic.clone(), handler: id.clone() }, value),
             SpecKey::Silence { id } => self.apply_silence(id, value),
+            SpecKey::Acknowledgement { alert } => self.apply_acknowledgement(alert, value),
             SpecKey::Deletion { topic } => return self.events.drop_topic(topic),
             SpecKey::Template { .. } | SpecKey::Task { .. } | SpecKey::Override { .. } => {
                 return self.outputs.push_back(Output::DefinitionChanged(key.clone()));
@@ -155,6 +156,12 @@ impl Member {
     fn apply_silence(&mut self, id: &Str, json: Option<Str>) -> Result<(), String> {
         let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
         self.events.set_silence(id, read.clone().and_then(Result::ok));
+        read.transpose().map(drop)
+    }
+
+    fn apply_acknowledgement(&mut self, alert: &Str, json: Option<Str>) -> Result<(), String> {
+        let read = json.map(|json| serde_json::from_str(&json).map_err(|e| e.to_string()));
+        self.events.set_acknowledgement(alert, read.clone().and_then(Result::ok));
         read.transpose().map(drop)
     }
 
@@ -214,6 +221,17 @@ impl Member {
             old.map(|silence| (SpecKey::Silence { id: silence.id.as_str().into() }, None));
         // A failure is logged, and the next round tries again.
         let _ = self.share(deletions.collect());
+    }
+
+    /// Deletes the acknowledgements of alerts that have ended or got worse. One member does this.
+    pub(super) fn collect_acknowledgements(&mut self) {
+        let void = self.events.void_acknowledgements();
+        if !void.is_empty() && self.membership.is_ready() && self.is_first_for("acknowledgements") {
+            // A failure is logged, and the next round tries again.
+            let _ = self.share(
+                void.into_iter().map(|alert| (SpecKey::Acknowledgement { alert }, None)).collect(),
+            );
+        }
     }
 
     /// Drops the expired tombstones that all members have.

@@ -86,7 +86,10 @@ impl Member {
     fn begin(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
         self.persist_identity();
         for (key, _) in self.specs.to_vec() {
-            if matches!(key, SpecKey::Handler { .. } | SpecKey::Silence { .. }) {
+            if matches!(
+                key,
+                SpecKey::Handler { .. } | SpecKey::Silence { .. } | SpecKey::Acknowledgement { .. }
+            ) {
                 self.apply_spec(&key);
             }
         }

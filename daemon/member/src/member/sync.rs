@@ -44,7 +44,7 @@ struct Job {
     pull_back: bool,
     theirs: Digests,
     /// The difference between the digests at the start.
-    difference: [u64; 3],
+    difference: [u64; 4],
     /// The tables that are not synced yet. The first one is being pulled.
     tables: &'static [SharedTable],
 }
@@ -55,21 +55,21 @@ pub(super) struct SyncStatus {
     /// The end of the last successful sync.
     pub(super) ended: Option<Duration>,
     /// The difference that this sync started with.
-    difference: [u64; 3],
+    difference: [u64; 4],
     /// True if the last sync failed, or found the same difference as the one before. Incoming events also cause
     /// differences, but a new one each time.
     is_stuck: bool,
 }
 
 impl SyncStatus {
-    fn succeeded(&mut self, now: Duration, difference: [u64; 3]) {
-        let is_stuck = difference != [0; 3] && difference == self.difference;
+    fn succeeded(&mut self, now: Duration, difference: [u64; 4]) {
+        let is_stuck = difference != [0; 4] && difference == self.difference;
         *self = Self { ended: Some(now), difference, is_stuck };
     }
 
     /// False if the digests differ and syncs do not help.
     pub(super) fn is_healthy(&self, own: &Digests, theirs: &Digests) -> bool {
-        !self.is_stuck || difference(own, theirs) == [0; 3]
+        !self.is_stuck || difference(own, theirs) == [0; 4]
     }
 }
 

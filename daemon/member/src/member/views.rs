@@ -16,8 +16,8 @@ use crate::counters::Counters;
 use crate::persist::WriteNumber;
 use crate::specs::Specs;
 use crate::view::{
-    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, TaskRun, TaskView,
-    TopicView,
+    Callee, ClusterView, Cut, MemberView, PeerSync, Readiness, ReplicationView, SharedId, TaskRun,
+    TaskView, TopicView,
 };
 
 /// Maximum number of conflicts in a [`ClusterView`].
@@ -149,6 +149,30 @@ impl Member {
     /// All silences, including expired ones, ordered by id.
     pub fn silences(&self) -> impl Iterator<Item = &notify::Silence> {
         self.events.order.silences.iter()
+    }
+
+    pub fn acknowledgements(&self) -> &notify::Acknowledgements {
+        &self.events.acknowledgements
+    }
+
+    /// Why a handler with `notify` has not reported the current level of an alert yet.
+    pub fn wait_reason(&self, handler: &HandlerName, id: &Str) -> Option<notify::WaitReason> {
+        self.events.wait_reason(handler, id)
+    }
+
+    /// The alerts that are on, and that none of the handlers of their topic matched: the topic and the id of each.
+    pub fn unrouted_alerts(&self) -> impl Iterator<Item = &(Str, Str)> {
+        self.events.unrouted.iter()
+    }
+
+    /// The pairs of running tasks that have raised the same alert id for one receiver.
+    pub fn shared_ids(&self) -> Vec<SharedId> {
+        self.events.shared_ids()
+    }
+
+    /// True if this member comes first among the ready ones for a job that one member does for all.
+    pub fn is_first_for(&self, job: &str) -> bool {
+        self.events.order.first_ready(job) == Some(self.id)
     }
 
     pub fn roster(&self) -> &gossip::Roster {

@@ -552,11 +552,7 @@ pub(super) fn put_handler(topic: &str, id: &str, kind: &str) -> Command {
         topic: topic.into(),
         kind: kind.into(),
         options: options.as_object().expect("object").clone(),
-        matching: String::new(),
-        privileged: false,
-        modified_by: String::new(),
-        managed: None,
-        set: String::new(),
+        ..HandlerSpec::default()
     };
     Command::PutHandler { spec: Arc::new(spec), create: true, file: None }
 }

@@ -32,6 +32,10 @@ pub(super) struct Queue {
     pausing: BTreeSet<(Duration, u64)>,
     pacing: Pacing,
     retries_running: usize,
+    /// The end of the pause that the receiver has asked for.
+    busy_until: Option<Duration>,
+    /// True from such a request until nothing is pending. Meanwhile there is one attempt at a time.
+    is_throttled: bool,
     counters: DeliveryCounters,
 }
 
@@ -79,6 +83,8 @@ impl Queue {
             pausing: BTreeSet::new(),
             pacing: Pacing::default(),
             retries_running: 0,
+            busy_until: None,
+            is_throttled: false,
             counters: DeliveryCounters::default(),
         }
     }
@@ -104,6 +110,9 @@ impl Queue {
     /// The oldest head that may start now.
     pub(super) fn next_token(&self) -> Option<u64> {
         let Pacing { running, credits, .. } = self.pacing;
+        if self.busy_until.is_some() || (self.is_throttled && running + self.retries_running > 0) {
+            return None;
+        }
         let is_free = credits > 0 || running == 0 || self.stagger_end().is_none();
         let fresh = self.fresh.first().filter(|_| is_free && running < self.parallel);
         let retry = self.due.first().filter(|_| self.retries_running < self.parallel);
@@ -142,9 +151,10 @@ impl Queue {
         Attempt { token: Token(token), handler, key, event, since, number }
     }
 
-    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
-        let Some(entry) = self.entries.get_mut(&token) else { return };
-        let Some(started) = entry.started.take() else { return };
+    /// Frees the slot of a running attempt. Returns false if there is none.
+    fn stop_attempt(&mut self, token: u64, s: &Shared) -> bool {
+        let Some(entry) = self.entries.get_mut(&token) else { return false };
+        let Some(started) = entry.started.take() else { return false };
         if entry.attempts == 1 {
             let pacing = &mut self.pacing;
             pacing.running -= 1;
@@ -153,6 +163,24 @@ impl Queue {
         } else {
             self.retries_running -= 1;
         }
+        true
+    }
+
+    pub(super) fn abandon(&mut self, token: u64, s: &mut Shared) {
+        if self.stop_attempt(token, s) {
+            self.end(token, End::Cancelled, s);
+        }
+    }
+
+    pub(super) fn end_attempt(&mut self, token: u64, outcome: Outcome, s: &mut Shared) {
+        if !self.stop_attempt(token, s) {
+            return;
+        }
+        if let Outcome::Busy { after, .. } = &outcome {
+            self.busy_until = self.busy_until.max(Some(s.now + MIN_PAUSE.max(*after)));
+            self.is_throttled = true;
+        }
+        let entry = self.entries.get_mut(&token).expect("its attempt has just ended");
         self.counters.last_attempt = s.now;
         let (pause, text) = match outcome {
             Outcome::Delivered => {
@@ -181,6 +209,7 @@ impl Queue {
     /// Ends staggers and backoffs, and gives up old events.
     pub(super) fn handle_timeout(&mut self, s: &mut Shared) {
         let now = s.now;
+        self.busy_until.take_if(|until| *until <= now);
         self.pacing.staggered_until.take_if(|until| *until <= now);
         self.pacing.ordered_until.take_if(|until| *until <= now);
         while let Some((&token, entry)) = self.oldest_idle().filter(|(_, e)| e.deadline <= now) {
@@ -204,7 +233,10 @@ impl Queue {
         let pause = self.pausing.first().map(|(until, _)| *until);
         let deadline = self.oldest_idle().map(|(_, entry)| entry.deadline);
         let is_waiting = !self.fresh.is_empty() && self.pacing.running < self.parallel;
-        [pause, deadline, self.stagger_end().filter(|_| is_waiting)].into_iter().flatten().min()
+        [pause, deadline, self.busy_until, self.stagger_end().filter(|_| is_waiting)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     pub(super) fn cancel(&mut self, key: u128, s: &mut Shared) -> bool {
@@ -233,6 +265,7 @@ impl Queue {
         let Entry { key, event, attempts, paused, .. } =
             self.entries.remove(&token).expect("an entry ends once");
         self.by_key.remove(&key);
+        self.is_throttled &= !self.entries.is_empty();
         self.fresh.remove(&token);
         self.due.remove(&token);
         if let Some((until, _)) = paused {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use alert::{Event, Position};
+use alert::{Event, Level, Position};
 
 /// The event to send next.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,6 +19,8 @@ pub struct Release {
 pub enum ReleaseReason {
     /// No silence holds it back.
     NotSilenced,
+    /// It ends an alert that the receiver has, and no silence holds that back.
+    Recovery,
     /// It is the newest event of a silence, which ends at this time.
     SilenceEnds(Duration),
     /// The same, but the receiver already has its level, so it is not sent.
@@ -58,7 +60,9 @@ pub fn release<'a>(
     if event.previous != last_sent {
         Arc::make_mut(&mut event).previous = last_sent;
     }
-    let reason = if event.changed() {
+    let reason = if event.changed() && event.body.level == Level::Ok {
+        ReleaseReason::Recovery
+    } else if event.changed() {
         ReleaseReason::SilenceEnds(end)
     } else {
         ReleaseReason::LevelUnchanged(end)
@@ -68,10 +72,10 @@ pub fn release<'a>(
 
 #[cfg(test)]
 mod tests {
-    use alert::Level::{self, Critical, Ok, Warning};
+    use alert::Level::{Critical, Ok, Warning};
     use alert::sample;
 
-    use super::ReleaseReason::{LevelUnchanged, NotSilenced, SilenceEnds};
+    use super::ReleaseReason::{LevelUnchanged, NotSilenced, Recovery, SilenceEnds};
     use super::*;
 
     const NOW: Duration = Duration::from_secs(100);
@@ -111,7 +115,7 @@ mod tests {
             (Ok, vec![Critical, Warning, Critical], (3, Ok, SilenceEnds(LATER), vec![2])),
             (Ok, vec![Critical, Ok], (2, Ok, LevelUnchanged(LATER), vec![])),
             (Critical, vec![Ok, Critical], (2, Critical, LevelUnchanged(LATER), vec![])),
-            (Critical, vec![Critical, Ok], (2, Critical, SilenceEnds(LATER), vec![])),
+            (Critical, vec![Critical, Ok], (2, Critical, Recovery, vec![])),
         ] {
             let waiting: Vec<_> = levels.iter().map(|level| (*level, Some(LATER))).collect();
             assert_eq!(check(sent, &waiting), expect, "{sent} {levels:?}");

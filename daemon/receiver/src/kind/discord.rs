@@ -4,7 +4,9 @@ use serde_json::json;
 
 use crate::parameter::{template, text};
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit,
+};
 
 pub(super) static DISCORD: HandlerKind = HandlerKind {
     script: Some(Script::plain("discord", "DiscordHandler")),
@@ -56,12 +58,18 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let color = c.by_level([0x7A_65F2, 0x7A_65F2, 0xF4_8D38, 0xF9_5F53]);
     let time = if c.section.flag("timestamp") { c.body().time.to_string() } else { String::new() };
     // discord.com/developers/docs/resources/message#embed-object-embed-limits
-    let embed = json!({
+    let mut embed = json!({
         "color": color,
         "title": fit(&c.rendered("embed-title")?, 256),
         "description": fit(&c.body().message, 4096),
         "timestamp": time,
     });
+    if let Some(layout) = Layout::of(c) {
+        if c.text("embed-title").is_empty() {
+            embed["title"] = fit(&layout.title, 256).into();
+        }
+        embed["description"] = layout.body(&Markup::MARKDOWN, 4096).into();
+    }
     let body = json!({
         "username": c.text("username"),
         "avatar_url": c.text("avatar-url"),

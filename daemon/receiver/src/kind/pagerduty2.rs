@@ -6,7 +6,8 @@ use tick::{ArgType, Signature};
 use crate::parameter::{option, text};
 use crate::sample::{Sets, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit, fit_key, request,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Script, fit, fit_key,
+    request,
 };
 
 const S: ArgType = ArgType::String;
@@ -59,9 +60,20 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         let (href, text) = (text("href")?, text("text")?);
         Ok(json!({"href": &href, "text": if text.is_empty() { &href } else { &text }}))
     });
-    let links = links.collect::<Result<Vec<Value>, String>>()?;
+    let mut links = links.collect::<Result<Vec<Value>, String>>()?;
     // An event is limited to 512 KB, so the rows of a very long window are omitted.
     let rows = if c.result_text().len() > 400_000 { Value::Null } else { c.result() };
+    let mut details = json!({"result": rows});
+    if let Some(layout) = Layout::of(c) {
+        links.extend(layout.actions.iter().map(|it| json!({"href": it.url, "text": it.text})));
+        for (name, value) in layout.facts {
+            details[name] = value.into();
+        }
+        if !layout.alerts.is_empty() {
+            let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
+            details["alerts"] = layout.alerts.into_iter().map(|it| it.text).chain(more).collect();
+        }
+    }
     // Limits: developer.pagerduty.com/docs/events-api-v2/trigger-events
     let body = json!({
         "routing_key": c.text("routing-key"),
@@ -75,7 +87,7 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             "class": &*data.task,
             "component": "",
             "group": "",
-            "custom_details": {"result": rows},
+            "custom_details": details,
         },
         "images": null,
         "links": if links.is_empty() { Value::Null } else { links.into() },

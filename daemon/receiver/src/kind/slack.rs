@@ -2,15 +2,18 @@
 
 use serde_json::json;
 
-use crate::parameter::{option, text};
+use crate::layout::escape_html;
+use crate::parameter::{option, template, text};
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Script, fit};
+use crate::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit,
+};
 
 pub(super) static SLACK: HandlerKind = HandlerKind {
     script: Some(Script::plain("slack", "SlackHandler")),
     options: &[
         text("workspace", "workspace"),
-        text("channel", "channel"),
+        template("channel", "channel"),
         text("username", "username"),
         text("icon-emoji", "iconEmoji"),
         option("url", Form::Text),
@@ -50,14 +53,26 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
     ..HandlerKind::sender("slack", render)
 };
 
+/// api.slack.com/reference/surfaces/formatting
+const MRKDWN: Markup = Markup {
+    bold: |text| format!("*{text}*"),
+    link: |text, url| format!("<{}|{text}>", escape_html(url)),
+    ..Markup::HTML
+};
+
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // api.slack.com/changelog/2018-04-truncating-really-long-messages
     let message = fit(&c.body().message, 40_000);
     let color = c.by_level(["good", "good", "warning", "danger"]);
-    let attachment =
+    let mut attachment =
         json!({"fallback": &message, "color": color, "text": &message, "mrkdwn_in": ["text"]});
+    if let Some(layout) = Layout::of(c) {
+        attachment["fallback"] = escape_html(&message).into();
+        attachment["title"] = escape_html(&layout.title).into();
+        attachment["text"] = layout.body(&MRKDWN, 7_000).into();
+    }
     let body = json!({
-        "channel": c.text("channel"),
+        "channel": c.rendered("channel")?,
         "username": c.text("username"),
         "icon_emoji": c.text("icon-emoji"),
         "text": "",

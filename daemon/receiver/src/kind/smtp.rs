@@ -4,9 +4,13 @@
 use template::{Mode, Template};
 use tick::{ArgType, Signature};
 
+use crate::layout::{Link, escape_html};
 use crate::parameter::{option, templates, texts};
 use crate::sample::{Sets, sample};
-use crate::{ConfigSection, Context, Form, HandlerKind, HandlerRequest, Mail, Options, Script};
+use crate::{
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Layout, Mail, Markup, Options,
+    Script,
+};
 
 pub(super) static SMTP: HandlerKind = HandlerKind {
     script: Some(Script {
@@ -100,6 +104,10 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     }
     let server = c.section;
     let (user, password) = (server.text("username"), server.text("password"));
+    let (subject, html) = match Layout::of(c) {
+        Some(layout) => (layout.title.clone(), page(c, &layout)),
+        None => (c.body().message.to_string(), c.body().details().to_string()),
+    };
     Ok(HandlerRequest::Mail(Mail {
         host: server.text("host").to_owned(),
         port: u16::try_from(server.int("port")).unwrap_or_default(),
@@ -107,9 +115,43 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         any_certificate: server.flag("no-verify"),
         from: server.text("from").to_owned(),
         to,
-        subject: c.body().message.to_string(),
-        html: c.body().details().to_string(),
+        subject,
+        html,
     }))
+}
+
+/// The mail of a handler with `notify`. Mail programs ignore style sheets, so each element has its own style.
+fn page(c: &Context<'_>, layout: &Layout) -> String {
+    let color = c.by_level(["#2b7a3d", "#1864ab", "#9a5b00", "#c92a2a"]);
+    let title = escape_html(&layout.title);
+    let paragraph =
+        |text: &str| format!(r#"<p style="white-space:pre-line">{}</p>"#, escape_html(text));
+    let text = layout.text.as_deref().map(paragraph).unwrap_or_default();
+    let more = (layout.more > 0).then(|| format!("and {} more", layout.more));
+    let items = layout.alerts.iter().map(|alert| Markup::HTML.write(alert)).chain(more);
+    let items: String =
+        items.map(|item| format!(r#"<li style="margin:4px 0">{item}</li>"#)).collect();
+    let fact = |(name, value): &(String, String)| {
+        let (name, value) = (escape_html(name), escape_html(value));
+        format!(
+            r#"<tr><td style="padding:2px 16px 2px 0;color:#5c636a">{name}</td><td>{value}</td></tr>"#
+        )
+    };
+    let facts: String = layout.facts.iter().map(fact).collect();
+    let button = |action: &Link| {
+        let style = "display:inline-block;margin:12px 8px 0 0;padding:10px 16px;border-radius:6px;\
+                     background:#3b5bdb;color:#fff;text-decoration:none";
+        Markup::HTML.write(action).replacen("<a ", &format!(r#"<a style="{style}" "#), 1)
+    };
+    let actions: String = layout.actions.iter().map(button).collect();
+    format!(
+        r#"<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"></head>
+<body style="margin:0;padding:16px;font:15px/1.4 system-ui,sans-serif;color:#212529;background:#fff">
+<div style="max-width:640px;border:1px solid #dee2e6;border-radius:8px;overflow:hidden">
+<h1 style="margin:0;padding:14px 16px;font-size:18px;color:#fff;background:{color}">{title}</h1>
+<div style="padding:4px 16px 16px">{text}<ul style="padding-left:20px">{items}</ul><table>{facts}</table>{actions}</div>
+</div></body></html>"#
+    )
 }
 
 /// The literal addresses, followed by the rendered ones.

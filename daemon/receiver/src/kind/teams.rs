@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 
 use crate::parameter::text;
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, head};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, head,
+};
 
 pub(super) static TEAMS: HandlerKind = HandlerKind {
     script: Some(Script::plain("teams", "TeamsHandler")),
@@ -37,9 +39,22 @@ const TEXT: usize = 6000;
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = c.text("channel-url");
-    let title = format!("{}: [{}]", c.body().level, fit(&c.body().id, 500));
-    let body =
-        if takes_adaptive_cards(url) { adaptive(c, &title) } else { message_card(c, &title) };
+    let (title, text) = match Layout::of(c) {
+        // Teams joins lines that no empty one separates.
+        Some(layout) => (
+            layout.title.clone(),
+            layout.body(&Markup { line_break: "\n\n", ..Markup::MARKDOWN }, TEXT),
+        ),
+        None => (
+            format!("{}: [{}]", c.body().level, fit(&c.body().id, 500)),
+            fit(&c.body().message, TEXT).into_owned(),
+        ),
+    };
+    let body = if takes_adaptive_cards(url) {
+        adaptive(c, &title, &text)
+    } else {
+        message_card(c, &title, &text)
+    };
     Ok(Http::json("Teams", url, &body).into())
 }
 
@@ -48,24 +63,23 @@ fn takes_adaptive_cards(url: &str) -> bool {
     WORKFLOWS.iter().any(|end| host.is_some_and(|host| host.ends_with(end)))
 }
 
-fn message_card(c: &Context<'_>, title: &str) -> Value {
-    let message = fit(&c.body().message, TEXT);
+fn message_card(c: &Context<'_>, title: &str, text: &str) -> Value {
     let color = c.by_level(["34CC25", "34CC25", "FFA533", "CC4A31"]);
-    let summary = format!("{title} - {message}");
+    let summary = format!("{title} - {}", c.body().message);
     json!({
         "@type": "MessageCard",
         "@context": "http://schema.org/extensions",
         "title": title,
-        "text": message,
+        "text": text,
         "summary": format!("{}...", head(&summary, 70)),
         "themeColor": color,
     })
 }
 
-fn adaptive(c: &Context<'_>, title: &str) -> Value {
+fn adaptive(c: &Context<'_>, title: &str, text: &str) -> Value {
     let color = c.by_level(["good", "good", "warning", "attention"]);
     let heading = json!({"type": "TextBlock", "text": title, "weight": "bolder", "color": color, "wrap": true});
-    let text = json!({"type": "TextBlock", "text": fit(&c.body().message, TEXT), "wrap": true});
+    let text = json!({"type": "TextBlock", "text": text, "wrap": true});
     let card = json!({
         "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
         "type": "AdaptiveCard",

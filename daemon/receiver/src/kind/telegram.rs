@@ -2,14 +2,16 @@
 
 use serde_json::{Value, json};
 
-use crate::parameter::{flag, text};
+use crate::parameter::{flag, template, text};
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit, request};
+use crate::{
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, request,
+};
 
 pub(super) static TELEGRAM: HandlerKind = HandlerKind {
     script: Some(Script::plain("telegram", "TelegramHandler")),
     options: &[
-        text("chat-id", "chatId"),
+        template("chat-id", "chatId"),
         text("parse-mode", "parseMode"),
         flag("disable-web-page-preview", "disableWebPagePreview"),
         flag("disable-notification", "disableNotification"),
@@ -41,7 +43,7 @@ pub(super) static TELEGRAM: HandlerKind = HandlerKind {
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     // core.telegram.org/bots/api#sendmessage
-    let mut body = json!({"chat_id": c.text("chat-id"), "text": fit(&c.body().message, 4096)});
+    let mut body = json!({"chat_id": c.rendered("chat-id")?, "text": fit(&c.body().message, 4096)});
     for (option, member) in [
         ("disable-web-page-preview", "disable_web_page_preview"),
         ("disable-notification", "disable_notification"),
@@ -53,9 +55,14 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let url = format!("{}{}/sendMessage", c.section.text("url"), c.section.text("token"));
     let plain = Http { refusal, ..Http::json("Telegram", &url, &body) };
     let mode = c.text("parse-mode");
-    match mode {
-        "" => return Ok(plain.into()),
-        "Markdown" | "MarkdownV2" | "HTML" => body["parse_mode"] = mode.into(),
+    match (mode, Layout::of(c)) {
+        ("", Some(layout)) => {
+            let title = (Markup::HTML.bold)(&(Markup::HTML.escape)(&layout.title));
+            body["text"] = format!("{title}\n{}", layout.body(&Markup::HTML, 3800)).into();
+            body["parse_mode"] = "HTML".into();
+        }
+        ("", None) => return Ok(plain.into()),
+        ("Markdown" | "MarkdownV2" | "HTML", _) => body["parse_mode"] = mode.into(),
         _ => return Err(format!("parseMode {mode} is not valid, please use 'Markdown' or 'HTML'")),
     }
     // A name such as `web_1` is invalid Markdown. Fall back to plain text rather than lose the

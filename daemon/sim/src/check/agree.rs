@@ -20,10 +20,10 @@ impl World {
                 return Some(format!("m{n} holds {} events", member.pending_count()));
             }
             let (roster, digests) = member.agreement();
-            let digests = (roster, digests.specs, digests.events);
+            let digests = (roster, digests.specs, digests.events, digests.reports);
             let (other, expected) = first.get_or_insert((n, digests));
             if digests != *expected {
-                let names = "digests (roster, specs, event states)";
+                let names = "digests (roster, specs, event states, reports)";
                 return Some(format!("{names} differ: m{other} {expected:x?}, m{n} {digests:x?}"));
             }
         }

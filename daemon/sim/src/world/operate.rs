@@ -194,7 +194,7 @@ impl World {
             .topic_handlers()
             .iter()
             .filter(|spec| spec.topic == *name.topic && spec.kind != "publish")
-            .filter(|spec| spec.id != COMES_AND_GOES)
+            .filter(|spec| spec.id != COMES_AND_GOES && spec.notify.is_none())
             .map(|spec| spec.id.as_str().into())
             .collect();
         let inline = node.runner.tasks.get(&task).filter(|_| AnonymousTopic::is(&name.topic));
@@ -295,7 +295,11 @@ impl World {
     /// Returns the pending events on a host's disk.
     fn on_disk(&self, n: usize) -> BTreeSet<EventName> {
         let process = self.process(n, new_cluster(0), 0);
-        process.pending().map(|status| EventName::from(&*status.event)).collect()
+        process
+            .pending()
+            .filter(|it| it.event.group.is_none())
+            .map(|status| EventName::from(&*status.event))
+            .collect()
     }
 
     /// Returns the pending events on all disks.
@@ -350,11 +354,7 @@ fn handler_spec(topic: &str, id: &str, to: Option<&str>) -> HandlerSpec {
         topic: topic.into(),
         kind: kind.into(),
         options: options.as_object().cloned().unwrap_or_default(),
-        matching: String::new(),
-        privileged: false,
-        modified_by: String::new(),
-        managed: None,
-        set: String::new(),
+        ..HandlerSpec::default()
     }
 }
 

@@ -80,7 +80,9 @@ impl World {
         self.nodes[n].runner.is_connected = true;
         let (name, handler) = (EventName::from(&*attempt.event), attempt.handler.handler.clone());
         let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
-        if let Some(after) = arrives {
+        if let Some(after) = arrives.filter(|_| attempt.event.group.is_some()) {
+            self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
+        } else if let Some(after) = arrives {
             let position = attempt.event.body.position;
             let event = self.observed.event(&name);
             event.sent_at = event.sent_at.max(Some(position));

@@ -87,6 +87,12 @@ impl Caller {
         if self.name().is_empty() { self.address.to_string() } else { self.name().to_owned() }
     }
 
+    /// Like [`Self::author`], for a request that names its author. Without a login, anyone can claim any name.
+    pub(crate) fn author_claiming(&self, name: &str) -> String {
+        let is_claimed = self.name().is_empty() && !name.is_empty();
+        if is_claimed { format!("{name} ({})", self.address) } else { self.author() }
+    }
+
     pub(crate) fn has(&self, needs: Needs) -> bool {
         needs.is_met_by(&self.anonymous)
             || match &self.identity {

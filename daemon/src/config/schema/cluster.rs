@@ -88,6 +88,9 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Also write every alert to the measurement `alerts` of the database `chronograf` in the
         /// default InfluxDB, where Chronograf's alert history reads it.
         "history-influxdb" = Bool(false);
+        /// One member sends a POST request to this URL every minute while the cluster can raise and
+        /// deliver alerts, for a dead man's switch such as healthchecks.io. Empty: no heartbeat.
+        "heartbeat-url" = Secret("");
         /// Allow anyone who may define tasks and handlers to run programs (exec) and write to any
         /// file (log) on the member's host. Otherwise this requires a login with the permission
         /// `exec`, or the member's admin.token.

@@ -36,6 +36,8 @@ pub(crate) struct Services {
     pub(crate) latency: DeliveryLatency,
     /// Base URL of this member's HTTP API.
     pub(crate) api: String,
+    /// `[http] external-url`, or empty.
+    pub(crate) external_url: String,
 }
 
 impl Services {
@@ -59,7 +61,13 @@ impl Services {
             let Work::Send(render) = kind.work else {
                 return Err(format!("{} sends nothing", kind.name));
             };
-            let request = render(&Context { event, options, section, api: &self.api })?;
+            let request = render(&Context {
+                event,
+                options,
+                section,
+                api: &self.api,
+                external_url: &self.external_url,
+            })?;
             let secrets = Secrets::of_handler(kind, options, section);
             self.send(request, section, secrets, privileged).await
         };

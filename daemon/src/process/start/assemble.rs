@@ -310,6 +310,7 @@ fn services(
         files: Arc::new(Files::new(&config.data_dir)),
         history: Recorder::start(&config.data_dir, &config.alert),
         latency: DeliveryLatency::default(),
+        external_url: config.http.external_url.clone().unwrap_or_default(),
         api: format!("{scheme}://{api}/kapacitor/v1"),
     }))
 }

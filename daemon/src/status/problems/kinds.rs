@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip::Status;
-use member::Readiness;
+use member::{Readiness, SharedId};
 use model::{Str, Time};
 use replica::{Cause, Gap};
 
@@ -19,7 +19,7 @@ use crate::tasks::restart::TaskCrashes;
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Long enough to restart or upgrade a member.
-const RESTART: Duration = Duration::from_secs(90);
+pub(super) const RESTART: Duration = Duration::from_secs(90);
 
 pub(super) struct ProblemKind {
     pub(super) name: &'static str,
@@ -48,7 +48,7 @@ const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
 }
 
 /// All kinds, the worst first.
-pub(super) const KINDS: [ProblemKind; 28] = [
+pub(super) const KINDS: [ProblemKind; 30] = [
     kind(RECEIVER, RETRY, receivers),
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
@@ -63,6 +63,8 @@ pub(super) const KINDS: [ProblemKind; 28] = [
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),
+    kind("no-handler", RETRY, unrouted_alerts),
+    kind("shared-id", Duration::ZERO, shared_ids),
     kind("gap", Duration::ZERO, gaps),
     kind("behind", Duration::ZERO, lagging_tasks),
     kind("point-time", Duration::ZERO, point_times),
@@ -90,6 +92,25 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
         let given_up = if lost > 0 { format!(" ({lost} given up)") } else { String::new() };
         let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
         Symptom { count: lost.max(1), ..symptom(handler, text, remedy) }
+    });
+    found.collect()
+}
+
+fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "check the match of its handlers, or add one with `notify: {fallback: true}`";
+    let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
+        let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        let text = format!("no handler of topic {topic} matches the alert {example}{others}");
+        Symptom { count: *count, ..symptom(format!("topic {topic}"), text, remedy) }
+    });
+    found.collect()
+}
+
+fn shared_ids(seen: &Observation<'_>) -> Vec<Symptom> {
+    let remedy = "give each its own .id(), for example one that begins with {{ .TaskName }}";
+    let found = seen.member.shared_ids.iter().map(|SharedId { tasks: [a, b], id }| {
+        let text = format!("tasks {a} and {b} both raise the alert {id}, so the recovery of one ends the other's incident");
+        symptom(format!("tasks {a} and {b}"), text, remedy)
     });
     found.collect()
 }

@@ -15,6 +15,8 @@ use rpc::SpecKey;
 use tokio::time::Instant;
 
 use super::Problems;
+use super::alerts::{self, ProblemAlerts};
+use super::heartbeat::Heartbeat;
 use super::kinds::KINDS;
 use super::losses::Losses;
 use super::traffic::Traffic;
@@ -102,7 +104,12 @@ pub(super) struct MemberFacts {
     /// The last delivery of handlers that work here and fail on other members.
     delivered: BTreeMap<String, Time>,
     pub(super) missing_tasks: Vec<(Str, Vec<Str>)>,
+    /// For each topic: one alert that none of its handlers matches, and the number of them.
+    pub(super) unrouted: BTreeMap<Str, (Str, u64)>,
+    pub(super) shared_ids: Vec<member::SharedId>,
     overflowed: u64,
+    /// True if this member raises the alerts about problems, and sends the heartbeat.
+    is_first: bool,
 }
 
 pub(super) struct HandlerFailure {
@@ -146,7 +153,14 @@ impl MemberFacts {
                 delivered.insert(subject(), at);
             }
         }
+        let mut unrouted = BTreeMap::new();
+        for (topic, id) in member.unrouted_alerts() {
+            unrouted.entry(topic.clone()).or_insert_with(|| (id.clone(), 0)).1 += 1;
+        }
         Self {
+            unrouted,
+            shared_ids: member.shared_ids(),
+            is_first: member.is_first_for(alerts::TOPIC),
             members: member.cluster_view().members,
             readiness: member.readiness(),
             failing_handlers,
@@ -182,6 +196,8 @@ pub(super) struct Observer {
     problems: Arc<Problems>,
     losses: Losses,
     traffic: Traffic,
+    alerts: ProblemAlerts,
+    heartbeat: Heartbeat,
     audit: Arc<Audit>,
     /// The earliest time for the next audit, if a task has changed.
     earliest_audit: Instant,
@@ -200,6 +216,8 @@ impl Observer {
             problems,
             losses,
             traffic,
+            alerts: ProblemAlerts::default(),
+            heartbeat: Heartbeat::default(),
             audit,
             earliest_audit: soon,
             next_audit: soon,
@@ -254,12 +272,19 @@ impl Observer {
             zones,
             audit,
         };
+        let is_first = seen.member.is_first;
         let found: Vec<_> = KINDS.iter().map(|kind| (kind.find)(&seen)).collect();
         let found = found.into_iter().enumerate();
         let found = found.flat_map(|(kind, all)| all.into_iter().map(move |it| (kind, it)));
         self.problems.lock().update(now, found);
         app.tasks.set_problems(self.problems.of_tasks());
-        Ok(())
+        if !is_first {
+            self.alerts = ProblemAlerts::default();
+            return Ok(());
+        }
+        let all = self.problems.all();
+        self.heartbeat.beat(&self.app, &all, self.problems.lock().members.len());
+        self.alerts.update(app, &all).await
     }
 
     async fn tasks(&self, now: Time) -> TaskFacts {

@@ -59,6 +59,9 @@ impl HandlerPlan {
             if let Some(finding) = missing_section(&sections, handler.action()) {
                 report.note(format!("{}: {finding}", name(id)));
             }
+            if let Some(advice) = handler.advice() {
+                report.note(format!("{}: {advice}", name(id)));
+            }
             plan.puts.push(new.clone());
         }
         for (id, old) in existing.iter().filter(|(id, _)| !files.contains_key(id)) {
@@ -115,8 +118,8 @@ fn build(
         ..spec.clone()
     });
     if let Some(existing @ Existing { spec: old, .. }) = old {
-        if (&old.kind, &old.matching, &old.options, &old.set)
-            == (&new.kind, &new.matching, &new.options, &new.set)
+        if (&old.kind, &old.matching, &old.options, &old.notify, &old.set)
+            == (&new.kind, &new.matching, &new.options, &new.notify, &new.set)
         {
             return Ok(None);
         }
@@ -152,5 +155,7 @@ fn render(spec: &HandlerSpec, old: Option<&HandlerSpec>) -> String {
         let is_changed = old.and_then(|old| old.options.get(name)).is_some_and(|it| it != value);
         format!("option {name}: {REDACTED}{}\n", if is_changed { " (changed)" } else { "" })
     });
-    fields.map(|(name, value)| format!("{name}: {value}\n")).chain(options).collect()
+    let notify =
+        spec.notify.iter().map(|block| format!("notify: {}\n", Json::Object(block.clone())));
+    fields.map(|(name, value)| format!("{name}: {value}\n")).chain(notify).chain(options).collect()
 }

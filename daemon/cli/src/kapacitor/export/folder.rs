@@ -31,15 +31,18 @@ pub(super) fn write(dir: &Path, all: Definitions) -> Result<Vec<String>, String>
         let (name, text) = task_file(task, &all.templates);
         create(dir, TASKS, &name, &text)?;
     }
-    for HandlerSpec { id, topic, kind, options, matching, .. } in all.handlers {
+    for HandlerSpec { id, topic, kind, options, matching, notify, .. } in all.handlers {
         if json!(options).to_string().contains(REDACTED) {
             notes.push(format!(
                 "handler {id} of topic {topic} is left out: its secrets cannot be read"
             ));
             continue;
         }
-        let fields =
+        let mut fields =
             json!({"id": id, "topic": topic, "kind": kind, "match": matching, "options": options});
+        if let Some(notify) = notify {
+            fields["notify"] = notify.into();
+        }
         create(dir, HANDLERS, &format!("{id}@{topic}.yaml"), &yaml(fields))?;
     }
     if dir.join(HANDLERS).exists() {

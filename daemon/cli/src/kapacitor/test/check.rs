@@ -75,18 +75,28 @@ pub(super) fn check(
     length = test.alerts.iter().map(|alert| last(alert.when)).fold(length, Duration::max);
     let written = test.written.iter().flat_map(|written| &written.0).flat_map(|(_, lines)| lines);
     length = written.map(|line| last(line.when)).fold(length, Duration::max);
+    length = test.acknowledge.iter().map(|it| it.at).fold(length, Duration::max);
     let checks = checks(test, script, start, &mut length)?;
 
     let mut simulation = Simulation::start(script, handlers, start, Some(answers))?;
     let mut rows = Vec::new();
     let mut points = points.iter().peekable();
-    for check in checks {
-        while let Some(point) = points.next_if(|point| point.time <= start.plus(check.at)) {
+    let acknowledgements = test.acknowledge.iter().map(|it| (it.at, Step::Acknowledge(&it.id)));
+    let mut steps: Vec<_> =
+        checks.iter().map(|it| (it.at, Step::Check(it))).chain(acknowledgements).collect();
+    steps.sort_by_key(|(at, _)| *at);
+    for (at, step) in steps {
+        while let Some(point) = points.next_if(|point| point.time <= start.plus(at)) {
             simulation.point(point)?;
         }
-        simulation.pass(start.plus(check.at))?;
-        let served = simulation.served(&check.name).unwrap_or_default();
-        rows.extend(verdict::served(check.at, &check.name, &check.expected, &served));
+        match step {
+            Step::Acknowledge(id) => simulation.acknowledge(start.plus(at), id)?,
+            Step::Check(check) => {
+                simulation.pass(start.plus(at))?;
+                let served = simulation.served(&check.name).unwrap_or_default();
+                rows.extend(verdict::served(at, &check.name, &check.expected, &served));
+            }
+        }
     }
     points.try_for_each(|point| simulation.point(point))?;
     simulation.pass(start.plus(length))?;
@@ -109,6 +119,12 @@ fn place_of(name: Option<&str>, script: &Script) -> Result<(Str, Str), String> {
     let Some(name) = name else { return Ok(script.dbrps()[0].clone()) };
     let place = dbrp::parse(name).map_err(|why| format!("{name:?} {why}"))?;
     Ok((place.db.into(), place.rp.into()))
+}
+
+/// Something that a test does between its points.
+enum Step<'a> {
+    Acknowledge(&'a str),
+    Check(&'a HttpOutCheck),
 }
 
 /// The expected content of an `httpOut` at one time.

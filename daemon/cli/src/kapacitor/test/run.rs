@@ -101,6 +101,18 @@ impl Simulation {
         self.loop_back()
     }
 
+    /// Advances to a time, and acknowledges an alert.
+    pub(super) fn acknowledge(&mut self, at: Time, id: &str) -> Result<(), String> {
+        self.pass(at)?;
+        let due = self.host.receivers.advance(at);
+        self.host.record_deliveries(due);
+        let at_offset = at.since(self.host.start);
+        let is_on = self.host.receivers.acknowledge(at, &id.into());
+        is_on.then_some(()).ok_or_else(|| {
+            format!("cannot acknowledge {id} at {at_offset}: no such alert is on then")
+        })
+    }
+
     fn loop_back(&mut self) -> Result<(), String> {
         while let Some(point) = self.host.looped.pop_front() {
             self.looped += 1;

@@ -57,6 +57,9 @@ pub(super) struct Test {
     /// The minimum length of the test.
     #[serde(default, deserialize_with = "read_duration")]
     pub(super) until: Option<Duration>,
+    /// Alerts that someone acknowledges.
+    #[serde(default)]
+    pub(super) acknowledge: Vec<Acknowledge>,
     /// All expected alerts.
     #[serde(default)]
     pub(super) alerts: Vec<Alert>,
@@ -100,6 +103,25 @@ pub(super) struct Alert {
     pub(super) details: Option<String>,
     /// The complete list of receivers.
     pub(super) to: Option<Vec<String>>,
+}
+
+/// `ID at TIME`
+#[derive(Debug)]
+pub(super) struct Acknowledge {
+    pub(super) id: String,
+    pub(super) at: Duration,
+}
+
+impl<'de> Deserialize<'de> for Acknowledge {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let read = |text: &str| match sentence::read(text)? {
+            (id, When { at: Some(at), range: None }) => Ok(Self { id: id.to_owned(), at }),
+            _ => {
+                Err(format!("{text:?} needs an alert ID and one time, such as `cpu:host=a at 5m`"))
+            }
+        };
+        deserializer.deserialize_any(Word(read))
+    }
 }
 
 /// An error in a test file.

@@ -118,6 +118,7 @@ pub(super) fn specs(
             topic,
             kind,
             options,
+            notify: None,
             matching: String::new(),
             privileged: false,
             modified_by: String::new(),

@@ -36,7 +36,9 @@ impl Changes {
     }
 
     pub(in crate::member) fn has_states(&self) -> bool {
-        self.has(SharedTable::States) || self.has(SharedTable::OkStates)
+        [SharedTable::States, SharedTable::OkStates, SharedTable::Reports]
+            .into_iter()
+            .any(|table| self.has(table))
     }
 
     fn has(&self, table: SharedTable) -> bool {

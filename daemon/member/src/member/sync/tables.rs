@@ -3,11 +3,11 @@
 //!
 //! Merging must be commutative, associative and idempotent, because rows arrive in any order and more than once.
 
-use alert::Level;
+use alert::{GroupKey, Level};
 use dedup::QueueId;
 use model::MemberId;
 use model::wire::encode;
-use rpc::SharedTable::{self, OkStates, Positions, Specs, States, Tasks};
+use rpc::SharedTable::{self, OkStates, Positions, Reports, Specs, States, Tasks};
 use rpc::{Digests, RowKey, SharedRows, TaskList, TopicState};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -15,11 +15,13 @@ use crate::events::states::{position_hash, row_key};
 use crate::member::Member;
 
 /// Positions come first, because alerts wait for them. Specs come before states, which a topic deletion invalidates.
-pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Tasks, States, OkStates];
+/// So do reports, or the states would look like news.
+pub(super) const TABLES: &[SharedTable] = &[Positions, Specs, Reports, Tasks, States, OkStates];
 
-/// XOR of the digests of specs, states and OK states: all zero if two members agree.
-pub(super) fn difference(a: &Digests, b: &Digests) -> [u64; 3] {
-    [a.specs ^ b.specs, a.events ^ b.events, a.ok.zip(b.ok).map_or(0, |(a, b)| a ^ b)]
+/// XOR of the digests of specs, states, OK states and reports: all zero if two members agree.
+pub(super) fn difference(a: &Digests, b: &Digests) -> [u64; 4] {
+    let if_both = |a: Option<u64>, b| a.zip(b).map_or(0, |(a, b): (u64, u64)| a ^ b);
+    [a.specs ^ b.specs, a.events ^ b.events, if_both(a.ok, b.ok), if_both(a.reports, b.reports)]
 }
 
 impl Member {
@@ -31,13 +33,14 @@ impl Member {
             ok: self.events.states.ok_digest(),
             tasks: self.tasks_version,
             ready: self.membership.takes_part(),
+            reports: Some(self.events.reporter.digest()),
         }
     }
 
     /// True if a peer with these digests may have rows that this member lacks.
     pub(super) fn needs_pull(&self, table: SharedTable, peer: MemberId, theirs: &Digests) -> bool {
         let Some(peer) = self.peers.get(&peer) else { return false };
-        let [specs, states, ok_states] = difference(&self.digests(), theirs);
+        let [specs, states, ok_states, reports] = difference(&self.digests(), theirs);
         match table {
             // Positions have no digest. It would always differ, because members only track the queues that concern them.
             Positions => !peer.positions_synced,
@@ -45,6 +48,7 @@ impl Member {
             Tasks => peer.tasks_version < Some((theirs.boot, theirs.tasks)),
             States => states != 0,
             OkStates => ok_states != 0,
+            Reports => reports != 0,
         }
     }
 
@@ -67,6 +71,10 @@ impl Member {
                 Box::new((from == 0).then(|| (0, xxh3_64(&encode(&version)))).into_iter())
             }
             States | OkStates => Box::new(self.events.states.hashes_from(from, table == OkStates)),
+            Reports => {
+                let reports = self.events.reporter.reports_from(GroupKey(from));
+                Box::new(reports.map(|(GroupKey(key), report)| (key, report.hash())))
+            }
         }
     }
 
@@ -86,6 +94,10 @@ impl Member {
                 let after_deletion = self.specs.deletion(&state.topic);
                 encode(rows.states.push_mut(TopicState { after_deletion, ..state })).len()
             }),
+            Reports => {
+                let report = self.events.reporter.report(GroupKey(key));
+                report.map_or(0, |report| encode(rows.reports.push_mut(report.clone())).len())
+            }
         }
     }
 
@@ -101,6 +113,9 @@ impl Member {
         {
             peer.tasks_version = Some(list.version);
             self.events.set_tasks_of(from, list);
+        }
+        for report in rows.reports {
+            self.events.merge_report(report);
         }
         let is_current = |it: &TopicState| it.after_deletion >= self.specs.deletion(&it.topic);
         self.events.merge_states(rows.states.into_iter().filter(is_current));

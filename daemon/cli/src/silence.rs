@@ -1,4 +1,4 @@
-//! `kapacitorctl silence (add|list|end)`
+//! `kapacitor silence (add|list|end)`, which `kapacitorctl` has, too.
 
 use notify::Silence;
 
@@ -17,7 +17,21 @@ pub(crate) const ADD: Command = Command {
         Flag::value("task", "PATTERN", "match the task that raised the alert"),
         Flag::value("alert", "PATTERN", "match the alert's ID"),
         Flag::value("tag", "NAME=PATTERN", "match a tag of the alert; may be repeated"),
-        Flag::value("for", "DURATION", "length of the silence, such as 2h (default: 1h)"),
+        Flag::value(
+            "from",
+            "TIME",
+            "begin later: after a time such as 2h, or at one such as '2026-01-31 22:00'",
+        ),
+        Flag::value(
+            "for",
+            "DURATION",
+            "length of the silence, such as 2h (default: 1h, or 52w with -during)",
+        ),
+        Flag::value(
+            "during",
+            "PERIOD",
+            "hold only in a weekly period such as 'Sun 02:00-04:00 UTC'; may be repeated",
+        ),
         Flag::value("comment", "TEXT", "reason for the silence"),
     ],
     run: |call| Box::pin(add(call)),
@@ -49,7 +63,10 @@ async fn add(call: Call) -> CommandResult {
         Some((name, pattern)) => Ok((name.to_owned(), pattern.to_owned())),
         None => Err(Failure::Usage(format!("invalid tag {text:?}: expected NAME=PATTERN"))),
     };
-    let begin = dates::now();
+    let from = call.line.flag("from");
+    let begin = from.map_or(Ok(dates::now()), |text| dates::later(text, &call.environment.zone))?;
+    let during: Vec<String> = call.line.all("during").map(str::to_owned).collect();
+    let length = call.line.flag("for").unwrap_or(if during.is_empty() { "1h" } else { "52w" });
     let silence = Silence {
         id: String::new(),
         topic: text("topic")?,
@@ -57,11 +74,15 @@ async fn add(call: Call) -> CommandResult {
         alert: text("alert")?,
         tags: call.line.all("tag").map(tag).collect::<Result<_, _>>()?,
         begin,
-        end: begin.plus(dates::duration(call.line.flag("for").unwrap_or("1h"))?),
+        end: begin.plus(dates::duration(length)?),
+        during,
         author: call.environment.var("USER").unwrap_or_default().to_owned(),
         comment: text("comment")?,
     };
     silence.validate().map_err(|why| Failure::Usage(why.to_string()))?;
+    if silence.end <= dates::now() {
+        return Err(Failure::Usage("the silence would end in the past: check -from".to_owned()));
+    }
     let added = call.client()?.add_silence(&silence).await?;
     let plural = if added.alerts == 1 { "" } else { "s" };
     let note = format!("It matches {} alert{plural} now.\n", added.alerts);

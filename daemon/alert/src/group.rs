@@ -1,0 +1,62 @@
+//! The alerts that one message of a handler with `notify` is about.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use model::{Str, Tags};
+
+use crate::{Event, Level};
+
+/// The content of a message. The event that carries it has the worst level and the common tags of these alerts.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AlertGroup {
+    /// The values of the `group-by` tags. `None` if the handler sends each alert by itself.
+    pub key: Option<Tags>,
+    /// True if nothing has changed since the last message.
+    pub is_reminder: bool,
+    /// True if the handler has its own template for the message.
+    pub has_own_message: bool,
+    /// The alerts that are on, the worst first, and then those that have ended since the last message.
+    pub alerts: Vec<GroupedAlert>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct GroupedAlert {
+    /// Its current state. `previous` is its level in the last message.
+    pub event: Arc<Event>,
+    /// True if it came and went before any message could report it.
+    pub was_missed: bool,
+    /// Who has acknowledged it.
+    pub acknowledged_by: Option<Str>,
+}
+
+impl AlertGroup {
+    /// Such as `40 alerts for switch=a (2 more have ended)`. Returns `None` for an alert that is sent by itself.
+    pub fn subject(&self) -> Option<String> {
+        let key = self.key.as_ref()?;
+        let firing = self.firing().count();
+        let ended = self.alerts.len() - firing;
+        let count = if firing > 0 { firing } else { ended };
+        let mut text = format!("{count} alert{}", if count == 1 { "" } else { "s" });
+        if !key.is_empty() {
+            let _ = write!(text, " for {}", Self::describe_key(key));
+        }
+        let verb = if ended == 1 { "has" } else { "have" };
+        Some(match (firing, ended) {
+            (_, 0) => text,
+            (0, _) => format!("{text} {verb} ended"),
+            _ => format!("{text} ({ended} more {verb} ended)"),
+        })
+    }
+
+    /// `dc=north,switch=a`
+    pub fn describe_key(key: &Tags) -> String {
+        let pairs: Vec<String> =
+            key.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        pairs.join(",")
+    }
+
+    pub fn firing(&self) -> impl Iterator<Item = &GroupedAlert> + Clone {
+        self.alerts.iter().filter(|alert| alert.event.body.level != Level::Ok)
+    }
+}

@@ -1,0 +1,166 @@
+//! Handlers with `notify` in a cluster: each message comes once, and faults lose none.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Body, Event, HandlerSpec, Level};
+use model::Time;
+use notify::Outcome;
+
+use super::world::World;
+use crate::{Command, Input};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_mins(1);
+const ALL: [usize; 3] = [0, 1, 2];
+
+fn cluster(notify: &str) -> World {
+    let mut world = World::cluster(3);
+    let json = format!(
+        r#"{{"id": "h", "topic": "t", "kind": "post", "options": {{"url": "http://r"}}, "notify": {notify}}}"#
+    );
+    let spec = Arc::new(HandlerSpec::from_json(json.as_bytes()).expect("JSON"));
+    world.command(1, Command::PutHandler { spec, create: true, file: None }).expect("valid");
+    world.run(5 * SECOND);
+    world
+}
+
+/// The first letter of an id is its tag `rack`.
+fn raise(world: &mut World, on: &[usize], id: &str, level: Level) {
+    let mut body = Body { level, ..Body::sample(id, Time(world.now.as_nanos() as i64)) };
+    body.data.tags = [("rack".into(), id[..1].into())].into_iter().collect();
+    for member in on {
+        world.input(*member, Input::Raise(Event::new("t".into(), Arc::new(body.clone()))));
+    }
+}
+
+/// The level and the number of alerts of each message since the last call.
+fn messages(world: &mut World) -> Vec<(Level, usize)> {
+    let summary =
+        |event: &Event| (event.body.level, event.group.as_ref().expect("a group").alerts.len());
+    world.attempts.drain(..).map(|(event, _)| summary(&event)).collect()
+}
+
+#[test]
+fn a_flood_is_one_message_for_each_group_and_then_costs_nothing() {
+    let mut world = cluster(r#"{"group-by": ["rack"]}"#);
+    for n in 0..10_000 {
+        raise(
+            &mut world,
+            &ALL,
+            &format!("{}{n}", char::from(b'a' + (n % 20) as u8)),
+            Level::Critical,
+        );
+        if n % 10 == 0 {
+            world.run(SECOND / 1000);
+        }
+    }
+    world.run(31 * SECOND);
+    assert_eq!(messages(&mut world), [(Level::Critical, 500); 20]);
+    world.run(MINUTE);
+    let journal = world.journal_len(0);
+    world.run(30 * MINUTE);
+    assert_eq!((messages(&mut world), world.journal_len(0)), (vec![], journal));
+    world.assert_agreement();
+}
+
+#[test]
+fn an_alert_that_one_member_raises_is_sent_once_and_ended_once() {
+    for member in ALL {
+        let mut world = cluster("{}");
+        for level in [Level::Critical, Level::Ok] {
+            raise(&mut world, &[member], "a1", level);
+            world.run(SECOND);
+            assert_eq!(messages(&mut world), [(level, 1)], "raised on {member}");
+            world.run(20 * MINUTE);
+            assert_eq!(messages(&mut world), []);
+        }
+    }
+}
+
+#[test]
+fn kills_of_all_members_reset_no_timer_and_repeat_no_message() {
+    for compacts in [false, true] {
+        let mut world = cluster(r#"{"after": "15m", "repeat": "1h"}"#);
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        for (wait, expect) in [(12, 0), (4, 1), (56, 0), (4, 1)] {
+            world.run(wait * MINUTE / 2);
+            for member in ALL {
+                if compacts {
+                    world.rewrite_journal(member);
+                }
+                world.kill(member);
+            }
+            ALL.into_iter().for_each(|member| world.start(member));
+            world.run(wait * MINUTE / 2);
+            assert_eq!(messages(&mut world).len(), expect, "after {wait} more minutes");
+        }
+    }
+}
+
+#[test]
+fn another_member_sends_what_a_killed_one_has_waited_for() {
+    for victim in ALL {
+        let mut world = cluster(r#"{"group-by": []}"#);
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(29 * SECOND);
+        world.kill(victim);
+        world.run(12 * SECOND);
+        assert_eq!(messages(&mut world), [(Level::Critical, 1)]);
+        raise(&mut world, &ALL, "a1", Level::Ok);
+        world.run(30 * MINUTE);
+        world.start(victim);
+        world.run(30 * MINUTE);
+        assert_eq!(messages(&mut world), [(Level::Ok, 1)], "{victim} has nothing to add");
+    }
+}
+
+#[test]
+fn an_alert_that_ends_during_a_long_outage_of_the_receiver_is_still_reported() {
+    let mut world = cluster("{}");
+    world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(MINUTE);
+    raise(&mut world, &ALL, "a1", Level::Ok);
+    world.run(130 * MINUTE);
+    world.attempts.clear();
+    world.outcome = Outcome::Delivered;
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), [(Level::Critical, 1), (Level::Ok, 1)]);
+}
+
+#[test]
+fn an_aggregate_keeps_its_window_over_an_edit_and_a_kill_and_sends_it_once() {
+    let mut world = World::new(1);
+    world.put_handler(0, "out", "h", "post");
+    let define = |world: &mut World, message: &str| {
+        let options =
+            serde_json::json!({"id": "sum", "topic": "out", "interval": "1h", "message": message});
+        let json =
+            serde_json::json!({"id": "a", "topic": "t", "kind": "aggregate", "options": options});
+        let spec = Arc::new(HandlerSpec::from_json(json.to_string().as_bytes()).expect("JSON"));
+        world.command(0, Command::PutHandler { spec, create: false, file: None }).expect("valid");
+    };
+    define(&mut world, "old");
+    raise(&mut world, &[0], "a1", Level::Critical);
+    define(&mut world, "{{ .Count }} alerts");
+    raise(&mut world, &[0], "a2", Level::Critical);
+    for _ in 0..2 {
+        world.run(SECOND);
+        world.rewrite_journal(0);
+        world.kill(0);
+        world.start(0);
+        world.run(61 * MINUTE);
+    }
+    let sent: Vec<_> = world.attempts.iter().map(|(event, _)| &*event.body.message).collect();
+    assert_eq!(sent, ["2 alerts"]);
+}
+
+#[test]
+fn a_message_that_is_refused_is_not_sent_again() {
+    let mut world = cluster("{}");
+    world.outcome = Outcome::Failed { retryable: false, text: "400".into() };
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), [(Level::Critical, 1)]);
+}

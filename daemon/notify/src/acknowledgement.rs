@@ -1,0 +1,74 @@
+//! Acknowledgements: someone has taken an alert, so it needs no reminder and no escalation.
+
+use std::collections::BTreeMap;
+
+use alert::{Body, Level, Topics};
+use model::{Str, Time};
+use serde::{Deserialize, Serialize};
+
+use crate::silence::time;
+
+/// It applies to an alert id in all topics, until the alert ends or gets worse.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    pub alert: Str,
+    /// The level that was acknowledged.
+    pub level: Level,
+    /// The time of the alert's last event then. An alert that begins later is another one.
+    #[serde(with = "time")]
+    pub event_time: Time,
+    /// When it was acknowledged.
+    #[serde(with = "time")]
+    pub at: Time,
+    pub author: Str,
+    #[serde(default)]
+    pub comment: Str,
+}
+
+impl Acknowledgement {
+    /// Acknowledges an id in its current state, without an author. Returns `None` if no topic has it as on.
+    pub fn of(topics: &Topics, alert: &Str, now: Time) -> Option<Self> {
+        let states = topics.names().filter_map(|topic| topics.level_of(topic, alert));
+        let on: Vec<(Level, Time)> = states.filter(|(level, _)| *level != Level::Ok).collect();
+        Some(Self {
+            alert: alert.clone(),
+            level: on.iter().map(|(level, _)| *level).max()?,
+            event_time: on.iter().map(|(_, time)| *time).max()?,
+            at: now,
+            author: Str::default(),
+            comment: Str::default(),
+        })
+    }
+
+    /// True for an alert with this level, which left OK at the event time `since`.
+    pub fn covers(&self, level: Level, since: Time) -> bool {
+        level != Level::Ok && level <= self.level && since <= self.event_time
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Acknowledgements(BTreeMap<Str, Acknowledgement>);
+
+impl Acknowledgements {
+    /// Sets or removes the acknowledgement of an alert id.
+    pub fn set(&mut self, alert: &Str, acknowledgement: Option<Acknowledgement>) {
+        match acknowledgement {
+            Some(acknowledgement) => self.0.insert(alert.clone(), acknowledgement),
+            None => self.0.remove(alert),
+        };
+    }
+
+    /// The acknowledgement of an id, whether or not it still applies.
+    pub fn get(&self, alert: &str) -> Option<&Acknowledgement> {
+        self.0.get(alert)
+    }
+
+    /// The acknowledgement that applies to an alert in this state.
+    pub fn covering(&self, body: &Body) -> Option<&Acknowledgement> {
+        self.get(&body.id).filter(|it| it.covers(body.level, body.time.minus(body.duration)))
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Acknowledgement> {
+        self.0.values()
+    }
+}

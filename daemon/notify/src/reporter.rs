@@ -1,0 +1,374 @@
+//! Handlers with `notify`: each compares the alerts that it should report with what it has reported, and sends the
+//! difference. `REPORTS.md` explains it.
+//!
+//! This file keeps the alerts of a topic in their groups. [`group`] decides when a message is due, and [`message`] what
+//! it says.
+
+mod candidate;
+mod group;
+mod message;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use alert::{AlertGroup, Event, GroupKey, HandlerName, Level, Report};
+use model::{Duration, Str, Tags, Time};
+use rustc_hash::FxHashMap;
+
+pub use candidate::{SavedAlert, WaitReason};
+pub use message::Message;
+
+use self::candidate::Candidate;
+use self::group::Group;
+use crate::route::takes;
+use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
+
+/// A change makes a group look at all of its alerts. A large group waits this long for each of them first, so that a
+/// flood takes a bounded share of the processor.
+const PAUSE_PER_ALERT: Duration = Duration(10_000);
+const SMALL_GROUP: usize = 100;
+
+/// A state machine without I/O. Times are those of the wall clock, so that timers survive a restart.
+///
+/// Inputs: [`Reporter::observe`] for each new state of an alert, [`Reporter::merge`] for each report, and
+/// [`Reporter::handle_timeout`] at the time of [`Reporter::poll_timeout`]. After each, call [`Reporter::poll_output`]
+/// until it returns `None`.
+#[derive(Default)]
+pub struct Reporter {
+    /// The handlers with `notify`, by topic and id.
+    handlers: BTreeMap<Str, BTreeMap<Str, Tracked>>,
+    groups: BTreeMap<GroupKey, Group>,
+    timers: BTreeSet<(Time, GroupKey)>,
+    /// XOR of the hashes of all reports.
+    digest: u64,
+    last_timeout: Time,
+    outputs: VecDeque<ReporterOutput>,
+}
+
+struct Tracked {
+    handler: Arc<Handler>,
+    /// The group of each alert that the handler has a candidate for.
+    group_of: FxHashMap<Str, GroupKey>,
+}
+
+/// What decisions depend on, apart from the alerts that were observed.
+pub struct Facts<'a> {
+    pub now: Time,
+    pub silences: &'a Silences,
+    pub acknowledgements: &'a Acknowledgements,
+    /// The last state of an id in a topic, as an event.
+    pub state: &'a dyn Fn(&Str, &Str) -> Option<Arc<Event>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ReporterOutput {
+    /// A message is due. Get it from [`Reporter::compose`] before each attempt, and pass its report to
+    /// [`Reporter::merge`] when the receiver has taken it.
+    Due { key: GroupKey, handler: HandlerName, group: Str },
+    /// Save this, for [`Reporter::restore`].
+    Save(SavedAlert),
+    /// An alert has ended before a message about it was due.
+    NeverDue { handler: Str, event: Arc<Event> },
+}
+
+impl Reporter {
+    /// Follows a change of a topic's handlers. If this returns true, observe all alerts that are on in the topic again.
+    pub fn set_handlers(&mut self, now: Time, handlers: &Handlers, topic: &Str) -> bool {
+        let mut old = self.handlers.remove(topic).unwrap_or_default();
+        let mut new = BTreeMap::new();
+        for handler in handlers.of_topic(topic).filter(|handler| handler.policy().is_some()) {
+            let id = handler.name().handler;
+            let group_of = old.remove(&id).map(|it| it.group_of).unwrap_or_default();
+            new.insert(id, Tracked { handler: Arc::clone(handler), group_of });
+        }
+        if new.is_empty() && old.is_empty() {
+            return false;
+        }
+        // The reports of a deleted handler stay, in case it is defined again.
+        for (key, group) in self.groups.iter_mut().filter(|(_, it)| it.handler.topic == *topic) {
+            if old.contains_key(&group.handler.handler) {
+                let forgotten = std::mem::take(&mut group.candidates).into_keys();
+                let saves = forgotten.map(|id| SavedAlert::none(&group.handler, id));
+                self.outputs.extend(saves.map(ReporterOutput::Save));
+            }
+            group.is_due = false;
+            group.wake_by(now, *key, &mut self.timers);
+        }
+        if !new.is_empty() {
+            self.handlers.insert(topic.clone(), new);
+        }
+        self.watches(topic)
+    }
+
+    /// True if a handler of the topic has `notify`.
+    pub fn watches(&self, topic: &str) -> bool {
+        self.handlers.contains_key(topic)
+    }
+
+    /// Takes the new state of an alert.
+    pub fn observe(&mut self, facts: &Facts<'_>, handlers: &Handlers, event: &Arc<Event>) {
+        let Some(all) = self.handlers.get(&event.topic) else { return };
+        for handler in all.values().map(|it| Arc::clone(&it.handler)).collect::<Vec<_>>() {
+            let is_on = event.body.level != Level::Ok && takes(handlers, &handler, event);
+            if is_on {
+                self.keep(facts, &handler, event);
+            } else {
+                self.end(facts.now, &handler.name(), &event.body.id);
+            }
+        }
+    }
+
+    /// Drops an alert whose state was withdrawn or deleted. If it was reported, its end is sent.
+    pub fn forget(&mut self, now: Time, topic: &Str, id: &Str) {
+        let all = self.handlers.get(topic).into_iter().flat_map(BTreeMap::values);
+        for name in all.map(|it| it.handler.name()).collect::<Vec<_>>() {
+            if self.remove_candidate(now, &name, id).is_some() {
+                self.outputs.push_back(ReporterOutput::Save(SavedAlert::none(&name, id.clone())));
+            }
+        }
+    }
+
+    /// Restores the timers of an alert. Call it after the handlers are set, and before its state is observed.
+    pub fn restore(&mut self, now: Time, saved: SavedAlert) {
+        let name = HandlerName { topic: saved.topic.clone(), handler: saved.handler.clone() };
+        let Some(handler) = self.tracked(&name).map(|it| Arc::clone(&it.handler)) else { return };
+        if let Some(candidate) = saved.candidate {
+            self.insert_candidate(now, &handler, candidate);
+        }
+    }
+
+    /// What must stay saved of an alert: nothing once it is reported.
+    pub fn saved(&self, name: &HandlerName, id: &Str) -> SavedAlert {
+        let candidate = self.group_of(name, id).and_then(|group| group.unreported(id));
+        SavedAlert { candidate: candidate.cloned(), ..SavedAlert::none(name, id.clone()) }
+    }
+
+    /// Takes the report of a message that any member has sent. Returns false if it is outdated. Otherwise, a message
+    /// that was due for its group no longer is.
+    pub fn merge(&mut self, now: Time, report: Report) -> bool {
+        let key = report.group_key();
+        let is_expired = group::expiry(&report) <= now && report.level() == Level::Ok;
+        if is_expired || self.report(key).is_some_and(|known| !report.is_later_than(known)) {
+            return false;
+        }
+        let name = report.handler_name();
+        let new = || Group::new(name.clone(), report.group.clone(), report.key.clone());
+        let group = self.groups.entry(key).or_insert_with(new);
+        self.digest ^= report.hash() ^ group.report.as_ref().map_or(0, Report::hash);
+        let settled = group.set_report(now, report);
+        group.wake_by(now, key, &mut self.timers);
+        for id in settled {
+            self.remove_candidate(now, &name, &id);
+            self.outputs.push_back(ReporterOutput::Save(SavedAlert::none(&name, id)));
+        }
+        true
+    }
+
+    /// The message that was due has not led to a report. It is due again at `at`, unless a report arrives first.
+    pub fn postpone(&mut self, key: GroupKey, at: Time) {
+        let Some(group) = self.groups.get_mut(&key) else { return };
+        group.is_due = false;
+        group.not_before = at;
+        group.wake_by(at, key, &mut self.timers);
+    }
+
+    /// Looks at all groups again, after silences or acknowledgements have changed.
+    pub fn reconsider(&mut self, now: Time) {
+        for (key, group) in &mut self.groups {
+            group.wake_by(now, *key, &mut self.timers);
+        }
+    }
+
+    pub fn handle_timeout(&mut self, facts: &Facts<'_>) {
+        let now = facts.now;
+        if now < std::mem::replace(&mut self.last_timeout, now) {
+            // The clock was set back. No timer may run longer for that.
+            self.groups.values_mut().for_each(|group| group.rewind(now));
+            self.reconsider(now);
+        }
+        while let Some(&(_, key)) = self.timers.first().filter(|(at, _)| *at <= now) {
+            self.timers.pop_first();
+            self.check(facts, key);
+        }
+    }
+
+    pub fn poll_timeout(&self, now: Time) -> Option<Time> {
+        let next = self.timers.first().map(|(at, _)| *at)?;
+        Some(if now < self.last_timeout { now } else { next })
+    }
+
+    pub fn poll_output(&mut self) -> Option<ReporterOutput> {
+        self.outputs.pop_front()
+    }
+
+    /// The message of a group as it is now. Returns `None` if there is nothing to say any more.
+    pub fn compose(&self, facts: &Facts<'_>, key: GroupKey) -> Option<Message> {
+        let group = self.groups.get(&key)?;
+        message::compose(facts, self.policy(&group.handler)?, group)
+    }
+
+    /// Why a handler has not reported the current level of an alert. Returns `None` if it has, or does not match it.
+    pub fn wait_reason(
+        &self,
+        facts: &Facts<'_>,
+        name: &HandlerName,
+        id: &Str,
+    ) -> Option<WaitReason> {
+        self.group_of(name, id)?.wait_reason(facts, self.policy(name)?, id)
+    }
+
+    /// True if the handler has last reported an alert as on. The alert must be on, or have just been observed to end.
+    pub fn has_reported(&self, name: &HandlerName, event: &Event) -> bool {
+        let Some(policy) = self.policy(name) else { return false };
+        let (group, _) = group_for(name, policy, event);
+        let report = self.report(GroupKey::of(&name.topic, &name.handler, &group));
+        report.and_then(|it| it.alert(&event.body.id)).is_some_and(|it| it.level != Level::Ok)
+    }
+
+    /// The ids of the alerts in a group whose current level is not in its report.
+    pub fn differences(&self, key: GroupKey) -> Vec<Str> {
+        self.groups.get(&key).map(Group::differences).unwrap_or_default()
+    }
+
+    pub fn report(&self, key: GroupKey) -> Option<&Report> {
+        self.groups.get(&key)?.report.as_ref()
+    }
+
+    /// All reports in the order of their keys, starting at `from`.
+    pub fn reports_from(&self, from: GroupKey) -> impl Iterator<Item = (GroupKey, &Report)> {
+        self.groups.range(from..).filter_map(|(key, group)| Some((*key, group.report.as_ref()?)))
+    }
+
+    /// Equal on members that have the same reports.
+    pub fn digest(&self) -> u64 {
+        self.digest
+    }
+
+    /// Adds or updates an alert that a handler should report.
+    fn keep(&mut self, facts: &Facts<'_>, handler: &Arc<Handler>, event: &Arc<Event>) {
+        let name = handler.name();
+        let policy = handler.policy().expect("only handlers with notify are tracked");
+        let (group_id, _) = group_for(&name, policy, event);
+        let key = GroupKey::of(&name.topic, &name.handler, &group_id);
+        let known = self.groups.get_mut(&key).and_then(|it| it.candidates.get_mut(&event.body.id));
+        if let Some(known) = known.filter(|it| it.is_repeated_by(event)) {
+            known.event = Arc::clone(event);
+            return;
+        }
+        let mut candidate = match self.remove_candidate(facts.now, &name, &event.body.id) {
+            Some(known) => known.changed_to(event),
+            // Its timers have run out before, as for an alert that was reported before a restart.
+            None if self.has_reported(&name, event) => Candidate::new(
+                facts.now.minus(policy.after.unwrap_or_default()).minus(policy.wait),
+                event,
+            ),
+            None => Candidate::new(facts.now, event),
+        };
+        // Without a wait, an alert that ends before the next timeout must not be lost.
+        candidate.note_if_due(facts, policy, policy.off_duty_until(facts.now));
+        self.insert_candidate(facts.now, handler, candidate);
+        let saved = self.saved(&name, &event.body.id);
+        self.outputs.extend(saved.candidate.is_some().then_some(ReporterOutput::Save(saved)));
+    }
+
+    /// Notes that an alert is OK for a handler. If a message about it is overdue, it is remembered.
+    fn end(&mut self, now: Time, name: &HandlerName, id: &Str) {
+        let Some(key) = self.tracked(name).and_then(|it| it.group_of.get(id)).copied() else {
+            return;
+        };
+        let group = self.groups.get_mut(&key).expect("a candidate keeps its group");
+        let unreported = group.unreported(id).map(|it| (it.due.is_some(), Arc::clone(&it.cause)));
+        if let Some((true, _)) = unreported {
+            group.candidates.get_mut(id).expect("it was just found").has_ended = true;
+        } else {
+            self.remove_candidate(now, name, id);
+        }
+        if let Some((false, event)) = unreported {
+            self.outputs
+                .push_back(ReporterOutput::NeverDue { handler: name.handler.clone(), event });
+        }
+        self.outputs.push_back(ReporterOutput::Save(self.saved(name, id)));
+    }
+
+    fn insert_candidate(&mut self, now: Time, handler: &Handler, candidate: Candidate) {
+        let name = handler.name();
+        let policy = handler.policy().expect("only handlers with notify are tracked");
+        let (group_id, tags) = group_for(&name, policy, &candidate.event);
+        let key = GroupKey::of(&name.topic, &name.handler, &group_id);
+        let id = candidate.event.body.id.clone();
+        self.tracked_mut(&name).expect("the handler is tracked").group_of.insert(id.clone(), key);
+        let group = self.groups.entry(key).or_insert_with(|| Group::new(name, group_id, tags));
+        group.candidates.insert(id, candidate);
+        group.wake_by(now.plus(pause(group)), key, &mut self.timers);
+    }
+
+    fn remove_candidate(&mut self, now: Time, name: &HandlerName, id: &Str) -> Option<Candidate> {
+        let key = self.tracked_mut(name)?.group_of.remove(id)?;
+        let group = self.groups.get_mut(&key)?;
+        let removed = group.candidates.remove(id);
+        group.wake_by(now.plus(pause(group)), key, &mut self.timers);
+        removed
+    }
+
+    /// Finds out whether a message is due for a group, and when to look again.
+    fn check(&mut self, facts: &Facts<'_>, key: GroupKey) {
+        let group = self.groups.get_mut(&key).expect("a timer belongs to a group");
+        group.timer = None;
+        let tracked =
+            self.handlers.get(&group.handler.topic).and_then(|it| it.get(&group.handler.handler));
+        let policy = tracked.and_then(|it| it.handler.policy());
+        let is_finished =
+            group.candidates.is_empty() && (group.level == Level::Ok || policy.is_none());
+        let next = match policy {
+            _ if is_finished => {
+                group.report.as_ref().map(group::expiry).filter(|at| *at > facts.now)
+            }
+            Some(policy) => group.check(facts, policy, key, &mut self.outputs),
+            None => None,
+        };
+        match next {
+            Some(at) => group.wake_by(at, key, &mut self.timers),
+            None if is_finished => {
+                self.digest ^= group.report.as_ref().map_or(0, Report::hash);
+                self.groups.remove(&key);
+            }
+            None => {}
+        }
+    }
+
+    fn tracked(&self, name: &HandlerName) -> Option<&Tracked> {
+        self.handlers.get(&name.topic)?.get(&name.handler)
+    }
+
+    fn tracked_mut(&mut self, name: &HandlerName) -> Option<&mut Tracked> {
+        self.handlers.get_mut(&name.topic)?.get_mut(&name.handler)
+    }
+
+    fn policy(&self, name: &HandlerName) -> Option<&Policy> {
+        self.tracked(name)?.handler.policy()
+    }
+
+    fn group_of(&self, name: &HandlerName, id: &Str) -> Option<&Group> {
+        self.groups.get(self.tracked(name)?.group_of.get(id)?)
+    }
+}
+
+fn pause(group: &Group) -> Duration {
+    Duration(PAUSE_PER_ALERT.0 * group.candidates.len().saturating_sub(SMALL_GROUP) as i64)
+}
+
+/// The id of an alert's group, such as `alerts/pager:switch=a`, and its values of the `group-by` tags. A missing tag
+/// counts as empty.
+fn group_for(name: &HandlerName, policy: &Policy, event: &Event) -> (Str, Option<Tags>) {
+    let Some(names) = &policy.group_by else { return (event.body.id.clone(), None) };
+    let value = |name: &Str| event.body.data.tags.get(name).cloned().unwrap_or_default();
+    let tags: Tags = names.iter().map(|name| (name.clone(), value(name))).collect();
+    let id = if tags.is_empty() {
+        name.to_string()
+    } else {
+        format!("{name}:{}", AlertGroup::describe_key(&tags))
+    };
+    (id.into(), Some(tags))
+}

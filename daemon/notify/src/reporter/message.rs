@@ -1,0 +1,223 @@
+//! Composes the message of a group: one event, so that every kind of receiver can take it.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use alert::{AlertGroup, Body, Details, Event, GroupedAlert, Level, Report, ReportedAlert};
+use model::{Duration, Str, Tags, Time};
+
+use super::Facts;
+use super::candidate::Candidate;
+use super::group::{Group, MAX_LAG};
+use crate::Policy;
+
+/// The default text of a message names this many alerts.
+const NAMED: usize = 5;
+
+/// The details of a message have the texts of this many alerts.
+const DETAILED: usize = 200;
+
+/// A message, and what follows if the receiver takes it.
+#[derive(Clone, Debug)]
+pub struct Message {
+    pub event: Event,
+    /// The events whose levels the receiver learns from it.
+    pub news: Vec<Arc<Event>>,
+    report: Report,
+}
+
+impl Message {
+    /// The report for a delivery at `now`.
+    pub fn report(&self, now: Time) -> Report {
+        Report { at: self.report.at.max(now), ..self.report.clone() }
+    }
+}
+
+/// An alert in a message.
+struct Line {
+    event: Arc<Event>,
+    /// The event that the history knows, if the receiver learns something new.
+    news: Option<Arc<Event>>,
+    was_missed: bool,
+}
+
+pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Option<Message> {
+    let mut lines = lines(facts, policy, group);
+    if lines.is_empty() {
+        return None;
+    }
+    let report = report(facts.now, group, &lines);
+    lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
+    let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
+    let listed = |line: Line| GroupedAlert {
+        acknowledged_by: facts
+            .acknowledgements
+            .covering(&line.event.body)
+            .map(|it| it.author.clone()),
+        was_missed: line.was_missed,
+        event: Arc::new(Event {
+            previous: group.reported_level(&line.event.body.id),
+            ..Event::clone(&line.event)
+        }),
+    };
+    let content = AlertGroup {
+        key: group.key.clone(),
+        is_reminder: news.is_empty(),
+        has_own_message: policy.message.is_some(),
+        alerts: lines.into_iter().map(listed).collect(),
+    };
+    let first = &content.alerts[0].event;
+    let mut event = match &content.key {
+        None => Event { forced: None, ..Event::clone(first) },
+        Some(key) => {
+            Event::new(first.topic.clone(), Arc::new(summary(facts.now, &group.id, key, &content)))
+        }
+    };
+    event.previous = group.level;
+    event.group = Some(Arc::new(content));
+    // A template that fails must not cost the message, so the default text stays then.
+    let own = policy
+        .message
+        .as_ref()
+        .map(|template| receiver::render(template, &Arc::new(event.clone())));
+    if let Some(Ok(text)) = own {
+        Arc::make_mut(&mut event.body).message = text.into();
+    }
+    Some(Message { event, news, report })
+}
+
+/// The alerts that the receiver should have after the message, and those that end with it.
+fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
+    let off_duty = policy.off_duty_until(facts.now);
+    let (missed, on): (Vec<&Candidate>, Vec<_>) =
+        group.candidates.values().partition(|it| it.has_ended);
+    let mut lines = Vec::new();
+    for alert in on {
+        let body = &alert.event.body;
+        let reported = group.reported_level(&body.id);
+        let is_held = body.level > reported && alert.hold(facts, policy, off_duty).is_some();
+        if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
+            lines.extend(as_reported(group, &alert.event));
+        } else {
+            let news = (body.level != reported).then(|| Arc::clone(&alert.cause));
+            lines.push(Line { event: Arc::clone(&alert.event), news, was_missed: false });
+        }
+    }
+    for alert in group.gone() {
+        let state = (facts.state)(&group.handler.topic, &alert.id);
+        let is_ahead =
+            group.is_ahead(facts.now, &alert.id, state.as_ref().map(|it| it.body.position));
+        let state = state.unwrap_or_else(|| unknown(facts.now, group, alert));
+        lines.extend(if is_ahead { as_reported(group, &state) } else { Some(end(&state, false)) });
+    }
+    // An alert that came and went is shown as on if nothing else is as bad. Otherwise it would page no one.
+    let level = lines.iter().map(|line| line.event.body.level).max().unwrap_or_default();
+    for alert in missed {
+        let news = Some(Arc::clone(&alert.cause));
+        let body = &alert.event.body;
+        if body.level > level.max(group.reported_level(&body.id)) {
+            lines.push(Line { event: Arc::clone(&alert.event), news, was_missed: true });
+        } else {
+            let state = (facts.state)(&group.handler.topic, &body.id);
+            let was_missed = group.reported_level(&body.id) == Level::Ok;
+            lines.push(Line { news, ..end(state.as_ref().unwrap_or(&alert.event), was_missed) });
+        }
+    }
+    lines
+}
+
+/// The alert as the receiver has it, if that is on.
+fn as_reported(group: &Group, event: &Arc<Event>) -> Option<Line> {
+    let reported = group.reported(&event.body.id).filter(|it| it.level != Level::Ok)?;
+    let body =
+        Body { level: reported.level, position: reported.position, ..Body::clone(&event.body) };
+    let event = Arc::new(Event { body: Arc::new(body), ..Event::clone(event) });
+    Some(Line { event, news: None, was_missed: false })
+}
+
+/// The end of an alert. Its state may be at any level that the handler does not match.
+fn end(state: &Arc<Event>, was_missed: bool) -> Line {
+    let mut event = Arc::clone(state);
+    if state.body.level != Level::Ok || state.body.message.is_empty() {
+        let body = Arc::make_mut(&mut Arc::make_mut(&mut event).body);
+        body.message = match body.level {
+            Level::Ok => format!("{} is OK", body.id),
+            level => format!("{} is {level}, and no longer belongs here", body.id),
+        }
+        .into();
+        body.details = Details::of_plain(&body.message);
+        body.level = Level::Ok;
+    }
+    Line { event, news: Some(Arc::clone(state)), was_missed }
+}
+
+/// Stands in for the state of an alert that its topic no longer has.
+fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
+    let mut body = Body::of_rows(&alert.id, "", now, Vec::new());
+    body.level = Level::Ok;
+    body.message = Str::default();
+    body.position = alert.position;
+    body.data.tags = group.key.clone().unwrap_or_default();
+    Arc::new(Event::new(group.handler.topic.clone(), Arc::new(body)))
+}
+
+fn report(now: Time, group: &Group, lines: &[Line]) -> Report {
+    let previous = group.report.as_ref();
+    let at = previous.map_or(now, |it| it.at.plus(Duration(1)).max(now));
+    let listed = lines.iter().map(|line| {
+        let Body { id, level, position, .. } = &*line.event.body;
+        ReportedAlert { id: id.clone(), level: *level, position: *position, at }
+    });
+    // Members that lag behind must still learn that these have ended.
+    let is_recent = |it: &&ReportedAlert| it.level == Level::Ok && at < it.at.plus(MAX_LAG);
+    let ended = previous.iter().flat_map(|it| &it.alerts).filter(is_recent).cloned();
+    let mut alerts: Vec<_> = listed.chain(ended).collect();
+    alerts.sort_by(|a, b| a.id.cmp(&b.id));
+    alerts.dedup_by(|later, earlier| later.id == earlier.id);
+    Report {
+        topic: group.handler.topic.clone(),
+        handler: group.handler.handler.clone(),
+        group: group.id.clone(),
+        key: group.key.clone(),
+        at,
+        alerts,
+    }
+}
+
+/// The body of a group's message: its worst level, and what its alerts have in common.
+fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
+    let bodies = || content.alerts.iter().map(|alert| &*alert.event.body);
+    let first = bodies().next().expect("a message has alerts");
+    let common = |text: fn(&Body) -> &Str| {
+        if bodies().all(|body| text(body) == text(first)) {
+            text(first).clone()
+        } else {
+            Str::default()
+        }
+    };
+    let is_common =
+        |(name, value): &&(Str, Str)| bodies().all(|it| it.data.tags.get(name) == Some(value));
+    let mut body = Body::of_rows(id, "", now, Vec::new());
+    body.level = first.level;
+    body.duration =
+        bodies().map(|it| now.since(it.time.minus(it.duration))).max().unwrap_or_default();
+    body.message = headline(first.level, content).into();
+    let texts: Vec<&str> = bodies().take(DETAILED).map(|it| &*it.message).collect();
+    body.details = Details::of_plain(&texts.join("\n"));
+    body.source = first.source.clone();
+    body.data.name = common(|body| &body.data.name);
+    body.data.task = common(|body| &body.data.task);
+    body.data.group = AlertGroup::describe_key(key).into();
+    let tags = first.data.tags.iter().filter(is_common);
+    body.data.tags = tags.map(|(name, value)| (name.clone(), value.clone())).collect();
+    body
+}
+
+/// `CRITICAL: 40 alerts for switch=a: ping:host=h1, … and 35 more`
+fn headline(level: Level, content: &AlertGroup) -> String {
+    let count = if level == Level::Ok { content.alerts.len() } else { content.firing().count() };
+    let named = content.alerts.iter().take(count.min(NAMED));
+    let ids: Vec<&str> = named.map(|alert| &*alert.event.body.id).collect();
+    let text = format!("{level}: {}: {}", content.subject().unwrap_or_default(), ids.join(", "));
+    if count > NAMED { format!("{text} and {} more", count - NAMED) } else { text }
+}

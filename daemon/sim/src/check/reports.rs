@@ -1,0 +1,82 @@
+//! Handlers with `notify`: the receiver ends up knowing exactly the alerts that are on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use alert::{Event, HandlerName, HandlerSpec, Level};
+use member::Command;
+use model::Str;
+use serde_json::json;
+
+use crate::world::World;
+
+/// The id of these handlers. No other one has `notify`.
+const REPORTING: &str = "notify";
+
+/// The topic of each, and its `notify` block.
+const HANDLERS: [(&str, &str); 3] = [
+    ("cpu", r#"{"group-by": [], "wait": "4s", "interval": "20s"}"#),
+    ("disk", "{}"),
+    ("web", r#"{"group-by": ["host"], "after": "6s", "wait": "0s", "interval": "10s"}"#),
+];
+
+/// For each group of each handler: the alerts that were on in its last message.
+pub(crate) type Told = BTreeMap<(HandlerName, Str), BTreeSet<Str>>;
+
+impl World {
+    pub(crate) fn define_reporting_handlers(&mut self) {
+        for (topic, notify) in HANDLERS {
+            let spec = HandlerSpec {
+                id: REPORTING.to_owned(),
+                topic: topic.to_owned(),
+                kind: "post".to_owned(),
+                options: [("url".to_owned(), json!("http://receiver"))].into_iter().collect(),
+                notify: serde_json::from_str(notify).expect("JSON"),
+                ..HandlerSpec::default()
+            };
+            let defined = self.command_now(
+                0,
+                Command::PutHandler { spec: Arc::new(spec), create: true, file: None },
+            );
+            assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
+        }
+    }
+
+    /// The receiver has taken or finally refused a message from host `n`.
+    pub(crate) fn message_arrives(&mut self, n: usize, handler: HandlerName, message: &Event) {
+        let group = message.group.as_ref().expect("a message has a group");
+        let on: BTreeSet<Str> = group.firing().map(|alert| alert.event.body.id.clone()).collect();
+        let id = message.body.id.clone();
+        self.say(|| format!("receiver gets the message {id} of {handler} from m{n}, on: {on:?}"));
+        let has_ended_alert = on.len() < group.alerts.len();
+        let before = self.observed.told.insert((handler, id.clone()), on.clone());
+        let is_repeat = before == Some(on)
+            && (!has_ended_alert || !group.alerts.iter().any(|it| it.was_missed));
+        if self.observed.faults.is_empty() {
+            self.checks
+                .require("once", self.now, !is_repeat, || format!("m{n} repeats the message {id}"));
+        }
+    }
+
+    /// Runs until the receiver knows what these members know, for at most `limit`.
+    pub(crate) fn check_reports(&mut self, members: &[usize], limit: Duration) {
+        let Some(&first) = members.first() else { return };
+        self.poll(Duration::from_secs(1), limit, |world| world.misinformation(first).is_none());
+        let wrong = self.misinformation(first);
+        self.checks.require("reported", self.now, wrong.is_none(), || wrong.unwrap_or_default());
+    }
+
+    fn misinformation(&self, n: usize) -> Option<String> {
+        let member = self.nodes[n].member.as_ref()?;
+        HANDLERS.iter().find_map(|(topic, _)| {
+            let on = member.topics().events(topic, Level::Info).unwrap_or_default();
+            let on: BTreeSet<&Str> = on.iter().map(|(id, _)| id).collect();
+            let groups =
+                self.observed.told.iter().filter(|((handler, _), _)| *handler.topic == **topic);
+            let told: BTreeSet<&Str> = groups.flat_map(|(_, ids)| ids).collect();
+            (on != told)
+                .then(|| format!("in {topic}, {on:?} are on, but the receiver has {told:?}"))
+        })
+    }
+}

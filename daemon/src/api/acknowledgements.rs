@@ -1,0 +1,98 @@
+//! `/acknowledgements`: who has taken which alert. All members share them.
+
+use axum::body::Bytes;
+use axum::extract::{Extension, Path};
+use member::{Command, Member};
+use model::Str;
+use notify::Acknowledgement;
+use rpc::SpecKey;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::AppState;
+use super::login::about;
+use super::request::read;
+use super::response::{ApiError, ApiResult, no_content, ok};
+use crate::access::auth::permissions::Caller;
+use crate::app::App;
+use crate::system::clock;
+
+/// Maximum size of the author and of the comment, in bytes.
+const MAX_TEXT: usize = 250;
+
+/// Acknowledgements share their room with tasks and handlers, and by default anyone may create them.
+const MAX_ACKNOWLEDGEMENTS: usize = 2_000;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewAcknowledgement {
+    pub(crate) alert: Str,
+    #[serde(default)]
+    pub(crate) author: String,
+    #[serde(default)]
+    pub(crate) comment: String,
+}
+
+/// `GET /acknowledgements`
+pub(super) async fn list(app: AppState) -> ApiResult {
+    let look = |member: &Member| member.acknowledgements().iter().cloned().collect();
+    let all: Vec<Acknowledgement> = app.member.look_durable(look).await?;
+    Ok(ok(&json!({"acknowledgements": all})))
+}
+
+/// `POST /acknowledgements`
+pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
+    let acknowledgement = add(&app, &caller, read(&body)?).await?;
+    Ok(about(&acknowledgement.alert, ok(&acknowledgement)))
+}
+
+/// `DELETE /acknowledgements/ID`: succeeds even if there is none.
+pub(super) async fn delete(app: AppState, Path(alert): Path<Str>) -> ApiResult {
+    remove(&app, alert).await?;
+    Ok(no_content())
+}
+
+/// Acknowledges an alert that is on, in all of its topics.
+pub(crate) async fn add(
+    app: &App,
+    caller: &Caller,
+    new: NewAcknowledgement,
+) -> ApiResult<Acknowledgement> {
+    if new.author.len().max(new.comment.len()) > MAX_TEXT {
+        return Err(ApiError::bad(format!(
+            "the author and the comment may have at most {MAX_TEXT} bytes each"
+        )));
+    }
+    let id = new.alert.clone();
+    let look = move |member: &Member| {
+        (
+            Acknowledgement::of(&member.topics(), &id, clock::now()),
+            member.acknowledgements().iter().count(),
+        )
+    };
+    let (found, count) = app.member.look(look).await?;
+    let not_on = || {
+        format!(
+            "no alert with the ID {:?} is on: `kapacitor show-topic TOPIC` lists the IDs",
+            new.alert
+        )
+    };
+    let found = found.ok_or_else(|| ApiError::missing(not_on()))?;
+    if count >= MAX_ACKNOWLEDGEMENTS {
+        return Err(ApiError::bad(format!(
+            "{MAX_ACKNOWLEDGEMENTS} alerts are acknowledged already: use a silence for a flood"
+        )));
+    }
+    let author = caller.author_claiming(&new.author).into();
+    let acknowledgement = Acknowledgement { author, comment: new.comment.into(), ..found };
+    let value = json!(acknowledgement).to_string().into();
+    app.member
+        .command(Command::Share(vec![(SpecKey::Acknowledgement { alert: new.alert }, Some(value))]))
+        .await?;
+    Ok(acknowledgement)
+}
+
+pub(crate) async fn remove(app: &App, alert: Str) -> ApiResult<()> {
+    app.member.command(Command::Share(vec![(SpecKey::Acknowledgement { alert }, None)])).await?;
+    Ok(())
+}

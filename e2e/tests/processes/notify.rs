@@ -1,0 +1,163 @@
+//! Handlers with `notify` in a real cluster, acknowledgements, and alerts about the cluster itself.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use e2e::cluster::{all_received, cluster_of, everyone_lists};
+use e2e::program::need;
+use e2e::{Behaviour, Member, Receiver, holds, until};
+use serde_json::{Value as Json, json};
+
+use crate::problems::{ROUTES, problems, reported};
+
+const SOON: Duration = Duration::from_mins(1);
+
+const PING: &str = "stream|from().measurement('ping').groupBy(*)\
+    |alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"loss\" >= 100).topic('alerts')";
+
+fn cluster(count: usize, prepare: impl Fn(&mut Member)) -> Option<Vec<Member>> {
+    need("kapacitor")?;
+    cluster_of(count, |member| prepare(member.set("[cluster]", "share-definitions", "true")))
+}
+
+fn define_handler(member: &Member, topic: &str, id: &str, receiver: &Receiver, fields: Json) {
+    let mut spec = json!({"id": id, "kind": "post", "options": {"url": receiver.url("/")}});
+    spec.as_object_mut().expect("an object").extend(fields.as_object().expect("an object").clone());
+    member.send("POST", &format!("/alerts/topics/{topic}/handlers"), &spec).expect("defined");
+}
+
+fn define_everywhere(members: &[Member], id: &str, script: &str) {
+    members[0].define(id, script);
+    for member in members {
+        until(SOON, "the task runs", || {
+            let task = member.json(&format!("/tasks/{id}"))?;
+            if task["executing"] == true { Ok(()) } else { Err(task.to_string()) }
+        });
+    }
+}
+
+fn write(members: &[Member], lines: &str) {
+    let response =
+        members[0].ask("POST", "/cluster/write?db=telegraf&rp=autogen", lines.as_bytes());
+    assert_eq!(response.expect("a response").status, 204);
+}
+
+fn prints(member: &Member, words: &[&str], text: &str) {
+    until(SOON, &format!("{words:?} prints {text:?}"), || {
+        let said = member.cli(words);
+        if said.out.contains(text) { Ok(()) } else { Err(said.out + &said.err) }
+    });
+}
+
+#[test]
+fn a_flood_is_one_message_for_each_switch() {
+    let Some(members) = cluster(3, |_| {}) else { return };
+    let receiver = Receiver::start();
+    define_handler(
+        &members[1],
+        "alerts",
+        "pager",
+        &receiver,
+        json!({"notify": {"group-by": ["switch"], "wait": "10s"}}),
+    );
+    define_everywhere(&members, "ping", PING);
+    write(
+        &members,
+        &(0..2_000)
+            .map(|n| format!("ping,host=h{n},switch=s{} loss=100\n", n % 20))
+            .collect::<String>(),
+    );
+    receiver.wait_for(20, SOON);
+    assert_eq!(all_received(&receiver, &members).len(), 20);
+    let mut hosts = BTreeSet::new();
+    receiver.each(|message| {
+        hosts.extend(
+            message["alerts"].as_array().expect("a list").iter().map(|it| it["id"].to_string()),
+        )
+    });
+    assert_eq!(hosts.len(), 2_000);
+    prints(&members[2], &["history", "-alert", "h21"], "in the message alerts/pager:switch=s1");
+}
+
+#[test]
+fn an_alert_escalates_over_a_kill_of_all_members_unless_it_is_acknowledged() {
+    let Some(mut members) = cluster(3, |_| {}) else { return };
+    let receiver = Receiver::start();
+    define_handler(&members[0], "alerts", "lead", &receiver, json!({"notify": {"after": "30s"}}));
+    define_everywhere(&members, "ping", PING);
+    write(&members, "ping,host=a loss=100\nping,host=b loss=100");
+    prints(&members[1], &["history", "-alert", "a"], "waiting: escalates at");
+    prints(&members[1], &["show-topic", "alerts"], "b is CRITICAL");
+    assert_eq!(members[1].cli(&["ack", "-comment", "on my way", "b"]).code, Some(0));
+    assert!(members[1].cli(&["ack", "c"]).err.contains("no alert with the ID \"c\" is on"));
+    prints(&members[2], &["ack"], "on my way");
+    members.iter_mut().for_each(Member::kill);
+    members.iter_mut().for_each(Member::run);
+    everyone_lists(&members.iter().collect::<Vec<_>>(), 3);
+    receiver.wait_for(1, SOON);
+    write(&members, "ping,host=a loss=0\nping,host=b loss=0");
+    receiver.wait_for(2, SOON);
+    until(SOON, "the acknowledgement ends with its alert", || {
+        let all = members[0].json("/acknowledgements")?;
+        if all["acknowledgements"] == json!([]) { Ok(()) } else { Err(all.to_string()) }
+    });
+    let sent: Vec<_> =
+        all_received(&receiver, &members).into_iter().map(|it| it.id + " " + &it.level).collect();
+    assert_eq!(sent, ["a CRITICAL", "a OK"]);
+}
+
+#[test]
+fn mistakes_in_routes_are_problems_and_page_once() {
+    let Some(members) = cluster(2, |_| {}) else { return };
+    let (receiver, operators) = (Receiver::start(), Receiver::start());
+    define_handler(&members[0], "kapacitor", "self", &operators, json!({"notify": {}}));
+    define_handler(&members[0], "alerts", "db", &receiver, json!({"match": "\"team\" == 'db'"}));
+    define_everywhere(&members, "ping", PING);
+    define_everywhere(&members, "other", &PING.replace(">= 100", "> 1000"));
+    write(&members, "ping,host=shared,team=db loss=2000");
+    define_everywhere(&members, "single", &PING.replace("'ping'", "'http'"));
+    write(&members, "http,host=unrouted loss=100");
+    reported(&members, &ROUTES, || {});
+    operators.wait_for(2, SOON);
+    define_handler(&members[1], "alerts", "rest", &receiver, json!({"notify": {"fallback": true}}));
+    operators.wait_for(3, SOON);
+    let mut sent: Vec<_> =
+        all_received(&operators, &members).into_iter().map(|it| it.id + " " + &it.level).collect();
+    sent.sort();
+    assert_eq!(
+        sent,
+        [
+            "no-handler:topic alerts OK",
+            "no-handler:topic alerts WARNING",
+            "shared-id:tasks other and ping WARNING"
+        ]
+    );
+    assert!(receiver.alerts().iter().any(|alert| alert.id == "unrouted"));
+}
+
+#[test]
+fn a_broken_receiver_of_problems_causes_no_loop_but_stops_the_heartbeat() {
+    let (broken, switch) = (Receiver::start(), Receiver::start());
+    let url = format!("{:?}", switch.url("/"));
+    let Some(members) = cluster(2, |member| _ = member.set("[alert]", "heartbeat-url", &url))
+    else {
+        return;
+    };
+    switch.wait_for(1, SOON);
+    broken.behave(Behaviour::Answer(400, Duration::ZERO));
+    for topic in ["kapacitor", "alerts"] {
+        define_handler(&members[0], topic, "h", &broken, json!({"notify": {}}));
+    }
+    define_everywhere(&members, "ping", PING);
+    write(&members, "ping,host=a loss=100");
+    until(SOON, "both handlers are problems", || {
+        let all = problems(&members[1])?;
+        let failing = all.iter().filter(|problem| problem["kind"] == "receiver").count();
+        if failing == 2 { Ok(()) } else { Err(json!(all).to_string()) }
+    });
+    let beats = switch.count();
+    holds(Duration::from_secs(65), "nothing more is sent", || {
+        let counts = [broken.count(), switch.count()];
+        if counts == [2, beats] { Ok(()) } else { Err(format!("{counts:?}")) }
+    });
+}

@@ -1,0 +1,7 @@
+id: chat
+topic: alerts
+kind: slack
+options: {channel: '#ops'}
+notify:
+  group-by: [switch]
+  repeat: 4h

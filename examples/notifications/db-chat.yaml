@@ -1,0 +1,6 @@
+id: db-chat
+topic: alerts
+kind: slack
+match: '"team" == ''db'''
+options: {channel: '#db'}
+notify: {group-by: [switch]}

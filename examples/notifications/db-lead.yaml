@@ -1,0 +1,6 @@
+id: db-lead
+topic: alerts
+kind: smtp
+match: '"team" == ''db'' AND level() == CRITICAL'
+options: {to: [lead@example.com]}
+notify: {after: 15m}

@@ -1,0 +1,5 @@
+id: rest
+topic: alerts
+kind: slack
+options: {channel: '#ops'}
+notify: {fallback: true, group-by: []}

@@ -1,0 +1,5 @@
+id: self
+topic: kapacitor
+kind: smtp
+options: {to: [ops@example.com]}
+notify: {group-by: []}

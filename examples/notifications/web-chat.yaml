@@ -1,0 +1,6 @@
+id: web-chat
+topic: alerts
+kind: slack
+match: '"team" == ''web'''
+options: {channel: '#web'}
+notify: {group-by: [switch]}
