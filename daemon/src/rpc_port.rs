@@ -155,7 +155,8 @@ impl Port {
     }
 
     async fn answer_question(&self, from: MemberId, question: Question) -> rpc::Answer {
-        let (Question { about, json }, app) = (question, &self.app);
+        let Question { about, json } = question;
+        let app = &self.app;
         let answer = match &*about {
             PROBLEMS => return self.problems.take(from, &json),
             HISTORY => {
@@ -210,7 +211,8 @@ fn read(
     let (header, request) = rpc::decode_request(call.path(), &body)
         .inspect_err(|error| refused.note("undecodable", &caller.address, &error.to_string()))?;
     caller.connection.at_end(|| {
-        let (handle, member) = (member.clone(), header.from);
+        let handle = member.clone();
+        let member = header.from;
         move || handle.tell(Input::HungUp { member })
     });
     Ok((header, request))

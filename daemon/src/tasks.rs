@@ -325,7 +325,8 @@ impl Tasks {
 
     /// Stores a change in one transaction, and stops the tasks that it deletes.
     async fn apply(&self, edits: Vec<Edit>) -> Result<(), StoreError> {
-        let (mut changes, mut replaced) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut replaced = Vec::new();
         for edit in &edits {
             match edit {
                 Edit::PutTask(task) => {

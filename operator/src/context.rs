@@ -67,7 +67,8 @@ impl Context {
         let instance = std::env::var("POD_NAME").ok();
         let reporter = Reporter { controller: MANAGER.to_owned(), instance };
         let recorder = Recorder::new(client.clone(), reporter);
-        let (metrics, cluster_stores) = (Metrics::default(), OnceLock::new());
+        let metrics = Metrics::default();
+        let cluster_stores = OnceLock::new();
         Self { client, options, metrics, cluster_stores, recorder }
     }
 
@@ -95,7 +96,8 @@ impl Context {
 
     /// Logs and publishes an event about a resource.
     pub async fn publish(&self, about: &impl Object, type_: EventType, reason: &str, note: &str) {
-        let (namespace, name) = (&about.meta().namespace, &about.meta().name);
+        let namespace = &about.meta().namespace;
+        let name = &about.meta().name;
         tracing::info!(namespace, name, reason, "{note}");
         // The recorder merges events that differ only in their note; a unique action prevents that.
         let action =

@@ -80,12 +80,15 @@ struct State {
 
 #[tracing::instrument(skip_all, fields(namespace = cached.namespace(), cluster = cached.name_any()))]
 async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<Action, Outcome> {
-    let (start, names) = (Instant::now(), Names::of(&cached));
+    let start = Instant::now();
+    let names = Names::of(&cached);
     let result = async {
         // The cache can lag behind, and removing a member cannot be undone.
         let live = state.context.api(&names.namespace).get_opt(&names.cluster).await;
         let Some(cluster) = live.map_err(failed_to("read the resource"))? else { return Ok(None) };
-        let (context, logins, names) = (&*state.context, &state.logins, Names::of(&cluster));
+        let context = &*state.context;
+        let logins = &state.logins;
+        let names = Names::of(&cluster);
         Box::pin(Reconciler { context, logins, cluster, names }.run()).await
     };
     let result = result.await.unwrap_or_else(Some);

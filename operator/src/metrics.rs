@@ -88,7 +88,8 @@ fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
     register(&registry, IntGauge::with_opts(managed)).set(clusters.len() as i64);
     for cluster in clusters {
         let Some(status) = &cluster.status else { continue };
-        let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+        let namespace = cluster.namespace().unwrap_or_default();
+        let name = cluster.name_any();
         for member in &status.members {
             members.with_label_values(&[&namespace, &name, &format!("{:?}", member.state)]).inc();
         }

@@ -151,7 +151,8 @@ impl Names {
         if host.is_empty() || host.contains(['.', '[']) || host == "localhost" {
             return url.to_owned();
         }
-        let (namespace, domain) = (&self.namespace, &self.domain);
+        let namespace = &self.namespace;
+        let domain = &self.domain;
         format!("{scheme}://{login}{host}.{namespace}.svc.{domain}{port}{path}")
     }
 }

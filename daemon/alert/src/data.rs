@@ -32,7 +32,8 @@ impl Event {
         let Body { time, duration: Duration(nanos), level, .. } = body;
         let _ = write!(out, r#","time":"{time}","duration":{nanos},"level":"{level}","data":"#);
         self.write_result(out);
-        let (previous, recoverable) = (self.previous, body.data.recoverable);
+        let previous = self.previous;
+        let recoverable = body.data.recoverable;
         let _ = write!(out, r#","previousLevel":"{previous}","recoverable":{recoverable}"#);
         if let Some(group) = &self.group {
             out.push_str(",\"alerts\":[");

@@ -57,7 +57,8 @@ impl Glob {
         }
         // The backtracking point: the last `*`, and the text that it has not consumed.
         let mut again: Option<(usize, &str)> = None;
-        let (mut at, mut rest) = (0, id);
+        let mut at = 0;
+        let mut rest = id;
         for _ in 0..MAX_STEPS {
             let mut chars = rest.chars();
             let fits = match (self.0.get(at), chars.next()) {
@@ -85,7 +86,8 @@ impl Glob {
                 None | Some('/') => return false,
                 Some(_) => {
                     again = Some((star, taken.as_str()));
-                    (at, rest) = (star + 1, taken.as_str());
+                    at = star + 1;
+                    rest = taken.as_str();
                 }
             }
         }

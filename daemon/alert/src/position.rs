@@ -128,7 +128,8 @@ mod tests {
             (3_600, 3_599, 3_600),
             (7_200, 3_600, 3_600),
         ] {
-            let (mut positions, id) = (Positions::default(), "a".into());
+            let mut positions = Positions::default();
+            let id = "a".into();
             positions.next(&id, second(first), Time(0));
             let position = positions.next(&id, second(late), Time(0));
             assert_eq!(position.time, second(expect), "{first} {late}");

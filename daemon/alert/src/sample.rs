@@ -19,7 +19,8 @@ impl Event {
 impl Body {
     /// An event that no task raised. `name` is used as its measurement and task.
     pub fn of_rows(id: &str, name: &str, time: Time, rows: Vec<SeriesRow>) -> Self {
-        let (body, series) = (Self::sample(id, time), Series::Rows(rows.into()));
+        let body = Self::sample(id, time);
+        let series = Series::Rows(rows.into());
         Self { data: Data { name: name.into(), task: name.into(), series, ..body.data }, ..body }
     }
 

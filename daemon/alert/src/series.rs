@@ -63,7 +63,8 @@ impl SeriesRow {
     pub fn of_batch(batch: &Batch) -> Self {
         let tags = batch.group.tags();
         let Some(first) = batch.points.first() else {
-            let (name, tags) = (batch.name.clone(), tags.clone());
+            let name = batch.name.clone();
+            let tags = tags.clone();
             return Self { name, tags, columns: Arc::new([]), values: Vec::new() };
         };
         let columns: BTreeSet<Str> = first

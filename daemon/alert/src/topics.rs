@@ -126,7 +126,8 @@ impl Topics {
     /// `persist` is `[alert] persist-topics`. If it is true, a closed topic keeps its states.
     pub fn new(persist: bool) -> Self {
         let limits = Limits { states: MAX_STATES, ok: MAX_OK_STATES };
-        let (open, closed) = (BTreeMap::new(), BTreeMap::new());
+        let open = BTreeMap::new();
+        let closed = BTreeMap::new();
         Self { persist, limits, open, closed, overflowed: 0, forgotten: 0 }
     }
 

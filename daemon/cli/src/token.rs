@@ -170,7 +170,8 @@ mod tests {
         };
         let first = file("first.conf", "data_dir = \"/first\"\n[http]\nbind-address = \":1\"\n");
         let second = file("second.conf", "hostname = \"h\"\n[cluster]\ndata_dir = \"/no\"\n");
-        let (first_name, empty) = (first.to_string_lossy().into_owned(), file("empty.conf", ""));
+        let first_name = first.to_string_lossy().into_owned();
+        let empty = file("empty.conf", "");
         let places = [empty.clone(), second.clone()];
         for (config, vars, places, expect) in [
             (Some(&*first_name), &[("KAPACITOR_DATA_DIR", "/env")][..], &places[..], "/env"),

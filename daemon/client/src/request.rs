@@ -154,7 +154,8 @@ impl Client {
         let (http, request) = request.build_split();
         let sent = async { connect::send(&http, request?).await };
         let response = sent.await.map_err(|e| Error::of_transport(&self.address, &e))?;
-        let (status, code) = (response.status(), response.status().as_u16());
+        let status = response.status();
+        let code = response.status().as_u16();
         if status.is_success() {
             return Ok(response);
         }

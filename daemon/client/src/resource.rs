@@ -45,9 +45,11 @@ impl Client {
         pattern: &str,
         fields: &[&str],
     ) -> Result<Vec<T>, Error> {
-        let (mut all, mut memory) = (Vec::new(), 0);
+        let mut all = Vec::new();
+        let mut memory = 0;
         loop {
-            let (offset, limit) = (all.len().to_string(), PAGE.to_string());
+            let offset = all.len().to_string();
+            let limit = PAGE.to_string();
             let mut query = vec![("pattern", pattern), ("offset", &offset), ("limit", &limit)];
             query.extend(fields.iter().map(|field| ("fields", *field)));
             let response = self.call(Method::GET, &[collection], &query, None).await?;

@@ -27,7 +27,9 @@ struct Moved {
 pub(crate) fn policy(guard: Guard) -> Policy {
     Policy::custom(move |redirect| match redirect.previous() {
         [.., from] => {
-            let (status, from, to) = (redirect.status(), from.clone(), redirect.url().clone());
+            let status = redirect.status();
+            let from = from.clone();
+            let to = redirect.url().clone();
             let port = to.port_or_known_default().unwrap_or_default();
             let is_influxdb_port = guard.is_influxdb_port(port);
             redirect.error(Moved { status, from, to, is_influxdb_port })

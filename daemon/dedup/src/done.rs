@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn positions_only_move_forward() {
-        let (mut done, queue) = (Positions::new(10), QueueId(1));
+        let mut done = Positions::new(10);
+        let queue = QueueId(1);
         for (to, moves) in [(5, true), (5, false), (3, false), (6, true)] {
             assert_eq!(done.advance(Duration::ZERO, queue, at(to)), moves, "{to}");
         }

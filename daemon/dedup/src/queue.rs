@@ -128,7 +128,8 @@ impl Queue {
     }
 
     pub(crate) fn offer(&self, waiting: &Waiting) -> Message {
-        let (event, handler) = (Arc::clone(&waiting.event), self.handler.clone());
+        let event = Arc::clone(&waiting.event);
+        let handler = self.handler.clone();
         Message::Offer(Offer {
             event,
             handler,

@@ -24,7 +24,8 @@ mod tests {
 
     #[test]
     fn each_member_is_first_for_its_share_of_topics_and_a_removal_reorders_no_others() {
-        let (all, mut first) = (members(3), [0; 3]);
+        let all = members(3);
+        let mut first = [0; 3];
         for topic in 0..3_000 {
             let topic = topic.to_string();
             let sorted = order(&topic, all.iter().rev().copied());

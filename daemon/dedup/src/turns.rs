@@ -140,7 +140,8 @@ impl Dedup {
     ) -> bool {
         self.now = now;
         let from = offerer.map(|it| it.member);
-        let (id, position) = (QueueId::of(event, handler), event.body.position);
+        let id = QueueId::of(event, handler);
+        let position = event.body.position;
         if position <= self.done.position(id) {
             self.counters.suppressed += u64::from(from.is_none());
             self.report(id, from.as_slice());
@@ -161,7 +162,8 @@ impl Dedup {
             let queue = self.queues.entry(id).or_insert_with(new);
             queue.events.insert(position, Waiting { event: Arc::clone(event), since: now });
             if offerer.is_some_and(|it| it.is_sending) && queue.sending.is_none() {
-                (queue.worker, queue.last_activity) = (from, now);
+                queue.worker = from;
+                queue.last_activity = now;
             }
         }
         self.decide(id, cluster);
@@ -170,7 +172,8 @@ impl Dedup {
 
     /// Handles another member's progress report.
     pub fn handle_progress(&mut self, now: Duration, progress: Progress, cluster: &impl Cluster) {
-        let (me, Progress { queue: id, position, worker }) = (self.config.me, progress);
+        let me = self.config.me;
+        let Progress { queue: id, position, worker } = progress;
         self.now = now;
         self.advance(id, position);
         let Some(queue) = self.queues.get_mut(&id) else { return };
@@ -233,7 +236,8 @@ impl Dedup {
         for queue in self.queues.values_mut() {
             // A new member has not been offered anything yet. If a member is gone, its successor sends at once, and the
             // members after that give it one delay to do so.
-            (queue.offered, queue.handed_over) = (Position::FIRST, Position::FIRST);
+            queue.offered = Position::FIRST;
+            queue.handed_over = Position::FIRST;
             queue.last_activity = now;
         }
         for id in self.queues_where(|_| true) {
@@ -252,7 +256,8 @@ impl Dedup {
 
     /// Prepares to leave: lets running requests finish, starts no new ones, and hands over the waiting events.
     pub fn leave(&mut self, now: Duration, cluster: &impl Cluster) {
-        (self.now, self.leaving) = (now, true);
+        self.now = now;
+        self.leaving = true;
         for id in self.queues_where(|_| true) {
             self.stop(id);
             self.decide(id, cluster);
@@ -375,7 +380,9 @@ impl Dedup {
 
     /// Takes the next step for a queue, and sets its timer.
     fn decide(&mut self, id: QueueId, cluster: &impl Cluster) {
-        let (now, delay, me) = (self.now, self.config.delay_per_member, self.config.me);
+        let now = self.now;
+        let delay = self.config.delay_per_member;
+        let me = self.config.me;
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let Some(next) = cluster.next(queue.events.values()) else {
             if queue.sending.is_none() {
@@ -414,9 +421,11 @@ impl Dedup {
 
     /// Reports that the delivery is still in progress, and stops it after one delay. Returns the next time to check.
     fn keep_sending(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
-        let (now, delay) = (self.now, self.config.delay_per_member);
+        let now = self.now;
+        let delay = self.config.delay_per_member;
         let sending = self.queues.get_mut(&id)?.sending.as_mut()?;
-        let (stop_at, mut report_at) = (sending.since + delay, sending.report_at);
+        let stop_at = sending.since + delay;
+        let mut report_at = sending.report_at;
         if report_at <= now {
             report_at = now + (delay / 4).max(REPORT_AFTER);
             sending.report_at = report_at;

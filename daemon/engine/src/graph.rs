@@ -157,7 +157,8 @@ impl Slot {
 impl Graph {
     /// Begins a call of the task: sets the time and lets each node log errors again.
     pub(crate) fn begin_call(&mut self, now: Time) {
-        (self.context.now, self.context.timed) = (now, false);
+        self.context.now = now;
+        self.context.timed = false;
         self.slots.iter_mut().for_each(|slot| slot.info.logged = 0);
     }
 
@@ -216,7 +217,8 @@ fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, w
     if !context.timed {
         return dispatch(first(slots, context, world), message);
     }
-    let (siblings, start) = (std::mem::take(&mut context.time_in_children), world.clock());
+    let siblings = std::mem::take(&mut context.time_in_children);
+    let start = world.clock();
     dispatch(first(slots, context, world), message);
     let total = world.clock().saturating_sub(start);
     slots[0].info.record_time(total.saturating_sub(context.time_in_children));
@@ -262,7 +264,8 @@ impl Out<'_> {
     /// Emits a batch of a window. See [`Out::is_partial`]. Only a new task judges a partial one, as in the original.
     pub(crate) fn window(&mut self, batch: &Batch, partial: bool, has_run: bool) {
         let is_doubtful = partial && (has_run || self.sending() == Sending::Nothing);
-        let (partial, filled) = (self.context.partial || partial, self.context.filled);
+        let partial = self.context.partial || partial;
+        let filled = self.context.filled;
         self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, |out| {
             out.emit_as(MessageRef::Batch(batch), partial, filled);
         });
@@ -304,7 +307,8 @@ impl Out<'_> {
 
     fn emit_as(&mut self, message: MessageRef<'_>, partial: bool, filled: bool) {
         let before = (self.context.partial, self.context.filled);
-        (self.context.partial, self.context.filled) = (partial, filled);
+        self.context.partial = partial;
+        self.context.filled = filled;
         self.emit(message);
         (self.context.partial, self.context.filled) = before;
     }
@@ -327,7 +331,8 @@ impl Out<'_> {
     /// Creates a stream point that was not written to any database.
     pub(crate) fn new_point(&self, name: &Str, group: &Group, data: BatchPoint) -> GroupedPoint {
         let BatchPoint { fields, tags, time } = data;
-        let (database, retention_policy) = (self.context.empty.clone(), self.context.empty.clone());
+        let database = self.context.empty.clone();
+        let retention_policy = self.context.empty.clone();
         let point = Point { database, retention_policy, name: name.clone(), tags, fields, time };
         GroupedPoint { point: point.into(), group: group.clone() }
     }
@@ -430,7 +435,8 @@ impl Out<'_> {
     /// Notes data that is dropped because its time is far off the clock. Returns its series.
     pub(crate) fn note_dropped(&mut self, name: &str, tags: &Tags, time: Time) -> String {
         let tags: String = tags.iter().map(|(key, value)| format!(",{key}={value}")).collect();
-        let (name, at) = (format!("{name}{tags}"), self.now());
+        let name = format!("{name}{tags}");
+        let at = self.now();
         if !self.info.quiet {
             let series = DroppedSeries { name: name.clone(), ahead: time.since(at), at };
             self.context.dropped.add(series);

@@ -49,7 +49,8 @@ const MAX_RECENT: usize = 1 << 12;
 
 impl Grouper {
     pub(crate) fn new(by: Grouping) -> Self {
-        let (none, known) = (Group::none(), HashTable::new());
+        let none = Group::none();
+        let known = HashTable::new();
         Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: vec![None; 8] }
     }
 

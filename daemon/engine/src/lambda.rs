@@ -96,7 +96,8 @@ impl Scope for ExtendedScope<'_> {
 /// `(a) AND (b)`
 pub(crate) fn conjunction(a: Lambda, b: Lambda) -> Lambda {
     let (left, right) = (Box::new((*a.expr).clone()), Box::new((*b.expr).clone()));
-    let (pos, depth) = (right.pos, left.depth.max(right.depth) + 1);
+    let pos = right.pos;
+    let depth = left.depth.max(right.depth) + 1;
     let op = BinaryOp::And;
     let kind = ExprKind::Binary { op, left, right, parens: false, multi_line: false };
     Lambda { expr: Expr { pos, depth, comment: None, kind }.into() }

@@ -26,7 +26,8 @@ impl GroupedPoint {
         if fields.is_same(&old.fields) && tags.is_same(&old.tags) && time == old.time {
             return self.clone();
         }
-        let (database, retention_policy) = (old.database.clone(), old.retention_policy.clone());
+        let database = old.database.clone();
+        let retention_policy = old.retention_policy.clone();
         let point =
             Point { database, retention_policy, name: old.name.clone(), tags, fields, time };
         Self { point: point.into(), group: self.group.clone() }

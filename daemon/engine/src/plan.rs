@@ -338,7 +338,8 @@ impl Plan {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
         for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
-            let (name, label) = (&node.name, node.kind.label);
+            let name = &node.name;
+            let label = node.kind.label;
             let is_batch = self.task_type == TaskType::Batch;
             node.definition.start(&StartContext { settings, name, label, is_batch })?;
         }
@@ -356,8 +357,9 @@ impl Plan {
             let mut wants = node.get::<UdfCall>().map(|call| call.function.wants);
             for PlannedNode { name, provides, .. } in node.parents.iter().map(|id| &self.nodes[*id])
             {
-                let (child, wanted, got) =
-                    (&node.name, wants.get_or_insert(*provides).name(), provides.name());
+                let child = &node.name;
+                let wanted = wants.get_or_insert(*provides).name();
+                let got = provides.name();
                 if wanted != got {
                     return Err(format!(
                         "cannot add child mismatched edges: {name}:{got} -> {child}:{wanted}"

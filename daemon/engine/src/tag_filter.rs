@@ -54,7 +54,8 @@ impl TagFilter {
     /// The filter for `self OR other`.
     pub(crate) fn or(self, mut other: Self) -> Self {
         let both = |(tag, values): (Str, BTreeSet<Str>)| {
-            let (mut less, mut more) = (other.0.remove(&tag)?, values);
+            let mut less = other.0.remove(&tag)?;
+            let mut more = values;
             if less.len() > more.len() {
                 std::mem::swap(&mut less, &mut more);
             }

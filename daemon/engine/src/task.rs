@@ -235,7 +235,8 @@ impl Task {
             return points.len();
         }
         self.graph.begin_call(now);
-        let (until, mut done) = (world.clock() + TIME_SLICE, 0);
+        let until = world.clock() + TIME_SLICE;
+        let mut done = 0;
         for point in points {
             if done % 8 == 7 && world.clock() > until {
                 break;

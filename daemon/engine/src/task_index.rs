@@ -275,7 +275,9 @@ impl Tasks {
         };
         let known = self.by_tag.iter().position(|by_tag| by_tag.tag == tag);
         let at = known.unwrap_or_else(|| {
-            let (tag, all, by_value) = (tag.clone(), Vec::new(), HashMap::default());
+            let tag = tag.clone();
+            let all = Vec::new();
+            let by_value = HashMap::default();
             self.by_tag.push(ByTag { tag, all, by_value });
             self.by_tag.len() - 1
         });

@@ -83,7 +83,9 @@ fn plan_of(
 /// Parses one line of line protocol, as far as the tests need it.
 fn point(line: &str) -> Arc<Point> {
     let cut = |text: &str, at: char| -> Vec<String> {
-        let (mut parts, mut quoted, mut escaped) = (vec![String::new()], false, false);
+        let mut parts = vec![String::new()];
+        let mut quoted = false;
+        let mut escaped = false;
         for c in text.chars() {
             if escaped {
                 let last = parts.last_mut().unwrap();
@@ -241,8 +243,10 @@ impl Bench {
                     self.open.push(token);
                 }
                 Effect::Request { token, request: NodeRequest::Scale(scale) } => {
-                    let (to, replicas) = (&scale.resource, scale.replicas);
-                    let (cluster, Resource { namespace, kind, name }) = (&scale.cluster, to);
+                    let to = &scale.resource;
+                    let replicas = scale.replicas;
+                    let cluster = &scale.cluster;
+                    let Resource { namespace, kind, name } = to;
                     let asked = replicas.map_or("read".to_owned(), |n| format!("set {n}"));
                     let _ = writeln!(self.log, "{asked} {cluster:?} {namespace}/{kind}/{name}");
                     self.open.push(token);
@@ -256,7 +260,8 @@ impl Bench {
                 }
                 Effect::Loopback { database, retention_policy, points } => {
                     for p in points {
-                        let (fields, tags) = (&p.fields, &p.tags);
+                        let fields = &p.fields;
+                        let tags = &p.tags;
                         let time = p.time.0;
                         let name = &p.name;
                         let _ = writeln!(

@@ -75,7 +75,8 @@ impl Inbox {
             return false;
         }
         if item.boot > *boot {
-            (*boot, *window) = (item.boot, Window::default());
+            *boot = item.boot;
+            *window = Window::default();
         }
         window.accept(item.number)
     }
@@ -153,7 +154,8 @@ mod tests {
 
     /// Returns true if the broadcast is forwarded.
     fn receive(broadcasts: &mut Broadcasts, origin: usize, boot: u64, number: u64) -> bool {
-        let (origin, boot) = (member(origin), BootGeneration(boot));
+        let origin = member(origin);
+        let boot = BootGeneration(boot);
         let item = Item { origin, boot, number, message: Message::Leaving };
         let sender = Identity { id: member(9999), boot, renewals: 0 };
         let Ok(key) = broadcasts.receive_item(&encode(&item), Some(&sender));

@@ -186,7 +186,8 @@ impl Envelope {
             let aad = self.associated_data(&packet[..packet.len() - rest.len()]);
             self.unseal(&header, &aad, rest)?
         };
-        let (boot, counter) = (BootGeneration(header.boot), header.counter);
+        let boot = BootGeneration(header.boot);
+        let counter = header.counter;
         Ok(Opened { kind, sender, boot, counter, body })
     }
 

@@ -158,7 +158,8 @@ impl DesiredSubscriptions {
             }
             _ => &self.destination,
         };
-        let (target, destination) = (name_on(&self.name, source), literal(destination));
+        let target = name_on(&self.name, source);
+        let destination = literal(destination);
         format!("CREATE SUBSCRIPTION {target} DESTINATIONS ANY {destination}")
     }
 }

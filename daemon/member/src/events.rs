@@ -124,7 +124,8 @@ impl Events {
     }
 
     pub(crate) fn set_now(&mut self, now: Now) {
-        (self.now, self.order.now) = (now, now);
+        self.now = now;
+        self.order.now = now;
     }
 
     /// Runs de-duplication and delivery until both are idle. Returns true if either did anything.

@@ -169,7 +169,8 @@ impl Specs {
 
     fn conflict(&self, key: &SpecKey) -> Option<Conflict> {
         let Slot { state, lost, .. } = self.slots.get(key)?;
-        let (winner, loser) = (state.stamp, state.lost?);
+        let winner = state.stamp;
+        let loser = state.lost?;
         Some(Conflict { key: key.clone(), winner, loser, lost: lost.clone() })
     }
 

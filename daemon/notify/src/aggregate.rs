@@ -51,7 +51,8 @@ struct Window {
 impl Aggregate {
     /// Returns `None` if the handler is of another kind.
     pub(crate) fn of(handler: &Handler) -> Option<Self> {
-        let (spec, action) = (handler.spec(), handler.action());
+        let spec = handler.spec();
+        let action = handler.action();
         let options = (action.kind.name == "aggregate").then_some(&action.options)?;
         let message = Some(options.text("message")).filter(|message| !message.is_empty());
         Some(Self {

@@ -36,7 +36,8 @@ impl Handler {
     pub fn compile(spec: Arc<HandlerSpec>) -> Result<Self, HandlerError> {
         let action = Action::parse(&spec.kind, &spec.options)?;
         if action.targets().contains(&spec.topic.as_str()) {
-            let (handler, topic) = (spec.id.clone(), spec.topic.clone());
+            let handler = spec.id.clone();
+            let topic = spec.topic.clone();
             return Err(HandlerError::Cycle { handler, topic });
         }
         let matching = match spec.matching.trim() {

@@ -145,7 +145,8 @@ impl AlertRecord {
     /// The stored part of an alert.
     pub fn new(body: &Body, deliveries: Vec<DeliveryRecord>) -> Self {
         let raised = deliveries.first().map_or(body.time, |delivery| delivery.at);
-        let (mut tags, mut fields) = (MAX_DATA, MAX_DATA);
+        let mut tags = MAX_DATA;
+        let mut fields = MAX_DATA;
         let data = &body.data;
         Self {
             raised,
@@ -275,12 +276,13 @@ impl History {
     /// Merges records of the same alert. The records of each member must be in the order they were
     /// written.
     pub fn collect(query: &HistoryQuery, records: impl IntoIterator<Item = AlertRecord>) -> Self {
-        let (mut found, mut more) = (BTreeMap::new(), false);
+        let mut found = BTreeMap::new();
+        let mut more = false;
         let asked = query.since..=query.until;
         let mut latest = BTreeMap::new();
         let mut is_change = |record: &AlertRecord| {
-            let (id, new) =
-                ((record.task.clone(), record.id.clone()), (record.key().0, record.level));
+            let id = (record.task.clone(), record.id.clone());
+            let new = (record.key().0, record.level);
             // An older record only reports a delivery of an alert that was left out.
             let is_news = latest.get(&id).is_none_or(|(time, _)| *time <= new.0);
             is_news && latest.insert(id, new).is_none_or(|(_, level)| level != record.level)
@@ -357,7 +359,8 @@ mod tests {
             let each = |all: &[(&'static str, DeliveryState, i64)]| -> Vec<AlertRecord> {
                 all.iter().map(|delivery| record(1, &[*delivery])).collect()
             };
-            let (one, another) = (each(&of_one), each(&of_another));
+            let one = each(&of_one);
+            let another = each(&of_another);
             for all in [[&*one, &another].concat(), [&*another, &one].concat()] {
                 assert_eq!(
                     found(&query(), &all),

@@ -206,13 +206,15 @@ pub(crate) fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
     if pattern.is_empty() {
         return true;
     }
-    let (mut pattern, mut text) = (pattern.chars(), text.chars());
+    let mut pattern = pattern.chars();
+    let mut text = text.chars();
     // The backtracking point: the pattern after the last `*`, and the text that it has not
     // consumed.
     let mut star = None;
     while let Some(left) = steps.checked_sub(1) {
         *steps = left;
-        let (mut next, mut rest) = (pattern.clone(), text.clone());
+        let mut next = pattern.clone();
+        let mut rest = text.clone();
         match (next.next(), rest.next()) {
             (None, None) => return true,
             (Some('*'), _) => {
@@ -220,14 +222,16 @@ pub(crate) fn fits(pattern: &str, text: &str, steps: &mut usize) -> bool {
                 pattern = next;
             }
             (Some(wanted), Some(c)) if wanted == '?' || wanted == c => {
-                (pattern, text) = (next, rest);
+                pattern = next;
+                text = rest;
             }
             _ => {
                 let Some((after, untaken)) = &mut star else { return false };
                 if untaken.next().is_none() {
                     return false;
                 }
-                (pattern, text) = (after.clone(), untaken.clone());
+                pattern = after.clone();
+                text = untaken.clone();
             }
         }
     }
@@ -256,7 +260,8 @@ mod tests {
             (r#""tags": {"bay": "[ab]"}"#, false),
             (r#""tags": {"bay": "a", "host": "*"}"#, false),
         ] {
-            let (mut silences, silence) = (Silences::default(), silence(json));
+            let mut silences = Silences::default();
+            let silence = silence(json);
             assert_eq!(silence.validate(), Ok(()), "{json}");
             let end = silence.end;
             silences.put(&"s".into(), silence);

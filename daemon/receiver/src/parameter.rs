@@ -151,7 +151,9 @@ impl Parameter {
             }
         };
         if !fits {
-            let (name, expected, got) = (self.name, self.form.expected(), shape(value));
+            let name = self.name;
+            let expected = self.form.expected();
+            let got = shape(value);
             return Err(format!("{name:?} expected type {expected}, got {got}"));
         }
         Ok(whole_number(value).map_or_else(|| value.clone(), Value::from))

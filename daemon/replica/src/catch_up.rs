@@ -114,7 +114,8 @@ impl CatchUp {
     }
 
     fn new(stage: Stage, read: Read, clock: Time, spec: &TaskSpec) -> Self {
-        let (sending, has_all) = (Sending::All, spec.is_batch());
+        let sending = Sending::All;
+        let has_all = spec.is_batch();
         let (points, is_reading, failure) = Default::default();
         Self { stage, read, clock, sending, points, is_reading, has_all, failure }
     }
@@ -162,7 +163,8 @@ impl CatchUp {
             let series = SeriesKey::of(point);
             // A query may see only some fields of a point that is being written.
             let live = live.get(&(series, point.time)).copied();
-            let (point, is_live) = (live.unwrap_or(point), live.is_some());
+            let point = live.unwrap_or(point);
+            let is_live = live.is_some();
             // The history ends where the nodes with state are, so that all go on from the same point.
             let is_wanted = match &self.stage {
                 Stage::History { had, .. } => {
@@ -242,7 +244,8 @@ impl CatchUp {
         let sending = match &mut self.stage {
             Stage::History { .. } => Sending::Nothing,
             Stage::Gap(missed) => {
-                (missed.since, missed.clock) = (missed.since.max(to), self.clock);
+                missed.since = missed.since.max(to);
+                missed.clock = self.clock;
                 state.missed = Some(*missed);
                 match is_live {
                     _ if self.clock < missed.enabled => Sending::Nothing,

@@ -91,7 +91,8 @@ pub(crate) struct Contact {
 impl Contact {
     pub(crate) fn set_peers(&mut self, now: Duration, peers: &[Peer]) {
         if self.peers.is_empty() {
-            (self.running, self.compared) = (now, now);
+            self.running = now;
+            self.compared = now;
         }
         self.peers.retain(|id, _| peers.iter().any(|peer| peer.id == *id));
         for peer in peers {
@@ -165,7 +166,8 @@ impl Contact {
 
     pub(crate) fn succeeded(&mut self, now: Duration, id: MemberId, began: Duration, log: u64) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
-        (peer.failed, peer.answered) = (None, Some(now));
+        peer.failed = None;
+        peer.answered = Some(now);
         self.compared = self.compared.max(began);
         if self.cut_off.take().is_none() {
             return;

@@ -80,7 +80,8 @@ impl Lag {
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
     pub fn lasting_cause(&self, now: Duration) -> Option<&Cause> {
-        let ((last, cause), began) = (self.last.as_ref()?, *self.episodes.back()?);
+        let (last, cause) = self.last.as_ref()?;
+        let began = *self.episodes.back()?;
         let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
         let is_frequent = self.episodes.len() == TOO_OFTEN && now < self.episodes[0] + REMEMBERED;
         (is_long || is_frequent).then_some(cause)

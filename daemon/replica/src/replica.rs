@@ -346,7 +346,8 @@ impl Replica {
         if self.is_behind() {
             self.lag.copied(now);
         }
-        (self.state, self.done) = (state, 0);
+        self.state = state;
+        self.done = 0;
         self.answers.clear();
         self.outputs.push_back(Output::Copied);
         self.confirm(Confirmation::Replaced);
@@ -377,8 +378,10 @@ impl Replica {
     }
 
     fn run_from(&mut self, settled: Duration) {
-        (self.phase, self.settled) = (Phase::Running, settled);
-        (self.state.was_behind, self.rechecks_levels) = (false, true);
+        self.phase = Phase::Running;
+        self.settled = settled;
+        self.state.was_behind = false;
+        self.rechecks_levels = true;
         self.report_progress();
     }
 

@@ -63,7 +63,8 @@ pub(crate) struct Search {
 impl Search {
     pub(crate) fn new(begin: Duration, needs: LogPosition) -> Self {
         let (asked, has_hope, pause, waiting_since, failing_since) = Default::default();
-        let (next, asked_at) = (Some(begin), begin);
+        let next = Some(begin);
+        let asked_at = begin;
         Self { needs, next, asked_at, asked, has_hope, pause, waiting_since, failing_since }
     }
 
@@ -88,12 +89,14 @@ impl Search {
             Response::Absent(member) => member,
             Response::Quiet(theirs) if own < theirs => theirs.member,
             Response::Quiet(theirs) => {
-                (self.has_hope, self.failing_since) = (true, None);
+                self.has_hope = true;
+                self.failing_since = None;
                 theirs.member
             }
             // A call that began during an outage fails only after it.
             Response::Failed(member) if answering.contains(&member) => {
-                (self.has_hope, self.failing_since) = (true, None);
+                self.has_hope = true;
+                self.failing_since = None;
                 member
             }
             Response::Failed(member) => {
@@ -128,7 +131,8 @@ impl Search {
 
     fn next_round(&mut self, now: Duration, patience: Duration) -> bool {
         self.pause = (2 * self.pause).clamp(PAUSES.0, PAUSES.1);
-        (self.next, self.has_hope) = (Some(now + self.pause), false);
+        self.next = Some(now + self.pause);
+        self.has_hope = false;
         self.asked.clear();
         now < *self.waiting_since.get_or_insert(now) + MAX_WAIT
             && self.failing_since.is_none_or(|(since, _)| now < since + patience)

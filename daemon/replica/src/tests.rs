@@ -59,8 +59,9 @@ fn dbrp() -> Dbrp {
 }
 
 fn spec(n: usize) -> Arc<TaskSpec> {
-    let (task_type, vars, functions) =
-        (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
+    let task_type = tick::TaskType::Stream;
+    let vars = &BTreeMap::new();
+    let functions = &Functions::new();
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     let settings = Settings { align_windows: true, ..Settings::new("t".into(), vec![dbrp()]) };
     let plan = Plan::build(SCRIPT, definition).expect("valid");
@@ -84,7 +85,8 @@ impl Cluster {
     /// The task is about to start on hosts that have been up for this long.
     fn starting(hosts: usize, now: Duration) -> Self {
         let host = |n: usize| {
-            let (log, spec) = (WriteLog::new(n as u64), spec(n));
+            let log = WriteLog::new(n as u64);
+            let spec = spec(n);
             let replica =
                 Replica::starting(spec.clone(), spec.start().expect("valid"), at(now), &log);
             let (is_paused, is_dead, is_returning, holds_asks, copies) = Default::default();
@@ -106,10 +108,13 @@ impl Cluster {
     }
 
     fn deliver(&mut self, n: usize, number: u64, kind: WriteKind) {
-        let (body, dbrp) = (format!("m n={number},one=1 {number}"), dbrp());
-        let (precision, interner) = (Precision::Seconds, &mut Interner::new());
+        let body = format!("m n={number},one=1 {number}");
+        let dbrp = dbrp();
+        let precision = Precision::Seconds;
+        let interner = &mut Interner::new();
         let points = line::parse(body.as_bytes(), Time(0), precision, interner, &dbrp.0, &dbrp.1);
-        let (host, points) = (&mut self.hosts[n], points.expect("valid").into());
+        let host = &mut self.hosts[n];
+        let points = points.expect("valid").into();
         if let Some(write) =
             host.log.add(self.now, &dbrp, kind, fingerprint(&dbrp, 0, body.as_bytes()))
         {
@@ -189,7 +194,8 @@ impl Cluster {
         if !self.reaches(n, other) {
             return Response::Failed(id(other));
         }
-        let (now, Host { replica, log, .. }) = (at(self.now), &mut self.hosts[other]);
+        let now = at(self.now);
+        let Host { replica, log, .. } = &mut self.hosts[other];
         let served = replica.serve(now, (id(n), request), log.last(), log);
         match served.map_or_else(|reply| reply, |offer| offer.encode(Vec::new(), Vec::new())) {
             StateReply::Absent => Response::Absent(id(other)),
@@ -242,7 +248,8 @@ fn a_member_that_misses_writes_raises_nothing_and_ends_with_the_state_of_the_oth
 #[test]
 fn a_paused_member_does_not_compute_on_its_backlog() {
     for (hosts, seconds) in [(2, 2), (2, 20), (3, 3)] {
-        let (mut cluster, all) = (Cluster::start(hosts), (0..hosts).collect::<Vec<_>>());
+        let mut cluster = Cluster::start(hosts);
+        let all = (0..hosts).collect::<Vec<_>>();
         cluster.hosts[0].is_paused = true;
         cluster.write(seconds, &all[1..]);
         cluster.hosts[0].is_paused = false;
@@ -285,7 +292,8 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 #[test]
 fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
     let mut cluster = Cluster::start(3);
-    (cluster.now, cluster.written) = (cluster.now + 3 * SECOND, 6);
+    cluster.now = cluster.now + 3 * SECOND;
+    cluster.written = 6;
     for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
         for number in backlog {
             cluster.deliver(n, number, WriteKind::Cluster);
@@ -301,7 +309,8 @@ fn a_member_that_is_behind_goes_on_when_the_complete_one_dies_or_hangs() {
     for (is_dead, within) in [(true, 2), (false, 12)] {
         let mut cluster = Cluster::start(2);
         cluster.write(40, &[1]);
-        (cluster.hosts[1].is_dead, cluster.hosts[1].is_paused) = (is_dead, !is_dead);
+        cluster.hosts[1].is_dead = is_dead;
+        cluster.hosts[1].is_paused = !is_dead;
         cluster.write(within, &[0]);
         assert!(cluster.raised.contains(&(0, "skip".to_owned())), "it has seen the gap");
     }
@@ -323,7 +332,8 @@ fn a_task_that_has_given_up_on_a_member_copies_its_state_when_it_answers_again()
 #[test]
 fn after_a_partition_the_older_state_wins_if_it_has_missed_nothing() {
     for hosts in [2, 3] {
-        let (mut cluster, all) = (Cluster::start(hosts), (0..hosts).collect::<Vec<_>>());
+        let mut cluster = Cluster::start(hosts);
+        let all = (0..hosts).collect::<Vec<_>>();
         cluster.cut = (1..hosts).map(|n| (0, n)).collect();
         cluster.write(5, &all);
         for n in 1..hosts {
@@ -419,7 +429,8 @@ fn a_member_that_is_cut_off_checks_its_connections_until_it_has_reached_a_receiv
 #[test]
 fn a_task_that_stops_while_it_is_behind_withdraws_what_it_raised_while_cut_off() {
     let mut cluster = Cluster::start(2);
-    (cluster.hosts[1].is_paused, cluster.hosts[0].holds_asks) = (true, true);
+    cluster.hosts[1].is_paused = true;
+    cluster.hosts[0].holds_asks = true;
     cluster.run(10 * SECOND);
     cluster.hosts[1].is_paused = false;
     cluster.run(SECOND);

@@ -151,7 +151,8 @@ impl WriteLog {
             writes.overdue.remove(&(since, fingerprint));
         }
         if is_shared {
-            (writes.is_shared, writes.last_shared) = (true, self.last.number);
+            writes.is_shared = true;
+            writes.last_shared = self.last.number;
             writes.uncompared += 1;
             self.contact.note_write(now);
         }
@@ -176,8 +177,8 @@ impl WriteLog {
 
     /// Notes that this member lacks points that other members have produced for themselves.
     pub fn add_missed(&mut self, now: Duration, dbrp: &Dbrp) {
-        let (index, fingerprint) =
-            (self.index_of(dbrp), fingerprint(dbrp, now.as_nanos() as u64, &[]));
+        let index = self.index_of(dbrp);
+        let fingerprint = fingerprint(dbrp, now.as_nanos() as u64, &[]);
         self.writes[index].is_shared = true;
         self.remember(now, index, fingerprint);
         self.set_overdue(now, fingerprint, now);

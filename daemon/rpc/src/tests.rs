@@ -113,7 +113,8 @@ fn frame() -> Frame {
 /// One row of each table.
 fn rows() -> SharedRows {
     let tasks = vec![AnnouncedTask { id: "t".into(), version: 3, progress: TaskProgress::READY }];
-    let (failed, is_leaving) = (vec!["u".into()], true);
+    let failed = vec!["u".into()];
+    let is_leaving = true;
     SharedRows {
         positions: vec![(QueueId(7), position())],
         specs: vec![spec()],

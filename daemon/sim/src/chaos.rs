@@ -235,7 +235,8 @@ impl<'a> ChaosRun<'a> {
             self.world.run(Duration::from_secs(5));
         }
         self.add_standalone_members();
-        let (main, world) = (self.main_cluster(), &mut self.world);
+        let main = self.main_cluster();
+        let world = &mut self.world;
         world.check_states(&main);
         let limit = FULL_SYNC + Duration::from_secs(self.plan.delay * members as u64);
         // A sync may reveal a false level, which the next points correct.

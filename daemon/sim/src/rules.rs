@@ -45,7 +45,8 @@ pub(crate) static DBRP: LazyLock<Dbrp> = LazyLock::new(|| ("db".into(), "autogen
 /// The plan of all tasks. With `has_inline`, one rule also has a handler of its own.
 pub(crate) fn plan(has_inline: bool) -> Plan {
     let script = SCRIPT.replace("INLINE", if has_inline { ".post('http://receiver')" } else { "" });
-    let (vars, functions) = (&BTreeMap::new(), &Functions::new());
+    let vars = &BTreeMap::new();
+    let functions = &Functions::new();
     let task_type = TaskType::Stream;
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     Plan::build(&script, definition).expect("the script is valid")

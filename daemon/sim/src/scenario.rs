@@ -186,7 +186,8 @@ fn roster(world: &World, n: usize) -> Result<String> {
 
 fn agree(world: &mut World) -> String {
     let members = world.hosts(World::is_in_cluster);
-    let (began, known) = (world.now, world.checks.violations.len());
+    let began = world.now;
+    let known = world.checks.violations.len();
     world.calm(&members, Duration::from_mins(10));
     let took = world.now.saturating_sub(began).as_secs_f64();
     match world.checks.violations.get(known) {

@@ -149,7 +149,8 @@ impl ChaosOptions {
 
     /// Runs the seeds on all cores.
     fn run_seeds(&self) -> Summary {
-        let (seeds, summary) = (Mutex::new(self.seeds.clone()), Mutex::new(Summary::default()));
+        let seeds = Mutex::new(self.seeds.clone());
+        let summary = Mutex::new(Summary::default());
         let lock = || summary.lock().expect("panics are caught outside the lock");
         let next_seed = || seeds.lock().ok()?.next();
         let work = || {
@@ -286,7 +287,8 @@ impl Summary {
             ["false", "missed", "overtaken"].map(with_suffixes);
         let [false_apart, restated] =
             ["false-apart", "restated"].map(|name| self.irregular.get(name));
-        let (failed, bytes) = (self.failures.len(), self.bytes / self.seeds.max(1));
+        let failed = self.failures.len();
+        let bytes = self.bytes / self.seeds.max(1);
         let mut text: String =
             self.failures.iter().map(|(seed, text)| format!("seed {seed}: {text}\n")).collect();
         let _ = writeln!(

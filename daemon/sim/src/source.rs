@@ -66,7 +66,8 @@ pub(crate) struct Source {
 impl Source {
     pub(crate) fn new(seed: u64, tasks: &[Str]) -> Self {
         let hosts = tasks.iter().map(|task| (task.clone(), Default::default())).collect();
-        let (interner, rng) = (Interner::new(), StdRng::seed_from_u64(seed));
+        let interner = Interner::new();
+        let rng = StdRng::seed_from_u64(seed);
         Self { every: None, hosts, writes: 0, interner, rng }
     }
 
@@ -81,7 +82,8 @@ impl Source {
             for (host, name) in hosts.iter_mut().zip(HOSTS) {
                 host.report(name, chance, &mut self.rng, &mut body);
             }
-            let (precision, interner) = (Precision::default(), &mut self.interner);
+            let precision = Precision::default();
+            let interner = &mut self.interner;
             let parsed = line::parse(body.as_bytes(), time, precision, interner, &DBRP.0, &DBRP.1);
             points.insert(task.clone(), parsed.expect("the lines are valid").into());
         }
@@ -98,7 +100,8 @@ impl Host {
         }
         let [is_busy, is_filling, is_idle, is_silent] = self.troubles;
         self.written += if is_filling { 20 } else { 10 };
-        let (cpu, requests) = (if is_busy { 99 } else { 10 }, if is_idle { 5 } else { 10 });
+        let cpu = if is_busy { 99 } else { 10 };
+        let requests = if is_idle { 5 } else { 10 };
         let written = self.written;
         let _ =
             writeln!(body, "load,host={name} cpu={cpu}i,written={written}i,requests={requests}i");

@@ -392,7 +392,8 @@ impl World {
             return self.schedule(TRY_AGAIN, Happening::Commit(n, life, number));
         }
         node.disk.sync(number);
-        let (now, mut accepted) = (self.now, Vec::new());
+        let now = self.now;
+        let mut accepted = Vec::new();
         self.waiting.retain(|(at, of, upto, name)| {
             let done = *at == n && *of == life && *upto <= number;
             if done {

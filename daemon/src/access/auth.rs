@@ -78,7 +78,8 @@ impl Auth {
     /// The user that a trusted proxy has logged in. One that is not known here gets no further permissions.
     pub(crate) fn signed_on(&self, name: &str) -> Arc<User> {
         self.user(name).unwrap_or_else(|| {
-            let (name, permissions) = (name.to_owned(), Permissions::default());
+            let name = name.to_owned();
+            let permissions = Permissions::default();
             Arc::new(User { name, kind: Kind::Normal, permissions, password: Password::None })
         })
     }

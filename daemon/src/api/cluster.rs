@@ -97,7 +97,8 @@ fn conflict_json(conflict: &member::specs::Conflict) -> Json {
         alert::HandlerSpec::from_json(json.as_bytes()).is_ok_and(|spec| spec.has_secrets())
     };
     let lost = conflict.lost.as_deref().filter(|json| !is_secret && !has_secrets(json));
-    let (winner, loser) = (conflict.winner.member, conflict.loser.member);
+    let winner = conflict.winner.member;
+    let loser = conflict.loser.member;
     json!({"kind": kind, "topic": topic, "id": id, "winner": winner, "loser": loser, "lost": lost})
 }
 
@@ -128,12 +129,14 @@ async fn send_key(app: &App, address: &str, code: Key) -> ApiResult<()> {
     // The code is the only key that both members have so far.
     let credentials = Arc::new(Credentials::new(Vec::new(), code).map_err(ApiError::failed)?);
     let caller = Caller { credentials, rejections: app.rpc_rejections.clone() };
-    let (request, deadline) = (Request::TakeKey(app.credentials.own()), Call::TakeKey.deadline());
+    let request = Request::TakeKey(app.credentials.own());
+    let deadline = Call::TakeKey.deadline();
     match caller.call(address, &app.dialer.header, &request, deadline).await {
         // The member may already have the key. If not, adding it fails with a helpful error.
         Ok(Ok(_) | Err(rpc::Refusal::Unauthenticated)) | Err(_) => Ok(()),
         Ok(Err(refusal)) => {
-            let (address, reason) = (address.into(), refusal.to_string());
+            let address = address.into();
+            let reason = refusal.to_string();
             Err(CommandError::JoinFailed { address, reason }.into())
         }
     }

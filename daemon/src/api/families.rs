@@ -74,7 +74,8 @@ impl Family<'_> {
             });
             let mut metric = Metric::from_label(pairs.collect());
             // The encoder reads the one that matches the type of the family.
-            let (mut counter, mut gauge) = (Counter::default(), Gauge::default());
+            let mut counter = Counter::default();
+            let mut gauge = Gauge::default();
             counter.set_value(value.as_());
             gauge.set_value(value.as_());
             metric.set_counter(counter);

@@ -39,7 +39,8 @@ pub(super) async fn frame(
 ) -> Response {
     fault::point("request");
     let started = clock::elapsed();
-    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
     let origin = request.headers().get(header::ORIGIN).cloned();
     let headers = request.headers();
     let text_of = |name| headers.get(name).and_then(|value| value.to_str().ok());
@@ -92,7 +93,8 @@ fn log(method: &Method, uri: &Uri, status: u16, duration: Duration) {
 
 /// Converts axum's plain-text rejections (an invalid path, an oversized body) to API errors.
 async fn without_rejection(response: Response) -> ApiResult {
-    let (status, content_type) = (response.status(), response.headers().get(header::CONTENT_TYPE));
+    let status = response.status();
+    let content_type = response.headers().get(header::CONTENT_TYPE);
     if status < StatusCode::BAD_REQUEST || content_type.is_none_or(|value| value != PLAIN) {
         return Ok(response);
     }

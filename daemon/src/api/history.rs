@@ -71,7 +71,8 @@ fn merge(
 }
 
 fn parse(parameters: &[(String, String)], now: Time) -> Result<HistoryQuery, String> {
-    let (since, limit) = (now.minus(DEFAULT_SINCE), DEFAULT_LIMIT);
+    let since = now.minus(DEFAULT_SINCE);
+    let limit = DEFAULT_LIMIT;
     let mut query = HistoryQuery { since, until: now, limit, ..HistoryQuery::default() };
     for (name, value) in parameters {
         let invalid =

@@ -53,7 +53,8 @@ pub(super) async fn authorize(
     next: Next,
 ) -> Response {
     let (mut head, body) = request.into_parts();
-    let (method, uri) = (head.method.clone(), head.uri.clone());
+    let method = head.method.clone();
+    let uri = head.uri.clone();
     let route = head.extensions.get::<MatchedPath>();
     let needs = match route.and_then(|path| routes.find(&method, path.as_str())) {
         // Browsers send CORS preflight requests without credentials.
@@ -138,7 +139,9 @@ impl Drop for Audit {
     fn drop(&mut self) {
         let Self { user, login, claimed, id, address, method, uri, status } = self;
         let cut = |text: &str| text.chars().take(MAX_AUDITED).collect::<String>();
-        let (user, claimed, path) = (cut(user), claimed.as_deref().map(cut), cut(uri.path()));
+        let user = cut(user);
+        let claimed = claimed.as_deref().map(cut);
+        let path = cut(uri.path());
         let status = status.unwrap_or(0);
         tracing::info!(
             target: AUDIT, service = AUDIT, user, login, claimed, %address, %method, path, id, status, "request"

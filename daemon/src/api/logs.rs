@@ -35,7 +35,8 @@ pub(super) async fn follow(
     let mut lines = app.log.follow(format, Filter::new(fields.clone()));
     let task = fields.iter().find(|(name, _)| name == "task").map(|(_, task)| task.clone());
     let poll = LogPoll { follower: uuid::Uuid::new_v4(), is_json: format == Format::Json, fields };
-    let (app, poll) = (app.0, Arc::new(poll));
+    let app = app.0;
+    let poll = Arc::new(poll);
     let mut remote = stream::iter(task)
         .flat_map(stream::repeat)
         .then(move |task| poll_other(app.clone(), task, poll.clone()))

@@ -295,7 +295,8 @@ fn with_zeros<'a>(keys: &[&'a str], counts: BTreeMap<&'a str, u64>) -> BTreeMap<
 
 /// Limits that have no separate metric. `docs/limits.md` explains each label.
 fn limits(out: &mut Families, app: &App, counters: &Counters) {
-    let (gossip, load) = (&counters.gossip, app.member.load());
+    let gossip = &counters.gossip;
+    let load = app.member.load();
     let reached = [
         ("bodies", app.bodies.refused()),
         ("broadcasts", gossip.dropped_broadcast),

@@ -11,7 +11,8 @@ use crate::status::problems::{ClusterProblem, Problems};
 pub(super) async fn list(problems: Extension<Arc<Problems>>) -> ApiResult {
     let show = |ClusterProblem { problem, members }| {
         let mut shown = json!(problem);
-        (shown["since"], shown["members"]) = (problem.since.to_string().into(), json!(members));
+        shown["since"] = problem.since.to_string().into();
+        shown["members"] = json!(members);
         shown
     };
     Ok(ok(&json!({"problems": problems.all().into_iter().map(show).collect::<Json>()})))

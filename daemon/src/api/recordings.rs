@@ -116,7 +116,8 @@ async fn record(app: AppState, Path(source): Path<String>, body: Bytes) -> ApiRe
         return Err(ApiError::no_route());
     }
     let request: RunRequest = decode(&body).map_err(ApiError::bad)?;
-    let (id, task) = (&id_or_new("recording", &request.id)?, &request.task);
+    let id = &id_or_new("recording", &request.id)?;
+    let task = &request.task;
     let run = block_in_place(|| -> ApiResult<Recording> {
         let kind = match (&*source, &*request.r#type) {
             ("stream", _) => {

@@ -30,7 +30,8 @@ pub(super) async fn list(app: AppState) -> ApiResult {
 /// `POST /silences`: begins now by default. `alerts` in the response counts the matching alerts.
 pub(super) async fn create(app: AppState, caller: Extension<Caller>, body: Bytes) -> ApiResult {
     let silence = add(&app, &caller, read(&body)?).await?;
-    let (mut response, id) = (json!(silence), silence.id.clone());
+    let mut response = json!(silence);
+    let id = silence.id.clone();
     response["alerts"] = app.member.look(move |m| silence.count(&m.topics())).await?.into();
     Ok(about(&id, ok(&response)))
 }
@@ -65,7 +66,8 @@ pub(crate) async fn add(app: &App, caller: &Caller, mut silence: Silence) -> Api
 }
 
 pub(crate) async fn end_now(app: &App, id: String) -> ApiResult<()> {
-    let (unknown, now) = (ApiError::missing(format!("unknown silence: {id:?}")), clock::now());
+    let unknown = ApiError::missing(format!("unknown silence: {id:?}"));
+    let now = clock::now();
     let look = move |member: &Member| member.silences().find(|s| s.id == id).cloned();
     let silence = app.member.look(look).await?.ok_or(unknown)?;
     if silence.end > now {

@@ -60,7 +60,8 @@ async fn list_tasks(app: AppState, caller: Extension<Caller>, params: Params) ->
 }
 
 async fn list_templates(app: AppState, params: Params) -> ApiResult {
-    let (all, options) = (params.page(app.tasks.templates(), |t| &t.id)?, view_options(&params)?);
+    let all = params.page(app.tasks.templates(), |t| &t.id)?;
+    let options = view_options(&params)?;
     let shown = all.iter().map(|t| app.tasks.template_json(t, &params.fields(), options));
     let mut templates = block_in_place(|| params.select(shown))?;
     // The original lists `vars` only on request.
@@ -109,7 +110,8 @@ async fn get_task(
         let series = app.tasks.http_out(id, endpoint).await?;
         return Ok(raw(StatusCode::OK, series.ok_or_else(no_task)?.into_bytes()));
     }
-    let (options, replay) = (view_options(&params)?, params.get("replay-id"));
+    let options = view_options(&params)?;
+    let replay = params.get("replay-id");
     let mut task = app.tasks.show(&id, options).await.ok_or_else(no_task)?;
     if !replay.is_empty() {
         let name = id.clone();
@@ -125,7 +127,8 @@ async fn get_task(
 /// Scripts and vars may hold the keys of receivers, so they need more than the permission `read`.
 fn shown_to(caller: &Caller, mut task: Json) -> Json {
     if !caller.has(Api) {
-        (task["script"], task["vars"]) = (HIDDEN.into(), json!({}));
+        task["script"] = HIDDEN.into();
+        task["vars"] = json!({});
         task.as_object_mut().and_then(|fields| fields.shift_remove("index"));
     }
     task

@@ -58,7 +58,8 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list_topics(app: AppState, params: Params, uri: OriginalUri) -> ApiResult {
-    let (pattern, min) = (pattern(&params)?, min_level(&params)?);
+    let pattern = pattern(&params)?;
+    let min = min_level(&params)?;
     let look = move |m: &Member| m.topics().list(&pattern, min).collect::<Vec<_>>();
     let topics: Json = app.member.look_durable(look).await?.iter().map(topic_json).collect();
     Ok(ok(&json!({"link": Link::verbatim(uri.to_string()), "topics": topics})))
@@ -76,7 +77,8 @@ async fn delete_topic(app: AppState, Path(topic): Path<Str>) -> ApiResult {
 }
 
 async fn list_events(app: AppState, Path(id): Path<Str>, uri: OriginalUri) -> ApiResult {
-    let (topic, min) = (id.clone(), min_level(&Params::of(&uri))?);
+    let topic = id.clone();
+    let min = min_level(&Params::of(&uri))?;
     let events = app.member.look_durable(move |m| m.topics().events(&topic, min)).await?;
     let unknown = || ApiError::failed(format!("failed to get topic events: unknown topic {id:?}"));
     let events = events.ok_or_else(unknown)?;
@@ -257,7 +259,8 @@ fn read_spec(body: &[u8], topic: &str, context: &str) -> ApiResult<HandlerSpec> 
 }
 
 async fn replace(app: &App, right: &HostRight, old: &HandlerSpec, new: HandlerSpec) -> ApiResult {
-    let (is_renamed, context) = (new.id != old.id, "failed to update handler");
+    let is_renamed = new.id != old.id;
+    let context = "failed to update handler";
     // Without its revision, the controller sends the handler again.
     let managed = old.managed.as_ref().map(|_| ManagedHandler::default());
     let set = if is_renamed { String::new() } else { old.set.clone() };

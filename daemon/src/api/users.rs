@@ -34,13 +34,15 @@ pub(super) async fn list(app: AppState, params: Params) -> ApiResult {
 }
 
 pub(super) async fn create(app: AppState, body: Bytes) -> ApiResult {
-    let (users, UserRequest { name, password, kind, permissions }) = (users(&app)?, read(&body)?);
+    let users = users(&app)?;
+    let UserRequest { name, password, kind, permissions } = read(&body)?;
     if name.is_empty() {
         return Err(ApiError::bad("username is required"));
     }
     check_name(&name).map_err(ApiError::bad)?;
     let password = hash(&app, password).await?.ok_or(ApiError::bad("password is required"))?;
-    let (kind, permissions) = (kind.unwrap_or_default(), permissions.unwrap_or_default());
+    let kind = kind.unwrap_or_default();
+    let permissions = permissions.unwrap_or_default();
     let user = block_in_place(|| users.create(User { name, kind, permissions, password }))?;
     Ok(ok(&user_json(&user)))
 }
@@ -51,7 +53,8 @@ pub(super) async fn get(app: AppState, name: Path<String>) -> ApiResult {
 }
 
 pub(super) async fn patch(app: AppState, name: Path<String>, body: Bytes) -> ApiResult {
-    let (users, UserRequest { password, kind, permissions, .. }) = (users(&app)?, read(&body)?);
+    let users = users(&app)?;
+    let UserRequest { password, kind, permissions, .. } = read(&body)?;
     let change = UserChange { kind, permissions, password: hash(&app, password).await? };
     let user = block_in_place(|| users.change(&name, change))?;
     Ok(ok(&user_json(&user)))

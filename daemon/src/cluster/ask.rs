@@ -39,7 +39,8 @@ pub(crate) async fn ask_others(
     let others = member.look(Member::others).await.unwrap_or_default();
     let mut calls = JoinSet::new();
     for other in others.into_iter().filter(|other| other.is_up) {
-        let (caller, question) = (caller.clone(), question.clone());
+        let caller = caller.clone();
+        let question = question.clone();
         calls.spawn(async move { (other.member, ask(&caller, &other, question, deadline).await) });
     }
     calls.join_all().await

@@ -74,8 +74,8 @@ mod tests {
     async fn packets_that_wait_for_a_name_are_bounded_and_counted() {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("a socket"));
         let to = Str::from(format!("localhost:{}", socket.local_addr().expect("bound").port()));
-        let (sender, (member, _mailbox)) =
-            (Sender::new(Handle::current(), socket.clone()), MemberHandle::mailbox());
+        let sender = Sender::new(Handle::current(), socket.clone());
+        let (member, _mailbox) = MemberHandle::mailbox();
         // Spawned tasks do not run until this task yields.
         for _ in 0..WAITING + 3 {
             sender.send(&member, to.clone(), vec![7]);

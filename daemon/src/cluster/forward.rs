@@ -45,7 +45,8 @@ impl Forwarder {
                 self.miss(member, points, "it is down");
                 continue;
             }
-            let (caller, request) = (self.caller.clone(), Request::Write(write.clone()));
+            let caller = self.caller.clone();
+            let request = Request::Write(write.clone());
             calls.spawn(async move {
                 let called = caller.call(&address, &header, &request, Call::Write.deadline());
                 let answer = called.await.map_err(|error| error.to_string());

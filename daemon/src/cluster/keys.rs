@@ -78,7 +78,8 @@ impl Keys {
     /// Applies the keys of a reloaded configuration.
     pub(crate) fn set(&self, config: &Config) {
         let mut files = self.files.lock();
-        let (before, now) = (&files.cluster, &config.cluster);
+        let before = &files.cluster;
+        let now = &config.cluster;
         let same = before.keys == now.keys && before.admin_keys == now.admin_keys;
         *files = Files::new(&config.cluster);
         if !same {

@@ -81,7 +81,8 @@ impl Overrides {
         let own = store.list(OVERRIDES)?.into_iter();
         let applied = Applied::of(&base, own.chain(shared(member)).collect());
         applied.warn(&BTreeMap::new());
-        let (change_lock, shared_changed) = (tokio::sync::Mutex::default(), Notify::new());
+        let change_lock = tokio::sync::Mutex::default();
+        let shared_changed = Notify::new();
         let unchanged = Arc::new(base.overridden(&BTreeMap::new()).0);
         Ok(Self {
             base,

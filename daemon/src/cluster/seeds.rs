@@ -17,7 +17,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// waits until a user adds it again.
 pub(crate) async fn join(member: MemberHandle, dialer: Dialer, own: Str, seeds: Vec<String>) {
     let Dialer { caller, header, .. } = dialer;
-    let (request, deadline) = (Request::AddMe(own.clone()), Call::AddMe.deadline());
+    let request = Request::AddMe(own.clone());
+    let deadline = Call::AddMe.deadline();
     let mut logged = BTreeMap::new();
     loop {
         let look = |m: &member::Member| (m.state(), m.was_removed(), m.readiness());

@@ -122,7 +122,8 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
     }
     let mut keys = v.parse_each("keys", ClusterKey::parse);
     let mut admin_keys = v.parse_each("admin-keys", AdminKey::parse);
-    let (own_keys, own_admin_keys) = (keys.len(), admin_keys.len());
+    let own_keys = keys.len();
+    let own_admin_keys = admin_keys.len();
     let (keys_file, admin_keys_file) = (v.path("keys-file"), v.path("admin-keys-file"));
     if let Some(path) = &keys_file {
         match read_cluster_keys(path) {
@@ -136,7 +137,8 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
     if let Some(path) = &admin_keys_file {
         admin_keys.extend(v.or_report("admin-keys-file", read_admin_keys(path)));
     }
-    let (interval, sync_interval) = (Duration::from_millis(200), Duration::from_secs(30));
+    let interval = Duration::from_millis(200);
+    let sync_interval = Duration::from_secs(30);
     Cluster {
         bind: v.parse("bind-address", Listen::parse),
         advertise: v.parse("advertise-address", Advertise::parse),

@@ -64,7 +64,8 @@ impl<'a> Reader<'a> {
 
     fn element(&mut self, keys: &[ConfigKey], name: &str, path: &str, of: &mut Map<String, Json>) {
         for key in keys {
-            let (name, path) = (join(name, key.name), format!("{path}.{}", key.name));
+            let name = join(name, key.name);
+            let path = format!("{path}.{}", key.name);
             self.value(key, &name, &path, &mut of[key.name]);
         }
     }

@@ -31,7 +31,8 @@ pub(crate) fn check_protocols(config: &Config) -> Vec<String> {
         it.enabled && subscribes && is_direct && it.subscription_protocol == wrong
     };
     let warning = |it: &InfluxDb| {
-        let (name, protocol) = (&it.name, wrong.as_str());
+        let name = &it.name;
+        let protocol = wrong.as_str();
         format!(
             "points of InfluxDB {name:?} cannot arrive: subscription-protocol is {protocol:?}, but \
              [http] https-enabled is {https}; remove subscription-protocol from [[influxdb]]"

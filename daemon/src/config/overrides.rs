@@ -232,7 +232,8 @@ impl Config {
     fn with(&self, settings: Settings) -> Result<Self, String> {
         let draft = Draft { settings, ..Draft::default() };
         let influxdb = build_influxdb(&draft, &self.hostname);
-        let (kubernetes, sections) = (build_kubernetes(&draft), build_sections(&draft));
+        let kubernetes = build_kubernetes(&draft);
+        let sections = build_sections(&draft);
         if let Some(error) = draft.errors.into_inner().first() {
             // The errors of handler sections are the original's, and name no key.
             let key = error.subject.starts_with('[').then(|| format!("{}: ", error.subject));

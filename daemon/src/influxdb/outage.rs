@@ -59,7 +59,8 @@ impl InfluxDbs {
 
     /// Records that an InfluxDB is reachable, or why it is not.
     fn note(&self, name: &Str, why: Option<&str>) {
-        let (now, mut outages) = (clock::now(), self.outages());
+        let now = clock::now();
+        let mut outages = self.outages();
         let current = outages.get_mut(name).filter(|outage| outage.end.is_none());
         match (current, why) {
             (None, Some(why)) => {
@@ -113,7 +114,8 @@ mod tests {
 
     #[test]
     fn outages_are_found_by_time() {
-        let (influxdbs, name) = (InfluxDbs::default(), Str::from("a"));
+        let influxdbs = InfluxDbs::default();
+        let name = Str::from("a");
         let ask = |after| influxdbs.outage(after).map(|it| (it.why.to_string(), it.end.is_some()));
         let before = clock::now();
         influxdbs.note(&name, None);

@@ -83,7 +83,8 @@ mod tests {
     #[tokio::test]
     async fn queries_beyond_the_limit_wait() {
         let listen = async || TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let (listener, other) = (listen().await, listen().await);
+        let listener = listen().await;
+        let other = listen().await;
         let section = |name: &str, listener: &TcpListener| {
             let address = listener.local_addr().expect("bound");
             format!("[[influxdb]]\nname = \"{name}\"\nurls = [\"http://{address}\"]\n")

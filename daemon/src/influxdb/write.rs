@@ -105,7 +105,8 @@ impl Item {
 
 impl Writer {
     pub(crate) fn new(influxdbs: Arc<InfluxDbs>, runtime: Handle) -> Arc<Self> {
-        let (state, stopping) = (Mutex::default(), watch::channel(false).0);
+        let state = Mutex::default();
+        let stopping = watch::channel(false).0;
         Arc::new(Self { influxdbs, runtime, state, stopping })
     }
 
@@ -185,7 +186,8 @@ impl Writer {
         if queue.status.trouble.is_some()
             && let Item::Lines { write: first, .. } = &items[0]
         {
-            let (to, mut bytes) = (Arc::clone(&first.to), first.lines.len());
+            let to = Arc::clone(&first.to);
+            let mut bytes = first.lines.len();
             let mut joins = |item: &mut Item| match item {
                 Item::Create(_) => false,
                 Item::Lines { write, .. } => {
@@ -408,7 +410,8 @@ mod tests {
             tokio::spawn(async move { axum::serve(listener, router).await });
             let writer = Writer::new(Arc::new(InfluxDbs::at(&url)), Handle::current());
             let counters = Arc::<engine::WriteCounters>::default();
-            let (to, lines) = (place(), "cpu value=1\n".repeat(4));
+            let to = place();
+            let lines = "cpu value=1\n".repeat(4);
             let write =
                 Write { node: "out".into(), to, lines, points: 4, counters: counters.clone() };
             writer.write(&"t".into(), write);
@@ -428,7 +431,8 @@ mod tests {
         let counters = Arc::<engine::WriteCounters>::default();
         let size = MAX_WAITING / 8;
         for points in 1..=10 {
-            let (to, counters) = (to.clone(), counters.clone());
+            let to = to.clone();
+            let counters = counters.clone();
             let write = Write { node: "out".into(), to, lines: "x".repeat(size), points, counters };
             writer.write(&"t".into(), write);
         }
@@ -438,7 +442,8 @@ mod tests {
             ("default", 8 * size, 1 + 2)
         );
         let to = Arc::new(Destination { database: "e".into(), ..Destination::clone(&to) });
-        let (lines, unused) = ("x".to_owned(), Arc::default());
+        let lines = "x".to_owned();
+        let unused = Arc::default();
         let write = Write { node: "out".into(), to, lines, points: 1, counters: unused };
         writer.write(&"t".into(), write);
         let lost: Vec<u64> = writer.status().iter().map(|(_, status)| status.lost).collect();

@@ -72,7 +72,8 @@ impl Reader {
 
     /// The InfluxDBs whose subscriptions bring the points of this database.
     fn sources(&self, dbrp: &Dbrp) -> Vec<Arc<Client>> {
-        let (clients, names) = (self.influxdbs.now(), self.subscriptions.sources(dbrp));
+        let clients = self.influxdbs.now();
+        let names = self.subscriptions.sources(dbrp);
         names.iter().filter_map(|name| Some(clients.get(name)?.1.clone())).collect()
     }
 
@@ -85,7 +86,8 @@ impl Reader {
     ) -> Slice {
         let mut reading = open.take().filter(|it| it.read == read).unwrap_or_else(|| {
             let (sender, slices) = mpsc::channel(1);
-            let (dbrps, wanted) = (spec.settings.dbrps.clone(), spec.plan.wanted());
+            let dbrps = spec.settings.dbrps.clone();
+            let wanted = spec.plan.wanted();
             let lane = if read.until.since(read.from) <= SHORT { &self.short } else { &self.long };
             lane.waiting.lock().push(Request { read, dbrps, wanted, slices: sender });
             lane.requested.notify_one();
@@ -106,7 +108,8 @@ impl Reader {
     async fn serve(&self, lane: &Lane) {
         loop {
             lane.requested.notified().await;
-            let (began, mut count) = (Instant::now(), 0);
+            let began = Instant::now();
+            let mut count = 0;
             while count < lane.waiting.lock().len() && began.elapsed() < GATHERING.1 {
                 count = lane.waiting.lock().len();
                 sleep(GATHERING.0).await;

@@ -31,8 +31,11 @@ impl Comparison {
     pub(crate) async fn run(self) {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut calls, mut looks, mut others) = (JoinSet::new(), JoinSet::new(), Vec::new());
-        let (mut was_cut_off, mut was_in_doubt) = (false, false);
+        let mut calls = JoinSet::new();
+        let mut looks = JoinSet::new();
+        let mut others = Vec::new();
+        let mut was_cut_off = false;
+        let mut was_in_doubt = false;
         loop {
             tokio::select! {
                 _ = ticks.tick() => {
@@ -85,7 +88,8 @@ async fn compare(
     other: Callee,
     request: CompareRequest,
 ) -> (MemberId, Option<LogPage>) {
-    let (request, deadline) = (Request::Compare(request), Call::Compare.deadline());
+    let request = Request::Compare(request);
+    let deadline = Call::Compare.deadline();
     match caller.call(&other.address, &other.header, &request, deadline).await {
         Ok(Ok(Reply::Log(page))) => (other.member, Some(page)),
         _ => (other.member, None),

@@ -63,7 +63,8 @@ impl Feed {
             queue.dropped += points as u64;
             return Admission::Dropped;
         }
-        (queue.bytes, queue.last) = (queue.bytes + bytes, bytes);
+        queue.bytes = queue.bytes + bytes;
+        queue.last = bytes;
         queue.full_since = queue.full_since.or(Some(now)).filter(|_| queue.is_full());
         if queue.is_full() { Admission::Full } else { Admission::Queued }
     }
@@ -89,7 +90,8 @@ impl Feed {
         self.update(|queue| {
             queue.bytes -= bytes;
             if queue.bytes <= QUEUE_BYTES / 2 {
-                (queue.is_dropping, queue.is_widened) = (false, false);
+                queue.is_dropping = false;
+                queue.is_widened = false;
             }
         });
     }
@@ -122,7 +124,8 @@ mod tests {
 
     #[test]
     fn a_queue_that_stays_full_drops_until_it_has_drained_to_half() {
-        let (feed, at) = (Feed::default(), Duration::from_millis);
+        let feed = Feed::default();
+        let at = Duration::from_millis;
         assert_eq!(feed.admit(QUEUE_BYTES - 2, 1, at(0)), Queued);
         assert_eq!([feed.admit(3, 1, at(0)), feed.admit(1, 1, at(999))], [Full, Full]);
         assert_eq!(feed.room().now_or_never(), None);

@@ -244,7 +244,8 @@ impl Ingest {
     /// Validates a body without ingesting it.
     pub(crate) fn check(body: &[u8]) -> Result<(), LineErrors> {
         let nowhere = Str::from("");
-        let (precision, mut interner) = (Precision::default(), Interner::new());
+        let precision = Precision::default();
+        let mut interner = Interner::new();
         let no_tasks = |_: &Str| false;
         line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &no_tasks)
             .map(|_| ())
@@ -262,7 +263,8 @@ impl Ingest {
         let each = POINT_BYTES.max(bytes / points.len().max(1));
         let mut full = Vec::new();
         {
-            let (shares, _order) = (self.shares(&dbrp.0, &dbrp.1, points), self.order.lock());
+            let shares = self.shares(&dbrp.0, &dbrp.1, points);
+            let _order = self.order.lock();
             let now = clock::elapsed();
             let Some(write) = self.write_log.write().add(now, dbrp, kind, fingerprint) else {
                 return;

@@ -43,7 +43,8 @@ impl Measurements {
     }
 
     fn select(&self, times: &Range<Time>, clauses: &str) -> String {
-        let (database, Range { start, end }) = (ident(&self.dbrp.0), times);
+        let database = ident(&self.dbrp.0);
+        let Range { start, end } = times;
         let from = self.in_database();
         format!(
             "SELECT * FROM {database}.{from} WHERE time >= {} AND time < {} {clauses}",
@@ -131,7 +132,8 @@ impl Measurements {
         // InfluxDB lists the tags of all series of the measurement.
         let tags = series.tags.iter().filter(|(_, value)| !value.is_empty());
         let tags: Tags = tags.map(|(key, value)| (intern(key), intern(value))).collect();
-        let (name, mut fields) = (intern(&series.name), Vec::new());
+        let name = intern(&series.name);
+        let mut fields = Vec::new();
         for row in series.values {
             let Some(time) = row.first().and_then(Json::as_i64) else { continue };
             let field = |((name, is_integer), json): (&(Str, bool), &Json)| {

@@ -301,7 +301,8 @@ impl SubscriptionSync {
     async fn leave(mut self, names: SubscriberIdentity) {
         self.config.disable_subscriptions = true;
         if let Err(error) = self.pass(names).await {
-            let (cluster, subscription) = (&self.config.name, self.desired(names).name);
+            let cluster = &self.config.name;
+            let subscription = self.desired(names).name;
             tracing::warn!(
                 service = "influxdb", %cluster, %subscription, %error,
                 "failed to drop subscriptions: drop them in InfluxDB manually"

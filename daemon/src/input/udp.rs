@@ -63,7 +63,8 @@ impl UdpInputs {
             SockRef::from(&socket).set_recv_buffer_size(config.read_buffer)?;
         }
         socket.set_nonblocking(true)?;
-        let (address, socket) = (socket.local_addr()?, UdpSocket::from_std(socket)?);
+        let address = socket.local_addr()?;
+        let socket = UdpSocket::from_std(socket)?;
         let counts = Arc::new(UdpCounts::default());
         self.lock().insert(address, counts.clone());
         let (queue, waiting) = mpsc::channel(config.buffer.max(1));

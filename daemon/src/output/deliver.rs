@@ -158,7 +158,8 @@ fn name_of(attempt: &Attempt) -> u128 {
 /// Logs and reports a delivery that is set aside. Returns the reason.
 fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
     let why = "this member crashed twice while delivering the event and will not try again";
-    let (handler, body) = (&attempt.handler, &attempt.event.body);
+    let handler = &attempt.handler;
+    let body = &attempt.event.body;
     tracing::error!(level = %body.level, message = %body.message, "{why}");
     crashes.report(format!("alert {} for handler {handler}", body.id));
     why.to_owned()
@@ -167,7 +168,8 @@ fn report_set_aside(attempt: &Attempt, crashes: &CrashGuard) -> String {
 /// The history record for a failed first attempt.
 fn failing(attempt: &Attempt, reason: String) -> AlertUpdate {
     let Attempt { handler, event, .. } = attempt;
-    let (state, now) = (DeliveryState::Failing, clock::now());
+    let state = DeliveryState::Failing;
+    let now = clock::now();
     let delivery = DeliveryRecord::new(&handler.topic, handler.handler.clone(), state, now);
     let deliveries = vec![DeliveryRecord { reason, attempts: 1, ..delivery }];
     let is_forced = event.forced.is_some();

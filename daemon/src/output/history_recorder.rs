@@ -47,7 +47,8 @@ enum Job {
 impl Recorder {
     /// Starts the thread, which ends with the recorder.
     pub(crate) fn start(data_dir: &Path, config: &Alert) -> Self {
-        let (dir, lost) = (data_dir.join("history"), Arc::<AtomicU64>::default());
+        let dir = data_dir.join("history");
+        let lost = Arc::<AtomicU64>::default();
         let (jobs, inbox) = sync_channel(WAITING);
         let files = Files::new(dir.clone(), config.history_size, config.history_time);
         let writer = Writer { files, lost: lost.clone(), is_failing: false };
@@ -111,7 +112,8 @@ impl Writer {
                 // Sleeping, unlike a timed receive, spares senders the cost of waking this thread.
                 thread::sleep(PAUSE);
             }
-            let (mut updates, mut flushed) = (Vec::new(), Vec::new());
+            let mut updates = Vec::new();
+            let mut flushed = Vec::new();
             for job in std::iter::once(first).chain(inbox.try_iter().take(WAITING)) {
                 match job {
                     Job::Record(update) => updates.push(update),
@@ -119,14 +121,16 @@ impl Writer {
                 }
             }
             updates.iter().for_each(log);
-            let (mut lines, mut count) = (Vec::new(), 0);
+            let mut lines = Vec::new();
+            let mut count = 0;
             for record in records(&updates) {
                 serde_json::to_writer(&mut lines, &record).expect("plain data");
                 lines.push(b'\n');
                 count += 1;
                 if lines.len() >= self.files.batch() {
                     self.write(&lines, count);
-                    (lines, count) = (Vec::new(), 0);
+                    lines = Vec::new();
+                    count = 0;
                 }
             }
             self.write(&lines, count);
@@ -150,7 +154,8 @@ impl Writer {
 
 /// Builds one record per alert. Most alerts are raised and sent within one batch, so this halves the work and the space.
 fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
-    let (mut records, mut index) = (Vec::<AlertRecord>::new(), BTreeMap::new());
+    let mut records = Vec::<AlertRecord>::new();
+    let mut index = BTreeMap::new();
     for update @ AlertUpdate { body, deliveries, .. } in updates {
         let at = *index.entry(Arc::as_ptr(body)).or_insert(records.len());
         match records.get_mut(at) {
@@ -164,8 +169,10 @@ fn records(updates: &[AlertUpdate]) -> Vec<AlertRecord> {
 /// Logs a new alert with the same fields as the original Kapacitor, and each delivery that has an outcome.
 fn log(update: &AlertUpdate) {
     let body = &*update.body;
-    let (task, node) = (&body.data.task, body.source.node());
-    let (id, level) = (&body.id, body.level);
+    let task = &body.data.task;
+    let node = body.source.node();
+    let id = &body.id;
+    let level = body.level;
     if update.is_raised {
         tracing::debug!(
             service = "kapacitor", task_master = "main", %task, node, %level, %id,

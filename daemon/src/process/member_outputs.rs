@@ -65,7 +65,8 @@ impl Executor for OutputExecutor {
             Output::Datagram { to, bytes } => self.packets.send(&self.member, to.address, bytes),
             Output::GossipSync { to, bytes } => self.sync(to, bytes),
             Output::Call { id, to, header, request, deadline } => {
-                let (handle, caller) = (self.member.clone(), self.dialer.caller.clone());
+                let handle = self.member.clone();
+                let caller = self.dialer.caller.clone();
                 self.runtime.spawn(async move {
                     fault::calling(&request);
                     let result = caller.call(&to, &header, &request, deadline).await;
@@ -74,7 +75,8 @@ impl Executor for OutputExecutor {
                 });
             }
             Output::Probe { id, service, address, member, deadline } => {
-                let (handle, dialer) = (self.member.clone(), self.dialer.clone());
+                let handle = self.member.clone();
+                let dialer = self.dialer.clone();
                 self.runtime.spawn(async move {
                     let result = dialer.probe(service, &address, member, deadline).await;
                     handle.tell(Input::Probed { id, result });

@@ -88,9 +88,10 @@ async fn start_parts(
     let sockets = Sockets::bind(&config).await?;
     let addrs = sockets.addrs()?;
     let restored = restore::restore(&config, &store, &stored, addrs.advertised(&config))?;
-    let (cluster, state) = (restored.member.cluster(), restored.member.state());
-    let (written, rpc_address) =
-        (shared::written(&restored.member), restored.addresses.rpc.clone());
+    let cluster = restored.member.cluster();
+    let state = restored.member.state();
+    let written = shared::written(&restored.member);
+    let rpc_address = restored.addresses.rpc.clone();
 
     let (notices, notice_inbox) = mpsc::unbounded_channel();
     let (crashed, crashed_tasks) = mpsc::unbounded_channel();
@@ -109,7 +110,8 @@ async fn start_parts(
     let problems = Arc::<Problems>::default();
     let (stopped_sender, stopped) = oneshot::channel();
     let (rpc_stop, rpc) = serve_rpc(&app, &problems, sockets.rpc);
-    let (member, seeds) = (&app.member, config.cluster.seeds.clone());
+    let member = &app.member;
+    let seeds = config.cluster.seeds.clone();
     let mut background = vec![
         tokio::spawn(MemberNotices { app: app.clone() }.run(notice_inbox, stopped_sender)),
         tokio::spawn(cluster::datagram::receive(sockets.udp, member.clone())),
@@ -228,7 +230,8 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
         closed_connections: app.closed_connections.clone(),
         ..ListenerLimits::default()
     };
-    let (tls, grace) = (Some(app.credentials.acceptor()), Duration::from_secs(1));
+    let tls = Some(app.credentials.acceptor());
+    let grace = Duration::from_secs(1);
     let (stop, stops) = watch::channel(false);
     (
         stop,
@@ -247,7 +250,8 @@ fn serve_http(
         ..ListenerLimits::default()
     };
     let tls = tls::http_server(&app.config)?.map(|acceptor| watch::channel(acceptor).1);
-    let (refused, grace) = (app.http_rejections.clone(), app.config.http.shutdown_timeout / 2);
+    let refused = app.http_rejections.clone();
+    let grace = app.config.http.shutdown_timeout / 2;
     let (stop, stops) = watch::channel(false);
     Ok((stop, tokio::spawn(serve(socket, router, limits, tls, refused, stops, grace))))
 }

@@ -152,7 +152,8 @@ impl ProblemList {
             let key = (kind, subject);
             let since = before.get(&key).map_or(now, |problem| problem.since.min(now));
             let text = text.chars().take(MAX_TEXT).collect();
-            let (kind, subject) = (KINDS[kind].name.to_owned(), key.1.clone());
+            let kind = KINDS[kind].name.to_owned();
+            let subject = key.1.clone();
             let problem = Problem { kind, subject, since, count, text, remedy };
             self.own.entry(key).or_insert(problem);
         }
@@ -216,7 +217,8 @@ impl ProblemList {
     }
 
     fn set_members(&mut self, me: MemberId, up: BTreeMap<MemberId, Str>, all: &[MemberId]) {
-        (self.me, self.members) = (Some(me), up);
+        self.me = Some(me);
+        self.members = up;
         // Keep the reports of unreachable members: they resend them only after a restart.
         self.others.retain(|id, _| all.contains(id));
     }

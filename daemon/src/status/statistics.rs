@@ -39,7 +39,8 @@ fn point(set: &Json, database: &Str, policy: &Str, time: Time) -> Option<Point> 
     let fields = set["values"].as_object()?.iter();
     let fields: Fields =
         fields.filter_map(|(key, v)| Some((key.as_str().into(), field(v)?))).collect();
-    let (name, tags) = (set["name"].as_str()?.into(), tags.collect());
+    let name = set["name"].as_str()?.into();
+    let tags = tags.collect();
     Some(Point {
         database: database.clone(),
         retention_policy: policy.clone(),

@@ -128,7 +128,8 @@ impl Journal {
         records: impl IntoIterator<Item = (u8, &'a [u8])>,
         written: &dyn Fn(),
     ) -> Result<Position, JournalError> {
-        let (mut count, mut body) = (0, Vec::new());
+        let mut count = 0;
+        let mut body = Vec::new();
         for (kind, bytes) in records {
             if bytes.len() > RECORD_LIMIT {
                 self.refused.fetch_add(1, Ordering::Relaxed);
@@ -156,7 +157,8 @@ impl Journal {
         if self.disk_is_full.load(Ordering::Relaxed) {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        let (first, bytes) = (segments.next, frame_size(body.len()));
+        let first = segments.next;
+        let bytes = frame_size(body.len());
         if !segments.current.as_ref().is_some_and(|current| current.has_room(bytes)) {
             let size = self.segment_bytes.max((HEADER + bytes + HEADER) as u64);
             let new = Segment::start(&self.dir, segments.next_segment, first, size)?;

@@ -102,7 +102,8 @@ impl Store {
             return Err(OpenError::JournalCut { dir, found, expected });
         }
         let identity = IdentityFiles::new(data_dir);
-        let (trouble, backup) = (Mutex::default(), Mutex::default());
+        let trouble = Mutex::default();
+        let backup = Mutex::default();
         Ok(Self { journal, database, identity, path, trouble, backup, _lock: lock })
     }
 

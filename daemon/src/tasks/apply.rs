@@ -27,7 +27,8 @@ pub(crate) async fn apply(
     right: &HostRight,
     dry_run: bool,
 ) -> TaskResult<Applied> {
-    let (scope, mut report) = (Scope::of(request, right)?, Report::default());
+    let scope = Scope::of(request, right)?;
+    let mut report = Report::default();
     let (template_files, task_files, handler_files) = block_in_place(|| {
         check_paths(request, &mut report);
         (

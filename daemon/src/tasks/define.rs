@@ -95,7 +95,8 @@ impl Tasks {
         if is_same && new.runs_like(&old) && !restarts {
             return Ok(old.id);
         }
-        let (new_id, mut edits) = (new.id.clone(), vec![Edit::PutTask(new)]);
+        let new_id = new.id.clone();
+        let mut edits = vec![Edit::PutTask(new)];
         if new_id != id {
             check_id("task", &new_id)?;
             if self.task(&new_id).is_some() {
@@ -154,7 +155,8 @@ impl Tasks {
         if !keeps_dbrps {
             new.dbrps = checked.dbrps_or(request.dbrps, "in implicitly and explicitly")?;
         }
-        (new.kind, new.status) = (checked.kind, request.status.unwrap_or(old.status));
+        new.kind = checked.kind;
+        new.status = request.status.unwrap_or(old.status);
         if (old.status, new.status) == (TaskStatus::Disabled, TaskStatus::Enabled) {
             new.last_enabled = Some(new.modified);
         }
@@ -177,7 +179,8 @@ impl Tasks {
         let (old, _) = self.task(id).ok_or_else(|| TaskError::NotFound("no task exists".into()))?;
         let request = TaskRequest { status: Some(TaskStatus::Enabled), ..TaskRequest::default() };
         let mut new = self.patched(&old, request, right)?;
-        (new.has_run, new.reloads) = (true, old.reloads.wrapping_add(1));
+        new.has_run = true;
+        new.reloads = old.reloads.wrapping_add(1);
         new.last_enabled = Some(new.modified);
         self.check_before_storing(&new)?;
         self.commit(vec![Edit::PutTask(new)]).await?;

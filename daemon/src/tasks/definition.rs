@@ -98,7 +98,8 @@ impl TaskDefinition {
 
     /// Makes a new definition the successor of this `old` one.
     pub(super) fn succeed(&mut self, old: &Self) {
-        (self.created, self.reloads) = (old.created, old.reloads);
+        self.created = old.created;
+        self.reloads = old.reloads;
         self.has_run = old.has_run || old.last_enabled.is_some();
     }
 

@@ -68,7 +68,8 @@ impl Tasks {
     /// Members delete first and ask afterwards, so the last one finds that no other has the task. A member that does
     /// not respond may still have it.
     async fn is_kept_elsewhere(&self, id: &str) -> bool {
-        let (member, key) = (&self.runner.member, SpecKey::task(id));
+        let member = &self.runner.member;
+        let key = SpecKey::task(id);
         if self.shared.is_some() && !loaded::keys(&self.store).is_ok_and(|it| it.contains(&key)) {
             // Without a tombstone, this member has only left the cluster that has the task.
             let has_tombstone =
@@ -89,7 +90,8 @@ impl Tasks {
         mut matches: impl FnMut(&CurrentAlert) -> bool,
         author: &str,
     ) -> TaskResult<Vec<Str>> {
-        let (member, caller) = (&self.runner.member, &self.runner.caller);
+        let member = &self.runner.member;
+        let caller = &self.runner.caller;
         let on = member.look(|member| member.alerts_on(|_| true)).await;
         let on = on.map_err(|_| TaskError::Failed("this member is shutting down".into()))?;
         let mut by_alert: BTreeMap<_, Vec<&CurrentAlert>> = BTreeMap::new();

@@ -74,7 +74,8 @@ impl Tasks {
                 .chain(pagers.map(str::to_owned))
                 .collect::<BTreeSet<_>>()
         };
-        let (reads, own_places) = (own.measurements(), places(&own));
+        let reads = own.measurements();
+        let own_places = places(&own);
         let shared_place = |other: &Plan| {
             let is_alike = other.has_default_id() && other.measurements() == reads;
             is_alike

@@ -84,8 +84,10 @@ impl Tasks {
         wanted: WantedFields,
     ) -> BTreeMap<Str, LiveFields> {
         let look = move |running: &RunningTask| {
-            let (id, task) = (&running.id, running.task());
-            let (now, WantedFields { stats, dot, labels, .. }) = (clock::now(), wanted);
+            let id = &running.id;
+            let task = running.task();
+            let now = clock::now();
+            let WantedFields { stats, dot, labels, .. } = wanted;
             (stats.then(|| task.stats(now)), dot.then(|| task.dot_running(id, labels, now)))
         };
         let seen = match ids {
@@ -101,7 +103,8 @@ impl Tasks {
         };
         let sizes = self.measure(if wanted.memory { ids } else { &[] }).await;
         let fields = |(id, (stats, dot)): (Str, (Option<_>, _))| {
-            let (index, memory) = (self.runner.conditions(&id), sizes.get(&id).copied());
+            let index = self.runner.conditions(&id);
+            let memory = sizes.get(&id).copied();
             (id, LiveFields { stats: stats.as_ref().map(view::stats), dot, index, memory })
         };
         seen.into_iter().map(fields).collect()

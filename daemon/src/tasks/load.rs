@@ -54,7 +54,8 @@ pub(crate) struct Loader {
 
 impl Loader {
     pub(crate) fn new(config: &Config, tasks: Arc<Tasks>, member: MemberHandle) -> Self {
-        let (right, (errors, loading)) = (HostRight::new(config).full(), Default::default());
+        let right = HostRight::new(config).full();
+        let (errors, loading) = Default::default();
         Self { config: config.load.clone(), tasks, member, right, errors, loading }
     }
 
@@ -252,7 +253,8 @@ impl Load<'_> {
         notify::Handler::compile(spec.clone())?;
         let put = Command::PutHandler { spec: spec.clone(), create: false, file: Some(from) };
         if self.loader.member.command(put).await? == Done::FileReplaced {
-            let (topic, handler) = (&spec.topic, &spec.id);
+            let topic = &spec.topic;
+            let handler = &spec.id;
             tracing::info!(service = "load", topic, handler, file = %file.display(), "a later edit overrides the file");
         }
         Ok(())

@@ -52,7 +52,8 @@ impl Tasks {
         right: &HostRight,
     ) -> TaskResult<Vec<Rejection>> {
         let _changing = self.begin_change().await;
-        let (mut edits, mut rejections) = (Vec::new(), Vec::new());
+        let mut edits = Vec::new();
+        let mut rejections = Vec::new();
         tokio::task::block_in_place(|| {
             for change in changes {
                 let key = change.key();

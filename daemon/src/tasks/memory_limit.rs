@@ -67,7 +67,8 @@ impl Tasks {
         while !open.is_empty() {
             let ids: Vec<Str> = open.keys().cloned().collect();
             // Each worker gets its own copy of the deadline, which is set at its first task.
-            let (before, deadline) = (Arc::new(open), std::cell::OnceCell::new());
+            let before = Arc::new(open);
+            let deadline = std::cell::OnceCell::new();
             let look = move |running: &RunningTask| {
                 let deadline = *deadline.get_or_init(|| Instant::now() + TIME_SLICE);
                 let mut measurement = before[&running.id];
@@ -96,7 +97,8 @@ impl Tasks {
 
 /// Waits until the tasks may have outgrown the limit, or until the next measurement is due.
 async fn wait_for_growth(limit: usize) {
-    let (began, mut lowest) = (Instant::now(), memory::resident());
+    let began = Instant::now();
+    let mut lowest = memory::resident();
     while began.elapsed() < MEASURE_INTERVAL {
         sleep(WATCH_INTERVAL).await;
         let resident = memory::resident();

@@ -41,7 +41,8 @@ impl Tasks {
     async fn others_to_run(&self, id: &str) -> Vec<Callee> {
         let id = id.to_owned();
         let look = move |member: &Member| {
-            let (placement, mut others) = (member.placement(), member.others());
+            let placement = member.placement();
+            let mut others = member.others();
             let is_shared = member.specs().value(&SpecKey::task(&id)).is_some();
             others.retain(|it| is_shared && it.is_up && placement.is_assigned(&id, it.member));
             others

@@ -107,8 +107,10 @@ impl Recordings {
         task: &str,
         stop: Time,
     ) -> TaskResult<Recording> {
-        let (task, runner) = (self.task(task, TaskKind::Stream)?, &self.tasks.runner);
-        let (dbrps, wanted) = (runner.settings(&task).dbrps, runner.plan(&task)?.measurements());
+        let task = self.task(task, TaskKind::Stream)?;
+        let runner = &self.tasks.runner;
+        let dbrps = runner.settings(&task).dbrps;
+        let wanted = runner.plan(&task)?.measurements();
         let (sender, points) = channel();
         let feed = Arc::<Feed>::default();
         let tap = Tap { ingest: runner.ingest.clone(), key: runner.new_key() };
@@ -163,7 +165,9 @@ impl Recordings {
         kind: TaskKind,
         work: impl FnOnce(&Self, &Path, &RunControl) -> RunResult + Send + 'static,
     ) -> TaskResult<Recording> {
-        let (this, own_id, path) = (self.clone(), id.to_owned(), self.path(id, kind));
+        let this = self.clone();
+        let own_id = id.to_owned();
+        let path = self.path(id, kind);
         if self.runs.get(id).is_some() || path.exists() {
             return Err(TaskError::Failed("recording already exists".into()));
         }

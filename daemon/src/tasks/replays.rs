@@ -113,7 +113,8 @@ impl Replays {
             }
             ReplaySource::Past(_) | ReplaySource::Query(_) => {}
         }
-        let (this, replay) = (self.clone(), id.to_owned());
+        let this = self.clone();
+        let replay = id.to_owned();
         self.runs.begin(id, info, move |info, control| {
             let (sender, commands) = channel();
             this.commands.lock().insert(replay.clone(), sender.clone());
@@ -126,7 +127,8 @@ impl Replays {
 
     /// Plays a recording, or data from InfluxDB by way of a temporary file.
     fn run(&self, job: &Job, source: ReplaySource) -> RunResult<Json> {
-        let (recordings, kind) = (&self.recordings, job.task.kind);
+        let recordings = &self.recordings;
+        let kind = job.task.kind;
         let path = recordings.path(&format!("{TEMPORARY}{}", job.id), kind);
         let saved = match source {
             ReplaySource::Recording => {

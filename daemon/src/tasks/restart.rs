@@ -59,7 +59,8 @@ impl Tasks {
         let _changing = self.changing.lock().await;
         // A change may have stopped or restarted it in the meantime.
         let is_current = self.runner.handle(&id).is_some_and(|handle| handle.start == start);
-        let (now, error) = (clock::now(), panic.to_string());
+        let now = clock::now();
+        let error = panic.to_string();
         let known = self.task(&id).and_then(|(_, state)| state.crashes);
         let mut crashes = known.map(|it| it.crashes).unwrap_or_default();
         crashes.add(now);

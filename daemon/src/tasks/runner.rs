@@ -234,7 +234,8 @@ impl Runner {
     }
 
     pub(super) fn build(&self, task: &TaskDefinition) -> TaskResult<(Task, Plan)> {
-        let (plan, settings) = (self.plan(task)?, &self.settings(task));
+        let plan = self.plan(task)?;
+        let settings = &self.settings(task);
         let clusters = &self.context.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
             let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
@@ -247,14 +248,16 @@ impl Runner {
 
     /// Plans a task for running, including the switch of `[deadman] global`.
     pub(crate) fn plan(&self, task: &TaskDefinition) -> TaskResult<Plan> {
-        let (functions, deadman) = (self.context.functions.known(), self.context.deadman.global);
+        let functions = self.context.functions.known();
+        let deadman = self.context.deadman.global;
         let checked = script::evaluate(&task.script, Some(&task.vars), &functions, deadman);
         let checked = checked.map_err(|error| TaskError::Failed(error.to_string()))?;
         managed::confine(checked.plan, task)
     }
 
     pub(crate) fn settings(&self, task: &TaskDefinition) -> Settings {
-        let (cluster, Deadman { id, message, .. }) = (self.cluster(), &self.context.deadman);
+        let cluster = self.cluster();
+        let Deadman { id, message, .. } = &self.context.deadman;
         Settings {
             task_id: task.id.as_str().into(),
             dbrps: task
@@ -287,7 +290,8 @@ impl Runner {
     }
 
     pub(super) fn spec(&self, task: &TaskDefinition, member: MemberId) -> TaskResult<TaskSpec> {
-        let (plan, settings) = (self.build(task)?.1, self.settings(task));
+        let plan = self.build(task)?.1;
+        let settings = self.settings(task);
         let is_read = |(id, output): &(String, Filter)| {
             *id != task.id && plan.may_read(&settings.dbrps, output)
         };
@@ -333,7 +337,8 @@ impl Runner {
         (paused, replaced): (Option<PausedTask>, Option<&TaskDefinition>),
         occasion: Occasion,
     ) -> TaskResult {
-        let (id, version) = (Str::from(definition.id.as_str()), definition.version());
+        let id = Str::from(definition.id.as_str());
+        let version = definition.version();
         let name = id.clone();
         let look = move |member: &Member| {
             (member.id(), matches!(member.next_source(&name, &[]), NextSource::Nobody))
@@ -363,11 +368,13 @@ impl Runner {
         let has_inherited = inherited.is_some();
         let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
         let (mut running, needs) = RunningTask::new(key, replica, feed.clone());
-        (running.start, running.version) = (handle.start, version);
+        running.start = handle.start;
+        running.version = version;
         running.is_saved.set(!has_inherited);
         running.writes_history =
             self.context.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
-        let (progress, worker) = (running.replica.progress(), handle.worker.clone());
+        let progress = running.replica.progress();
+        let worker = handle.worker.clone();
         let has_state = has_inherited || is_alone;
         if has_state {
             running.agents = block_in_place(|| self.start_agents(&handle));

@@ -66,7 +66,8 @@ pub(super) fn evaluate(
     functions: &Functions,
     deadman: Option<(f64, Duration)>,
 ) -> TaskResult<CheckedScript> {
-    let ((program, task_type), template) = (parse(script)?, vars.is_none());
+    let (program, task_type) = parse(script)?;
+    let template = vars.is_none();
     let vars = &vars.map(vars::from_json).transpose()?.unwrap_or_default();
     let definition = engine::Definition { task_type, vars, template, functions, deadman };
     let plan = Plan::build(script, definition).map_err(invalid)?;

@@ -85,7 +85,8 @@ impl engine::Sideloads for Sideloads {
     fn open(&self, source: &str) -> Result<Arc<dyn Sideload>, String> {
         let known = self.lock().get(source).and_then(Weak::upgrade);
         let opened = known.unwrap_or_else(|| {
-            let (values, seen) = (RwLock::default(), Mutex::default());
+            let values = RwLock::default();
+            let seen = Mutex::default();
             Arc::new(Source { name: source.to_owned(), values, seen })
         });
         self.read(&opened)?;

@@ -56,7 +56,8 @@ impl Tasks {
             reads: self.runner.settings(task).dbrps,
             loops_back_to: plan.loopback_targets().collect(),
         });
-        let (id, ties) = (task.id.clone(), Arc::new(ties.unwrap_or_default()));
+        let id = task.id.clone();
+        let ties = Arc::new(ties.unwrap_or_default());
         self.update_run_state(&id, |state| state.ties = Some(ties.clone()));
         changes.placement.notify_one();
         let look = move |member: &Member| {
@@ -94,7 +95,8 @@ impl Tasks {
 
     /// Returns the tasks that this member should start (true) or stop (false).
     async fn misplaced(&self) -> Vec<(String, bool)> {
-        let (mut tasks, mut looped) = (Vec::new(), BTreeSet::new());
+        let mut tasks = Vec::new();
+        let mut looped = BTreeSet::new();
         for (id, (_, state)) in &self.definitions.lock().tasks {
             let Some(ties) = &state.ties else { continue };
             looped.extend(ties.loops_back_to.iter().cloned());
@@ -102,7 +104,8 @@ impl Tasks {
         }
         let loaded = loaded::keys(&self.store).unwrap_or_default();
         let look = move |member: &Member| {
-            let (placement, aggregated) = (member.placement(), member.aggregated_topics());
+            let placement = member.placement();
+            let aggregated = member.aggregated_topics();
             let decide = |(id, ties): (String, Arc<LocalTies>)| {
                 let is_spread = ties.allow_spreading(&id, member, &aggregated)
                     && (loaded.is_empty() || !loaded.contains(&SpecKey::task(&id)))

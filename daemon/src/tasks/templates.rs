@@ -24,12 +24,15 @@ impl Tasks {
         script: &str,
         right: &HostRight,
     ) -> TaskResult<TaskTemplate> {
-        let (id, now) = (id_or_new("template", id)?, clock::now());
+        let id = id_or_new("template", id)?;
+        let now = clock::now();
         let checked = script::check_template(script, &self.functions())?;
         checked.permit(right)?;
         checked.plan.check_templates().map_err(script::invalid)?;
-        let (script, vars) = (script.to_owned(), vars::to_json(checked.plan.vars(), true));
-        let (kind, privileged) = (checked.kind, right.is_full);
+        let script = script.to_owned();
+        let vars = vars::to_json(checked.plan.vars(), true);
+        let kind = checked.kind;
+        let privileged = right.is_full;
         Ok(TaskTemplate {
             id,
             kind,
@@ -70,7 +73,8 @@ impl Tasks {
         let missing = || TaskError::NotFound("template does not exist, cannot update".into());
         let mut new =
             TaskTemplate { modified: clock::now(), ..self.template(id).ok_or_else(missing)? };
-        let (mut edits, mut enabled) = (Vec::new(), Vec::new());
+        let mut edits = Vec::new();
+        let mut enabled = Vec::new();
         if !request.id.is_empty() && request.id != id {
             check_id("template", &request.id)?;
             if self.template(&request.id).is_some() {

@@ -67,7 +67,8 @@ impl Functions {
             // Retries must not keep a stopped member alive.
             let functions = Arc::downgrade(&functions);
             tokio::spawn(async move {
-                let (name, mut pause) = (Str::from(name), MIN_BACKOFF);
+                let name = Str::from(name);
+                let mut pause = MIN_BACKOFF;
                 loop {
                     let answer = describe(&name, &function).await;
                     let Some(functions) = functions.upgrade() else { return };
@@ -119,7 +120,8 @@ impl Functions {
     pub(crate) fn start(&self, task: &Str, specs: Vec<AgentSpec>, wake: &Wake) -> Vec<Agent> {
         let start = |spec: AgentSpec| {
             let function = self.configured.get(&*spec.function)?.clone();
-            let (store, interval) = (self.store.clone(), self.snapshot_interval);
+            let store = self.store.clone();
+            let interval = self.snapshot_interval;
             let state = SnapshotStore::new(store, interval, task, &spec.node);
             Some(Agent::start(function, task.clone(), spec, state, wake.clone()))
         };

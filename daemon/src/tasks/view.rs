@@ -79,7 +79,8 @@ impl Tasks {
         let members: Vec<_> = self.runner.member.look(look).await.unwrap_or_default();
         let render = |(id, members): (&String, Option<BTreeSet<Str>>)| {
             let mut live = live.remove(&**id).unwrap_or_default();
-            let (index, memory) = (std::mem::take(&mut live.index), live.memory);
+            let index = std::mem::take(&mut live.index);
+            let memory = live.memory;
             let mut task = self.task_json(id, live, options, fields)?;
             if with_index && !index.is_empty() {
                 task["index"] = json!(index);
@@ -106,7 +107,8 @@ impl Tasks {
         options: ViewOptions,
         fields: &[&str],
     ) -> Option<Json> {
-        let ((task, state), trouble) = (self.task(id)?, self.runner.trouble(id));
+        let (task, state) = self.task(id)?;
+        let trouble = self.runner.trouble(id);
         let static_dot = || Some(self.check_script(&task).ok()?.plan.dot(id));
         let dot = live.dot.or_else(|| wants(fields, "dot").then(static_dot).flatten());
         let executing = state.executing && trouble.is_none();
@@ -162,7 +164,8 @@ impl Tasks {
 
     /// Searches the ids and errors of tasks. Tasks with an error come first.
     pub(crate) fn find(&self, limit: usize, matches: impl Fn(&[&str]) -> bool) -> FoundTasks {
-        let (known, problems) = (self.definitions.lock(), self.problems.lock());
+        let known = self.definitions.lock();
+        let problems = self.problems.lock();
         let error = |id, state| self.run_error(id, state).or_else(|| problems.get(id).cloned());
         let mut all: Vec<_> = known.tasks.iter().map(|(id, (_, s))| (id, error(id, s))).collect();
         all.sort_by_key(|(_, error)| error.is_none());

@@ -256,7 +256,8 @@ impl Loop {
             Job::Start(mut running) => {
                 self.runs += 1;
                 running.run = self.runs;
-                let (key, held) = (running.key, self.held.remove(&running.key));
+                let key = running.key;
+                let held = self.held.remove(&running.key);
                 for points in held.into_iter().flat_map(|(inbox, _)| inbox) {
                     running.replica.handle_points(points);
                 }
@@ -268,10 +269,12 @@ impl Loop {
                 let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
                 if let Some(agents) = agents {
                     self.runs += 1;
-                    (running.run, running.agents) = (self.runs, agents);
+                    running.run = self.runs;
+                    running.agents = agents;
                     running.is_saved.set(false);
                 }
-                let (now, replica) = (clock::elapsed(), &mut running.replica);
+                let now = clock::elapsed();
+                let replica = &mut running.replica;
                 match supply {
                     Supply::Response(it) => {
                         replica.handle_response(clock::both(), it, &self.host.log().read());
@@ -385,7 +388,8 @@ impl Loop {
     /// Runs one slice of a task. Returns false if it could not run.
     fn run_slice(&mut self, key: TaskKey) -> bool {
         let Some(running) = self.tasks.get_mut(&key) else { return false };
-        let (now, host) = (clock::both(), &*self.host);
+        let now = clock::both();
+        let host = &*self.host;
         running.replica.check(now.elapsed, &host.log().read());
         let has_room = host.has_room(running);
         let takes_points = has_room && running.agents.iter().all(Agent::has_room);
@@ -510,7 +514,9 @@ impl RunningTask {
             Output::Load => _ = self.needs.send(Need::Load),
             Output::Read(read) => _ = self.needs.send(Need::Read(read)),
             Output::Gap(gap) => {
-                let (from, until, why) = (gap.from, gap.until, &gap.why);
+                let from = gap.from;
+                let until = gap.until;
+                let why = &gap.why;
                 tracing::warn!(service = "tasks", task = %self.id, %from, %until, why, "failed to read missed points from InfluxDB");
                 self.gap = Some(gap);
             }

@@ -56,8 +56,9 @@ struct AlertFacts {
 }
 
 pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Params) -> PageResult {
-    let (topic, id, now) =
-        (params.get("topic").to_owned(), params.get("id").to_owned(), clock::now());
+    let topic = params.get("topic").to_owned();
+    let id = params.get("id").to_owned();
+    let now = clock::now();
     let facts = app.member.look(move |member| AlertFacts::read(member, &topic, &id, now)).await?;
     let unknown = "no such alert: it recovered long ago, or its task or topic was deleted";
     let facts = facts.ok_or_else(|| ApiError::missing(unknown))?;
@@ -69,7 +70,8 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
     };
     let (inspection, history) =
         tokio::join!(inspect_task(&app, request), read_history(&app, &facts.alert, now));
-    let (history, token) = (history?, form::token_field(&app, &caller).await?);
+    let history = history?;
+    let token = form::token_field(&app, &caller).await?;
     let content = html! {
         (tokio::task::block_in_place(|| heading(&app, &facts, now, &token)))
         div #columns .columns {
@@ -136,7 +138,8 @@ impl AlertFacts {
 
 /// The alert's changes of level and its latest events, from all members, in order of event time.
 async fn read_history(app: &App, alert: &CurrentAlert, now: Time) -> PageResult<History> {
-    let (task, id) = (&alert.origin.task, &alert.id);
+    let task = &alert.origin.task;
+    let id = &alert.id;
     let query = HistoryQuery {
         until: now,
         task: task.to_string(),
@@ -300,7 +303,8 @@ fn notifications(facts: &AlertFacts, history: &History) -> Markup {
 }
 
 fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertRecord>) -> Markup {
-    let (origin, details) = (&alert.origin, plain_details(details));
+    let origin = &alert.origin;
+    let details = plain_details(details);
     let with_tag = |name: &str, value: &str| {
         AlertFilter { tags: vec![format!("{name}={value}")], ..AlertFilter::default() }.address()
     };

@@ -47,7 +47,8 @@ fn render(
     problems: &[ClusterProblem],
     params: &Params,
 ) -> (String, Markup) {
-    let (filter, now) = (AlertFilter::parse(params), snapshot.now);
+    let filter = AlertFilter::parse(params);
+    let now = snapshot.now;
     let mut all = snapshot.listed();
     all.retain(|it| it.alert.level > Level::Ok || now.since(it.alert.since) <= RECENT);
     let firing: Vec<_> = all.iter().copied().filter(|it| Shown::Firing.includes(it)).collect();

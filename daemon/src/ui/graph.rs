@@ -79,17 +79,20 @@ fn successors(node: &NodeOutline, limit: usize) -> impl Iterator<Item = usize> {
 
 /// Puts each node one row below its lowest parent. The first child of a node stays in its column.
 fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
-    let (mut cells, mut above) = (vec![Cell::default(); nodes.len()], vec![None; nodes.len()]);
+    let mut cells = vec![Cell::default(); nodes.len()];
+    let mut above = vec![None; nodes.len()];
     for (id, node) in nodes.iter().enumerate() {
         for next in successors(node, nodes.len()).filter(|next| *next > id) {
             if cells[next].row <= cells[id].row {
-                (cells[next].row, above[next]) = (cells[id].row + 1, Some(id));
+                cells[next].row = cells[id].row + 1;
+                above[next] = Some(id);
             }
         }
     }
     let below =
         |parent| (0..nodes.len()).rev().filter(|id| above[*id] == parent).collect::<Vec<_>>();
-    let (mut open, mut column) = (below(None), 0);
+    let mut open = below(None);
+    let mut column = 0;
     while let Some(id) = open.pop() {
         cells[id].column = column;
         let children = below(Some(id));
@@ -102,7 +105,9 @@ fn arrange(nodes: &[NodeOutline]) -> Vec<Cell> {
 /// An arrow between the nodes with these corners.
 fn arrow(from: (usize, usize), to: (usize, usize), is_dashed: bool) -> Markup {
     let is_next_row = to.1 == from.1 + ROW;
-    let (x1, y1, y2) = (from.0 + WIDTH / 2, from.1 + HEIGHT, to.1 - 1);
+    let x1 = from.0 + WIDTH / 2;
+    let y1 = from.1 + HEIGHT;
+    let y2 = to.1 - 1;
     let x2 = to.0 + if is_next_row && to.0 >= from.0 { WIDTH / 2 } else { WIDTH - 20 };
     // A longer arrow runs between two columns, so that it passes behind no node.
     let lane = if is_next_row { x1 } else { from.0 + WIDTH + GAP / 2 };
@@ -157,7 +162,9 @@ mod tests {
     use super::*;
 
     fn node(kind: &str, children: &[usize]) -> NodeOutline {
-        let (name, kind, children) = (kind.into(), kind.to_owned(), children.to_vec());
+        let name = kind.into();
+        let kind = kind.to_owned();
+        let children = children.to_vec();
         NodeOutline { name, kind, children, watchers: Vec::new(), activity: None }
     }
 

@@ -139,7 +139,8 @@ fn confirmation(
     token: &Markup,
 ) -> Markup {
     let alerts = snapshot.matching(silence);
-    let (total, from) = (count(alerts.len(), "alert"), first_row(params, alerts.len()));
+    let total = count(alerts.len(), "alert");
+    let from = first_row(params, alerts.len());
     html! {
         h1 { "New silence" }
         (snapshot.warning())

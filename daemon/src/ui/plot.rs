@@ -26,14 +26,16 @@ pub(super) fn plot(field: &JudgedField) -> Markup {
     let thresholds = &field.thresholds[..field.thresholds.len().min(MAX_THRESHOLDS)];
     let (lowest, highest) = range(values.iter().map(|it| it.1));
     let ticks = ticks(range(thresholds.iter().map(|it| it.1).chain([lowest, highest])));
-    let (bottom, top) = (ticks[0], ticks[ticks.len() - 1]);
+    let bottom = ticks[0];
+    let top = ticks[ticks.len() - 1];
     let y =
         |value: f64| format!("{:.1}", HEIGHT * (top - value.clamp(bottom, top)) / (top - bottom));
     let x =
         |time: Time| 100.0 - 100.0 * end.since(time).0 as f64 / end.since(start).0.max(1) as f64;
     let line: Vec<_> =
         values.iter().map(|(at, value)| format!("{:.1},{}", x(*at), y(*value))).collect();
-    let (name, line) = (cut(&field.name, NAME), line.join(" "));
+    let name = cut(&field.name, NAME);
+    let line = line.join(" ");
     let description = format!(
         "{name}: {} between {} and {}",
         count(values.len(), "value"),

@@ -50,7 +50,8 @@ pub(super) async fn end(
 
 fn row(silence: &Silence, snapshot: &AlertSnapshot, token: &Markup) -> Markup {
     let Silence { id, begin, end, author, comment, .. } = silence;
-    let (now, label) = (snapshot.now, cut(&silence.to_string(), NAME));
+    let now = snapshot.now;
+    let label = cut(&silence.to_string(), NAME);
     let (tone, state, when) = if *end <= now {
         ("", "ENDED", format!("{} ago", period(now.since(*end))))
     } else if *begin > now {

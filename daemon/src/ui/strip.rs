@@ -13,7 +13,8 @@ const MIN_WIDTH: f64 = 0.5;
 
 /// `changes` are the times at which the alert reached each level, oldest first.
 pub(super) fn strip(changes: &[(Time, Level)], now: Time) -> Markup {
-    let (start, mut spans) = (now.minus(DAY), spans(changes, now));
+    let start = now.minus(DAY);
+    let mut spans = spans(changes, now);
     // Higher levels are drawn last, on top of their neighbours.
     spans.sort_by_key(|(level, ..)| *level);
     let percent = |duration: Duration| 100.0 * duration.0 as f64 / DAY.0 as f64;

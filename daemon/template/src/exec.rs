@@ -226,7 +226,9 @@ impl<'a> Renderer<'a> {
         self.call_depth += 1;
         self.walk(body, &dot)?;
         self.call_depth -= 1;
-        (self.root, self.variables, self.name) = (root, variables, caller);
+        self.root = root;
+        self.variables = variables;
+        self.name = caller;
         Ok(())
     }
 }

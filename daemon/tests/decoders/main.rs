@@ -85,7 +85,8 @@ fn check(decoder: &Decoder, bytes: &[u8]) -> bool {
 fn check_within(decoder: &Decoder, factor: usize, bytes: &[u8]) -> bool {
     let mut read = false;
     let used = allocation_counter::measure(|| read = decoders::feed(decoder.name, bytes));
-    let (most, limit) = (used.bytes_max as usize, factor * bytes.len() + decoder.allowance);
+    let most = used.bytes_max as usize;
+    let limit = factor * bytes.len() + decoder.allowance;
     assert!(most <= limit, "{}: {most} bytes for {}", decoder.name, bytes.len());
     read
 }
@@ -98,7 +99,8 @@ proptest! {
         which in any::<Index>(), more in any::<Index>(), damage in damages(), again in damages(),
     ) {
         let which = which.index(DECODERS.len());
-        let (decoder, honest) = (&DECODERS[which], &HONEST[which]);
+        let decoder = &DECODERS[which];
+        let honest = &HONEST[which];
         let once = damaged(honest[more.index(honest.len())].clone(), &damage);
         check(decoder, &once);
         if !once.is_empty() {

@@ -127,7 +127,8 @@ async fn a_browser_is_asked_for_the_login_that_the_status_page_needs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_token_of_the_data_directory_makes_the_first_users() {
     let mut daemon = running("").await;
-    let (admin, ann) = (own_token(&daemon), basic("ann:sesame"));
+    let admin = own_token(&daemon);
+    let ann = basic("ann:sesame");
     assert_eq!(ask(&daemon, &ann, "GET", "/tasks", &Json::Null).await.status, 401);
     for (method, path, body, status, expect) in [
         ("POST", "/users", json!("x"), 400, "invalid JSON"),

@@ -134,7 +134,8 @@ async fn points_that_come_while_a_lone_member_gets_its_first_peer_are_all_taken(
 #[tokio::test(flavor = "multi_thread")]
 async fn failures_to_add_or_remove_a_member_are_explained() {
     let members = cluster(2).await;
-    let (other, another) = (Daemon::start().await, Daemon::start().await);
+    let other = Daemon::start().await;
+    let another = Daemon::start().await;
     assert_eq!(add(&other, &another.rpc().to_string()).await.status, 204);
     let free =
         std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("one");

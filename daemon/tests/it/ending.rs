@@ -84,7 +84,8 @@ const ENDED: [&str; 2] = ["a is CRITICAL", "a has ended: 127.0.0.1 ended it"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_or_renaming_a_task_sends_each_recovery_once() {
-    let (delete, rename) = (("DELETE", json!(null)), ("PATCH", json!({"id": "u"})));
+    let delete = ("DELETE", json!(null));
+    let rename = ("PATCH", json!({"id": "u"}));
     let disable = ("PATCH", json!({"status": "disabled"}));
     for (count, requests) in
         [(1, vec![&delete]), (1, vec![&rename]), (3, vec![&delete]), (3, vec![&disable, &delete])]

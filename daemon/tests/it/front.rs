@@ -107,7 +107,9 @@ async fn pass_streams(
 ) {
     loop {
         let (near, _) = port.accept().await.expect("a connection");
-        let (mut member, mut silent, heard) = (member.clone(), silent.clone(), heard.clone());
+        let mut member = member.clone();
+        let mut silent = silent.clone();
+        let heard = heard.clone();
         tokio::spawn(async move {
             let Ok(far) = TcpStream::connect(ports(&mut member).await[n]).await else { return };
             let (mut asks, mut hears) = near.into_split();

@@ -19,8 +19,8 @@ const PENDING: &str = "kapacitor_alert_pending";
 
 /// The header of a caller that is not a member.
 fn header() -> Header {
-    let (from, cluster) =
-        (MemberId::from_uuid(uuid::Uuid::nil()), ClusterId::from_uuid(uuid::Uuid::nil()));
+    let from = MemberId::from_uuid(uuid::Uuid::nil());
+    let cluster = ClusterId::from_uuid(uuid::Uuid::nil());
     Header { from, boot: BootGeneration(1), cluster, to: None }
 }
 

@@ -16,8 +16,8 @@ fn task(id: &str, script: &str, vars: Json) -> Json {
 
 /// Returns the kinds of the rejections.
 async fn change(member: &Daemon, changes: Json) -> Vec<Json> {
-    let (login, body) =
-        (format!("Bearer {}", member.token()), json!({"changes": changes}).to_string());
+    let login = format!("Bearer {}", member.token());
+    let body = json!({"changes": changes}).to_string();
     let response = member
         .ask_with("POST", "/managed", &[("Authorization", &login)], body.as_bytes())
         .await
@@ -85,7 +85,8 @@ async fn a_team_cannot_inhibit_the_alerts_of_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secrets_of_a_handler_are_not_shown() {
-    let (member, secret) = (Daemon::start().await, "127.0.0.1:1");
+    let member = Daemon::start().await;
+    let secret = "127.0.0.1:1";
     let handler = json!({"handler": {
         "id": "tcp", "topic": "team.cpu", "kind": "tcp", "options": {"address": secret},
         "managed": {"revision": "1", "secrets": [secret]},

@@ -17,8 +17,8 @@ async fn everything_that_was_defined_is_back() {
     daemon.write("cpu,host=a value=99 1\ncpu,host=b value=60 1\ncpu,host=c value=99 1").await;
     daemon.write("cpu,host=c value=1 2").await;
     until("all are delivered", async || same(&alerts_in(&file).len(), &4)).await;
-    let (member, cluster) =
-        (daemon.handle().member(), daemon.get("/cluster").await["cluster-id"].clone());
+    let member = daemon.handle().member();
+    let cluster = daemon.get("/cluster").await["cluster-id"].clone();
     let before = daemon.get("/tasks?fields=created&fields=status&fields=executing").await;
     for _ in 0..2 {
         daemon.restart().await;

@@ -97,7 +97,8 @@ async fn alerting(members: &[Daemon]) -> std::path::PathBuf {
 /// Runs `change` while alerts flow; each alert is delivered once, and nothing is refused or lost.
 async fn under_load(members: &[Daemon], change: impl AsyncFnOnce()) {
     let file = alerting(members).await;
-    let (stop, written) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
+    let stop = Arc::new(AtomicBool::new(false));
+    let written = Arc::new(AtomicUsize::new(0));
     let changing = async {
         change().await;
         stop.store(true, Ordering::Relaxed);

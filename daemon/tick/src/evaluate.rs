@@ -43,7 +43,8 @@ pub fn evaluate(
 ) -> Result<BTreeMap<String, Var>, Diagnostic> {
     let root = builder.root(inputs.task_type);
     let scope = BTreeMap::from([(inputs.task_type.word().into(), Value::Node(root))]);
-    let (defaults, budget) = (BTreeMap::new(), Budget::of_script());
+    let defaults = BTreeMap::new();
+    let budget = Budget::of_script();
     let mut evaluator = Evaluator { inputs, builder, scope, defaults, budget };
     program.statements.iter().try_for_each(|statement| evaluator.statement(statement))?;
     Ok(evaluator.defaults)
@@ -135,7 +136,8 @@ impl Evaluator<'_> {
     ) -> Result<Option<Value>, Diagnostic> {
         let Some(var) = self.inputs.vars.get(name) else { return Ok(None) };
         if Some(var.kind) != kind {
-            let (got, exp) = (var.kind.name(), kind.map_or("invalid type", VarType::name));
+            let got = var.kind.name();
+            let exp = kind.map_or("invalid type", VarType::name);
             let text = format!("invalid type supplied for {name}, got {got} exp {exp}");
             return Err(Diagnostic::new(pos, text));
         }

@@ -121,7 +121,8 @@ impl Compiled {
         extra: Extra,
     ) -> Result<Self, CompileError> {
         let root = Arc::new(compile::compile(&lambda.expr, extra).map_err(CompileError)?);
-        let (is_condition, is_stateful) = (root.kind() == Some(LKind::Bool), root.is_stateful());
+        let is_condition = root.kind() == Some(LKind::Bool);
+        let is_stateful = root.is_stateful();
         let names: BTreeSet<_> = lambda.expr.references().map(|(name, _)| name.clone()).collect();
         Ok(Self {
             root,

@@ -84,7 +84,8 @@ impl Pattern {
         let dfa = DFA::builder().configure(config).build_from_nfa(self.nfa.clone());
         let dfa = dfa.map_err(|_| Work::exhausted())?;
         let spent = |cache: &Cache| cache.search_total_len() + cache.memory_usage();
-        let (mut cache, mut searcher) = (dfa.create_cache(), Searcher::new(Input::new(text)));
+        let mut cache = dfa.create_cache();
+        let mut searcher = Searcher::new(Input::new(text));
         loop {
             let before = spent(&cache);
             let found = searcher.try_advance_half(|input| dfa.try_search_fwd(&mut cache, input));

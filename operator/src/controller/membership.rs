@@ -138,7 +138,8 @@ impl Reconciler<'_> {
                 (format!("replacing {}", self.names.pod(ordinal)), Ok(()))
             }
         };
-        let (namespace, name) = (&self.names.namespace, &self.names.cluster);
+        let namespace = &self.names.namespace;
+        let name = &self.names.cluster;
         tracing::info!(
             namespace,
             name,

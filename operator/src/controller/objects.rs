@@ -83,7 +83,9 @@ impl Reconciler<'_> {
     }
 
     async fn apply_set(&self, set: &StatefulSet, snapshot: &Snapshot) -> Result<(), Outcome> {
-        let (live, from, to) = (snapshot.set.as_deref(), snapshot.size(), snapshot.next_size());
+        let live = snapshot.set.as_deref();
+        let from = snapshot.size();
+        let to = snapshot.next_size();
         if let Some(live) = live {
             let recreating = Err(Reason::Updating.because("recreating the StatefulSet"));
             if live.metadata.deletion_timestamp.is_some() {
@@ -218,8 +220,8 @@ impl Reconciler<'_> {
         let (mut object, name) = (object.clone(), object.name_any());
         let version = live.and_then(K::resource_version).unwrap_or_else(|| CREATE_ONLY.to_owned());
         object.meta_mut().resource_version = Some(version);
-        let (api, params) =
-            (self.context.api::<K>(&self.names.namespace), PatchParams::apply(MANAGER));
+        let api = self.context.api::<K>(&self.names.namespace);
+        let params = PatchParams::apply(MANAGER);
         let applied = api.patch(&name, &params.force(), &Patch::Apply(object)).await;
         applied.map(drop).map_err(failed_to(format!("apply {} {name}", K::kind(&()))))
     }

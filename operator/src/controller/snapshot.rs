@@ -69,7 +69,8 @@ impl Snapshot {
         let pods = pods.map_err(failed_to("list pods"))?;
         let pods = pods.iter().filter_map(|pod| Some((names.ordinal(&pod.name_any())?, pod)));
         let pods: BTreeMap<i32, &Pod> = pods.collect();
-        let (is_deleted, now) = (cluster.metadata.deletion_timestamp.is_some(), Timestamp::now());
+        let is_deleted = cluster.metadata.deletion_timestamp.is_some();
+        let now = Timestamp::now();
         let mut snapshot = Self {
             replicas: if is_deleted { 0 } else { cluster.spec.desired_replicas() },
             partition: cluster.spec.update_strategy.lowest_updated(),
@@ -83,7 +84,8 @@ impl Snapshot {
         let key = member::admin_key(context, cluster).await.ok().map(Arc::new);
         let running = snapshot.pods.iter().filter(|(_, pod)| pod.is_running && !pod.is_terminating);
         let requests = running.map(|(ordinal, _)| {
-            let (ordinal, key) = (*ordinal, key.clone());
+            let ordinal = *ordinal;
+            let key = key.clone();
             let response = ask(context, &names, ordinal, pods[&ordinal], key);
             async move { (ordinal, response.await) }
         });

@@ -75,7 +75,8 @@ pub(super) fn next(
                 .map_or(Time(now), |old| old.last_transition_time.clone()),
         }
     };
-    let (phase, reason) = (outcome.reason.phase(), format!("{:?}", outcome.reason));
+    let phase = outcome.reason.phase();
+    let reason = format!("{:?}", outcome.reason);
     let of_phase = |type_, wanted| {
         let message = if phase == wanted { &*outcome.message } else { "" };
         condition(type_, Some(phase == wanted), &reason, message)

@@ -45,8 +45,10 @@ impl Snapshot {
     fn alone(mut self, ordinal: i32, new_id: i32) -> Self {
         self.members.values_mut().for_each(|member| member.list.retain(|it| it.0 != ordinal));
         let member = self.members.get_mut(&ordinal).expect("a member");
-        (member.id, member.list) = (id(new_id), [(ordinal, id(new_id))].into());
-        (member.cluster_id, member.is_initialized) = (format!("alone-{ordinal}"), false);
+        member.id = id(new_id);
+        member.list = [(ordinal, id(new_id))].into();
+        member.cluster_id = format!("alone-{ordinal}");
+        member.is_initialized = false;
         self
     }
 

@@ -221,7 +221,8 @@ fn rule_8_no_control_characters_reach_toml_or_influxql() {
 
 #[test]
 fn rule_9_a_certificate_is_made_or_named() {
-    let (issuer, api) = (json!({"issuerRef": {"name": "ca"}}), json!({"secretName": "a"}));
+    let issuer = json!({"issuerRef": {"name": "ca"}});
+    let api = json!({"secretName": "a"});
     check(json!({"tls": {"certManager": issuer}}), None);
     check(json!({"tls": {"api": api}}), None);
     check(json!({"tls": {"certManager": issuer, "api": api}}), Some("exclude each other"));

@@ -71,7 +71,8 @@ impl<T> Cache<T> {
         self.incomplete.fetch_add(1, Ordering::SeqCst);
         async move {
             let mut events = pin!(watcher(api, Config::default().page_size(100)).default_backoff());
-            let (mut listed, mut is_first_list) = (BTreeSet::new(), true);
+            let mut listed = BTreeSet::new();
+            let mut is_first_list = true;
             while let Some(event) = events.next().await {
                 if let Ok(Event::InitApply(object)) = &event {
                     listed.insert(ObjectKey::of(object));

@@ -75,7 +75,8 @@ impl Definition {
         old: Option<&Self>,
     ) -> Option<Self> {
         let uid = object.uid().unwrap_or_default();
-        let (generation, labels) = (object.meta().generation.unwrap_or(0), object.labels());
+        let generation = object.meta().generation.unwrap_or(0);
+        let labels = object.labels();
         let old = old.filter(|old| old.uid == uid);
         if old.is_some_and(|old| old.generation == generation && old.labels == *labels) {
             return None;
@@ -149,7 +150,8 @@ fn check_script(script: &str) -> Result<Needs, String> {
     if program.udfs().is_empty() {
         // The plan parses the script again.
         drop(program);
-        let (vars, functions) = (&BTreeMap::new(), &BTreeMap::new());
+        let vars = &BTreeMap::new();
+        let functions = &BTreeMap::new();
         let inputs =
             engine::Definition { task_type, vars, template: true, functions, deadman: None };
         Plan::build(script, inputs).map_err(|error| describe(error.0))?;

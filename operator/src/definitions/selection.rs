@@ -55,7 +55,8 @@ pub(super) struct Entry {
 
 impl Selection {
     pub(crate) fn of(cluster: &KapacitorCluster, options: &Options) -> Self {
-        let (spec, namespace) = (&cluster.spec, cluster.namespace().unwrap_or_default());
+        let spec = &cluster.spec;
+        let namespace = cluster.namespace().unwrap_or_default();
         let mut mistake = None;
         let mut parse = |field: &str, selector: Option<LabelSelector>| {
             Selector::try_from(selector.unwrap_or_default()).unwrap_or_else(|error| {
@@ -85,7 +86,8 @@ impl Selection {
                 }
             }
         }
-        let (databases, limit) = (spec.namespace_databases.clone(), spec.namespace_limit as usize);
+        let databases = spec.namespace_databases.clone();
+        let limit = spec.namespace_limit as usize;
         Self { namespace, labels, namespaces, databases, influxdbs, limit, is_invalid, mistake }
     }
 
@@ -123,10 +125,12 @@ impl Selection {
         let templates = selected.iter().filter(|it| matches!(it.spec, DefinitionSpec::Template(_)));
         let templates: BTreeMap<_, _> =
             templates.map(|it| ((&*it.namespace, &*it.name), it)).collect();
-        let (mut taken, mut usage) = (BTreeSet::new(), BTreeMap::<&str, (usize, usize)>::new());
+        let mut taken = BTreeSet::new();
+        let mut usage = BTreeMap::<&str, (usize, usize)>::new();
         let mut entries = Vec::new();
         for definition in &selected {
-            let (namespace, prefix) = (&*definition.namespace, self.prefix(&definition.namespace));
+            let namespace = &*definition.namespace;
+            let prefix = self.prefix(&definition.namespace);
             let (kind, topic, template) = match &definition.spec {
                 DefinitionSpec::Template(_) => (DefinitionKind::Template, String::new(), None),
                 DefinitionSpec::Task(task) => {
@@ -225,7 +229,8 @@ impl Entry {
 
     /// The request that defines an entry without an obstacle. `read` returns the values from Secrets.
     pub(super) fn change(&self, read: impl Fn(&SecretKeyRef) -> String) -> ManagedChange {
-        let (id, revision) = (self.key.id.clone(), self.revision.clone());
+        let id = self.key.id.clone();
+        let revision = self.revision.clone();
         let source = self.template.as_ref().map_or(&self.definition, |(_, template)| template);
         let script = source.spec.script().unwrap_or_default().to_owned();
         match &self.definition.spec {

@@ -50,7 +50,8 @@ pub(super) enum DefinitionReason {
 
 impl DefinitionReason {
     pub(super) fn because(self, message: impl Into<String>) -> Verdict {
-        let (message, error) = (message.into(), String::new());
+        let message = message.into();
+        let error = String::new();
         Verdict { reason: self, message, running: 0, members: 0, firing: 0, error }
     }
 }
@@ -90,12 +91,14 @@ pub(super) async fn keep_current(shared: &Shared) {
 
 /// Returns the statuses to write. Namespaces take turns, so that a flood in one does not delay the others.
 fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
-    let (reports, now) = (shared.reports.lock().clone(), Timestamp::now());
+    let reports = shared.reports.lock().clone();
+    let now = Timestamp::now();
     let clusters = shared.clusters.all().into_iter();
     let clusters: Vec<_> = clusters
         .map(|it| (ObjectKey::of(&*it), Selection::of(&it, &shared.context.options)))
         .collect();
-    let (mut queue, mut turns) = (Vec::new(), BTreeMap::<String, usize>::new());
+    let mut queue = Vec::new();
+    let mut turns = BTreeMap::<String, usize>::new();
     for definition in shared.definitions() {
         let revision = definition.revision();
         let selecting = clusters.iter().filter(|(_, it)| shared.selects(it, &definition));
@@ -140,8 +143,8 @@ pub(super) fn next(
     verdict: &Verdict,
     now: Timestamp,
 ) -> DefinitionStatus {
-    let (reason, message) =
-        (format!("{:?}", verdict.reason), shorten(&verdict.message, MAX_MESSAGE));
+    let reason = format!("{:?}", verdict.reason);
+    let message = shorten(&verdict.message, MAX_MESSAGE);
     let condition = |type_: &str, is_true: bool, has_message: bool| {
         let status = if is_true { "True" } else { "False" };
         let unchanged = old.conditions.iter().find(|it| it.type_ == type_ && it.status == status);

@@ -67,8 +67,10 @@ struct ClusterSync {
 }
 
 pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
-    let (mut changed, mut sync) = (shared.changed.subscribe(), ClusterSync::default());
-    let (mut last_inputs, mut due) = (None, Instant::now());
+    let mut changed = shared.changed.subscribe();
+    let mut sync = ClusterSync::default();
+    let mut last_inputs = None;
+    let mut due = Instant::now();
     while let Some(cluster) = shared.clusters.get(&key) {
         let selection = Selection::of(&cluster, &shared.context.options);
         let mut selected = shared.definitions();
@@ -85,7 +87,8 @@ pub(super) async fn run(shared: Arc<Shared>, key: ObjectKey) {
                 shared.reports.lock().insert(key.clone(), Arc::new(report));
                 shared.reported.notify_one();
             }
-            (last_inputs, due) = (inputs, Instant::now() + wait);
+            last_inputs = inputs;
+            due = Instant::now() + wait;
         }
         sleep(PAUSE).await;
         let _ = timeout_at(due, changed.changed()).await;
@@ -198,10 +201,11 @@ impl ClusterSync {
     /// Returns `None` while a change spreads: an intermediate status would double the writes.
     fn verdict(&mut self, entry: &Entry, inventories: &[Inventory]) -> Option<Verdict> {
         let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
-        let (running, members) =
-            (states.iter().filter(|it| it.is_ready).count(), inventories.len());
+        let running = states.iter().filter(|it| it.is_ready).count();
+        let members = inventories.len();
         let error = states.iter().map(|state| &*state.error).find(|error| !error.is_empty());
-        let (id, error) = (&entry.key.id, error.unwrap_or_default().to_owned());
+        let id = &entry.key.id;
+        let error = error.unwrap_or_default().to_owned();
         let verdict = if running == members {
             self.attempts.remove(&entry.key);
             let reason = match &entry.definition.spec {
@@ -294,7 +298,8 @@ async fn read_members(
     });
     let key = Arc::new(member::admin_key(context, cluster).await?);
     let requests = pods.iter().map(|pod| read_member(context, &names, pod, key.clone()));
-    let (mut first, mut inventories) = (Err(anyhow::anyhow!(NO_MEMBER)), Vec::new());
+    let mut first = Err(anyhow::anyhow!(NO_MEMBER));
+    let mut inventories = Vec::new();
     for response in join_all(requests.collect::<Vec<_>>()).await {
         let api = response.map(|(api, inventory)| {
             inventories.push(inventory);

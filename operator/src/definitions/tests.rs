@@ -271,7 +271,8 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database_or
     };
     let state = |key: DefinitionKey, revision: &str, databases: &[&str]| {
         let databases = databases.iter().map(|it| (*it).to_owned()).collect();
-        let (revision, error) = (revision.to_owned(), String::new());
+        let revision = revision.to_owned();
+        let error = String::new();
         let influxdb = key.id.ends_with("writer").then(|| "money".to_owned());
         (
             key.clone(),

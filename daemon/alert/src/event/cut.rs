@@ -50,7 +50,9 @@ impl SeriesRow {
             return None;
         }
         let values = self.values.iter().take_while(|line| fits(room, Self::line_weight(line)));
-        let (name, tags, columns) = (self.name.clone(), self.tags.clone(), self.columns.clone());
+        let name = self.name.clone();
+        let tags = self.tags.clone();
+        let columns = self.columns.clone();
         Some(Self { name, tags, columns, values: values.cloned().collect() })
     }
 }
@@ -90,7 +92,8 @@ mod tests {
 
     fn row(name: &str, lines: i64, text: &Str) -> SeriesRow {
         let line = |at| RowValues { time: Time(at), cells: vec![Value::Str(text.clone())] };
-        let (columns, values) = (Arc::new(["v".into()]), (0..lines).map(line).collect());
+        let columns = Arc::new(["v".into()]);
+        let values = (0..lines).map(line).collect();
         SeriesRow { name: name.into(), tags: Tags::empty(), columns, values }
     }
 
@@ -127,7 +130,8 @@ mod tests {
             assert!(!one.cut(), "{what}: once is enough");
             let wire = model::wire::encode(&one);
             assert!(wire.len() <= MAX_EVENT_BYTES, "{what}: {}", wire.len());
-            let (body, before) = (&one.body, &usual.body);
+            let body = &one.body;
+            let before = &usual.body;
             assert_eq!((body.level, body.time), (before.level, before.time), "{what}");
             match what {
                 "a field" => assert_eq!(body.data.fields.get("v"), Some(&Value::Int(1))),

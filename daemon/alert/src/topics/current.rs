@@ -35,7 +35,9 @@ impl Entry {
             Self::Event(event) => (&event.body.message, event.body.duration, event.origin()),
             Self::Restored(state) => (&state.message, state.duration, state.origin.clone()),
         };
-        let (level, time, message) = (self.level(), self.time(), message.clone());
+        let level = self.level();
+        let time = self.time();
+        let message = message.clone();
         let since = if level == Level::Ok { time } else { time.minus(duration) };
         CurrentAlert {
             topic: topic.clone(),
@@ -104,7 +106,8 @@ mod tests {
 
     #[test]
     fn a_restored_alert_keeps_its_task_and_tags() {
-        let (mut raised, mut restored) = (Topics::new(true), Topics::new(true));
+        let mut raised = Topics::new(true);
+        let mut restored = Topics::new(true);
         let event = raised.collect(event("a", "hot", Level::Critical, 1)).event;
         restored.restore(&event.topic, event.body.id.clone(), event.body.state());
         let alert = restored.alert("a", "hot").expect("restored");

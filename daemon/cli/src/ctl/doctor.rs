@@ -99,7 +99,8 @@ async fn run(call: Call) -> CommandResult {
         let remedy = "set [cluster] share-definitions to the same value on all members";
         findings.push(Finding::new("some members share their tasks, and others do not", remedy));
     }
-    let (responded, members) = (checked.len(), cluster.members.len());
+    let responded = checked.len();
+    let members = cluster.members.len();
     let data = json!({"members": members, "responded": responded, "findings": findings});
     let output = call.show(&data, || {
         let list = findings.iter().map(|f| format!("\n✗ {}\n  → {}\n", f.text, f.remedy));

@@ -194,7 +194,9 @@ fn failures_say_what_to_do_and_have_their_exit_code() {
     let fake = FakeMember::start(member);
     let rpc = FakeMember::start(|_| (404, "", "This is the RPC port of a member.\n".to_owned()));
     let gossip = FakeMember::start(|_| (0, "", String::new()));
-    let (url, rpc, gossip) = (fake.url(), rpc.url(), gossip.url());
+    let url = fake.url();
+    let rpc = rpc.url();
+    let gossip = gossip.url();
     let sesame = ("KAPACITOR_ADMIN_TOKEN", "sesame");
     for (code, words, vars, expect) in [
         (

@@ -78,7 +78,8 @@ async fn task(call: Call) -> CommandResult {
     let mut change = task_change(&call, id)?;
     let client = call.client()?;
     let Some(old) = client.find::<Task>(&["tasks", id]).await? else {
-        (change.id, change.status) = (Some(id.to_owned()), Some("disabled".to_owned()));
+        change.id = Some(id.to_owned());
+        change.status = Some("disabled".to_owned());
         return Ok(Output::notes(client.create(&["tasks"], &change).await?));
     };
     let notes = client.update(&["tasks", id], &change).await?;

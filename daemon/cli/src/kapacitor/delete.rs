@@ -56,8 +56,10 @@ async fn run(call: Call) -> CommandResult {
 
 /// Prints the ids of the alerts that have ended.
 async fn end_alerts(call: &Call, patterns: &[&str]) -> CommandResult {
-    let (client, topic) = (call.client()?, call.value("topic").unwrap_or_default());
-    let (mut ended, mut unmatched) = (String::new(), Vec::new());
+    let client = call.client()?;
+    let topic = call.value("topic").unwrap_or_default();
+    let mut ended = String::new();
+    let mut unmatched = Vec::new();
     for pattern in patterns {
         let ids = client.end_alerts(pattern, topic).await?;
         unmatched.extend(ids.is_empty().then(|| format!("{pattern:?}")));

@@ -58,7 +58,8 @@ struct Definitions {
 
 impl Definitions {
     async fn read(client: &Client) -> Result<Self, Failure> {
-        let (mut all, raw) = (Self::default(), [("script-format", "raw")]);
+        let mut all = Self::default();
+        let raw = [("script-format", "raw")];
         // Old releases do not support all fields in a list, so each definition is read separately.
         for Template { id, .. } in client.list("templates", "", &["id"]).await? {
             let template = client.get(&["templates", &id], &raw).await?;
@@ -86,7 +87,8 @@ impl Definitions {
 }
 
 fn resources(all: Definitions) -> Output {
-    let (mut export, mut templates) = (Export::default(), BTreeMap::new());
+    let mut export = Export::default();
+    let mut templates = BTreeMap::new();
     for Template { id, script, .. } in all.templates {
         let name = export.name("KapacitorTemplate", &id);
         export.print("KapacitorTemplate", &name, json!({"script": script}));
@@ -164,7 +166,8 @@ impl Export {
         base.truncate(MAX_NAME);
         let base =
             Some(base.trim_end_matches('-')).filter(|it| !it.is_empty()).unwrap_or("unnamed");
-        let (mut name, mut number) = (base.to_owned(), 1);
+        let mut name = base.to_owned();
+        let mut number = 1;
         while !self.names.insert((kind, name.clone())) {
             number += 1;
             name = format!("{base}-{number}");

@@ -240,7 +240,8 @@ impl Import {
                 let client = self.check(format!("task {id}"), &["tasks"], &new).await?;
                 let Some(client) = client else { continue };
                 if templates.iter().any(|template| template.id == task.template_id) {
-                    (new.template_id, new.script) = (Some(task.template_id), None);
+                    new.template_id = Some(task.template_id);
+                    new.script = None;
                 }
                 if !self.dry_run {
                     if existing.is_some() {
@@ -271,7 +272,9 @@ impl Import {
                 dbrps.clear();
             }
         }
-        let (id, script, status) = (Some(id), Some(script), Some("disabled".to_owned()));
+        let id = Some(id);
+        let script = Some(script);
+        let status = Some("disabled".to_owned());
         DefinitionChange { id, script, status, vars, dbrps, ..DefinitionChange::default() }
     }
 

@@ -60,7 +60,8 @@ async fn handler(call: Call) -> CommandResult {
     let [topic, id] = call.exactly("Must specify both topic and handler IDs")?;
     let spec = call.client()?.get(&["alerts", "topics", topic, "handlers", id], &[]).await?;
     let spec = HandlerSpec { topic: topic.to_owned(), ..spec };
-    let (HandlerSpec { id, kind, matching, .. }, options) = (&spec, json!(spec.options));
+    let HandlerSpec { id, kind, matching, .. } = &spec;
+    let options = json!(spec.options);
     let notify =
         spec.notify.as_ref().map(|it| format!("Notify: {}\n", json!(it))).unwrap_or_default();
     Ok(call.show(&spec, || {

@@ -114,7 +114,8 @@ struct TestRun {
 }
 
 fn run_all(paths: &[String], junit: Option<&str>) -> Result<TestRun, String> {
-    let (start, began) = (Instant::now(), SystemTime::now());
+    let start = Instant::now();
+    let began = SystemTime::now();
     let mut suites = Suites::default();
     let files = suites::find(paths)?;
     let outcomes: Vec<Outcome> = files.iter().flat_map(|file| suites.run(file)).collect();

@@ -53,7 +53,9 @@ const PROPERTIES: &[Property<Alert>] = &[
     ),
     Property::Int("history", |node| &mut node.history),
     Property::Custom(Signature::method("flapping", &[ArgType::Float; 2]), |node, args| {
-        (node.flapping, node.flap_low, node.flap_high) = (true, args.float(0), args.float(1));
+        node.flapping = true;
+        node.flap_low = args.float(0);
+        node.flap_high = args.float(1);
     }),
     Property::Float("flapLow", |node| &mut node.flap_low),
     Property::Float("flapHigh", |node| &mut node.flap_high),

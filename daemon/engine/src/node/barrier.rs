@@ -43,7 +43,8 @@ struct Barrier {
 
 impl NodeDefinition for Barrier {
     fn validate(&self) -> Result<(), String> {
-        let (idle, period) = (self.idle.0, self.period.0);
+        let idle = self.idle.0;
+        let period = self.period.0;
         ensure(idle == 0 || period == 0, "cannot specify both idle and period")?;
         ensure(period != 0 || idle > 0, "idle must be greater than zero")?;
         ensure(period >= 0, "period must be greater than zero")
@@ -159,7 +160,8 @@ impl RunningNode for BarrierNode {
     }
 
     fn wake(&mut self, out: &mut Out<'_>) {
-        let (Barrier { idle, period, delete }, now) = (self.definition, out.now());
+        let Barrier { idle, period, delete } = self.definition;
+        let now = out.now();
         let later = self.queue.split_off(&now.plus(Duration(1)));
         for group in std::mem::replace(&mut self.queue, later).into_values().flatten() {
             let Some(state) = self.groups.get_mut(&group) else { continue };

@@ -25,7 +25,8 @@ pub(super) static KIND: NodeKind = NodeKind {
     provides: Provides::Always(Edge::Stream),
     properties: &PROPERTIES,
     define: |args| {
-        let (lambdas, delimiter) = (args.lambdas(), ".".into());
+        let lambdas = args.lambdas();
+        let delimiter = ".".into();
         Ok(Box::new(Combine { lambdas, delimiter, max: 1_000_000, ..Combine::default() }))
     },
     ..NodeKind::new(Signature::variadic("combine", &[], ArgType::Lambda), "CombineNode")
@@ -166,7 +167,8 @@ impl Combiner {
             let own = point.tags.iter().filter(|(name, _)| !group.dimensions().tags.contains(name));
             tags.extend(own.map(|(name, text)| (named(name), text.clone())));
         }
-        let (fields, tags) = (Fields::from_unsorted(fields), Tags::from_unsorted(tags));
+        let fields = Fields::from_unsorted(fields);
+        let tags = Tags::from_unsorted(tags);
         BatchPoint { fields, tags, time: slot.time }
     }
 }

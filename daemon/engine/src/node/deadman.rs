@@ -21,10 +21,12 @@ type Chain = [(&'static NodeKind, Box<dyn NodeDefinition>); 3];
 
 /// Returns the nodes for a call on the node named `watched`.
 pub(crate) fn expand(args: Args<'_>, watched: &Str) -> Result<Chain, String> {
-    let (threshold, interval) = (args.float(0), args.duration(1));
+    let threshold = args.float(0);
+    let interval = args.duration(1);
     let silent = tick::parse_lambda(&format!("\"emitted\" <= {threshold:?}"));
     let dead = args.lambdas().into_iter().fold(silent.map_err(|e| e.to_string())?, conjunction);
-    let (field, name) = ("emitted".into(), "emitted".into());
+    let field = "emitted".into();
+    let name = "emitted".into();
     Ok([
         (&stats::KIND, Box::new(Stats { interval, align: true })),
         (

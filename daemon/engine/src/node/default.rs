@@ -61,7 +61,8 @@ impl NodeDefinition for Defaults {
     }
 
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let (fields, tags) = (self.fields()?, self.tags.clone());
+        let fields = self.fields()?;
+        let tags = self.tags.clone();
         Ok(Box::new(DefaultNode { fields, tags, fields_defaulted: 0, tags_defaulted: 0 }))
     }
 }

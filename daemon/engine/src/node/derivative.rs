@@ -16,7 +16,9 @@ use crate::snapshot::Resumption;
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
     define: |args| {
-        let (field, name, unit) = (args.str(0), args.str(0), Duration::from_secs(1));
+        let field = args.str(0);
+        let name = args.str(0);
+        let unit = Duration::from_secs(1);
         Ok(Box::new(Derivative { field, name, unit, non_negative: false, is_deadman: false }))
     },
     ..NodeKind::new(Signature::method("derivative", &[ArgType::String]), "DerivativeNode")
@@ -54,13 +56,15 @@ type Previous = Option<(f64, Time)>;
 
 impl Derivative {
     fn step(&self, previous: &mut Previous, point: PointView<'_>) -> Result<Step, String> {
-        let (field, PointView { fields, time, .. }) = (&self.field, point);
+        let field = &self.field;
+        let PointView { fields, time, .. } = point;
         let value =
             fields.get(field).ok_or_else(|| format!("field {field} is missing from point"))?;
         let number =
             value.as_float().ok_or_else(|| format!("field {field} is a {}", value.kind()))?;
         let Some((before, then)) = previous.replace((number, time)) else { return Ok(Step::Drop) };
-        let (difference, elapsed) = (number - before, time.since(then).0 as f64);
+        let difference = number - before;
+        let elapsed = time.since(then).0 as f64;
         if elapsed == 0.0 {
             return Err(format!(
                 "two points of a group have the same time, {time}. If they belong to different series, \

@@ -8,7 +8,8 @@ use crate::group::Grouping;
 
 /// Checks and converts the arguments. `*` stands for all tags but `except`.
 pub(super) fn parse(arguments: &[Value], except: &[Str]) -> Result<Grouping, String> {
-    let (mut names, mut star) = (Vec::new(), false);
+    let mut names = Vec::new();
+    let mut star = false;
     for argument in arguments {
         match argument {
             Value::String(name) => {

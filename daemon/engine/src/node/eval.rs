@@ -40,7 +40,8 @@ struct Eval {
 
 impl NodeDefinition for Eval {
     fn validate(&self) -> Result<(), String> {
-        let (names, lambdas) = (self.names.len(), self.lambdas.len());
+        let names = self.names.len();
+        let lambdas = self.lambdas.len();
         if names != lambdas {
             return Err(format!(
                 "must specify same number of expressions and .as() names: got {names} as names, and {lambdas} expressions."
@@ -113,7 +114,8 @@ impl EvalNode {
     ) -> Result<BatchPoint, Box<dyn Error>> {
         let Self { steps, results, .. } = self;
         results.clear();
-        let (mut bytes, work) = (string_bytes(point), Work::default());
+        let mut bytes = string_bytes(point);
+        let work = Work::default();
         for (step, state) in steps.iter().zip(states) {
             let value = step.expression.evaluate(point, results, now, &work, state)?;
             if let LValue::Str(text) = &value {

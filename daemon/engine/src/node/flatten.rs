@@ -94,7 +94,8 @@ impl GroupState {
     /// Takes the merged point, if it has any fields.
     fn take(&mut self, group: &Group) -> Option<BatchPoint> {
         let fields = Some(std::mem::take(&mut self.fields)).filter(|fields| !fields.is_empty())?;
-        let (fields, tags) = (fields.into_iter().collect(), group.tags().clone());
+        let fields = fields.into_iter().collect();
+        let tags = group.tags().clone();
         Some(BatchPoint { fields, tags, time: self.time })
     }
 

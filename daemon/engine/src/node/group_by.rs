@@ -41,7 +41,8 @@ impl NodeDefinition for GroupBy {
 
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let grouper = Grouper::new(dimensions::parse(&self.by, &self.except)?);
-        let (by_name, buffered) = (self.by_name, Groups::default());
+        let by_name = self.by_name;
+        let buffered = Groups::default();
         Ok(Box::new(GroupByNode { by_name, grouper, tmax: None, buffered, doubt: Doubt::None }))
     }
 }
@@ -86,7 +87,8 @@ impl RunningNode for GroupByNode {
         if self.tmax != Some(batch.tmax) {
             self.flush(out);
         }
-        (self.tmax, self.doubt) = (Some(batch.tmax), out.doubt());
+        self.tmax = Some(batch.tmax);
+        self.doubt = out.doubt();
         let by_name = self.by_name || batch.group.dimensions().by_name;
         for point in &*batch.points {
             let group = self.grouper.group_of(by_name, &batch.name, &point.tags);

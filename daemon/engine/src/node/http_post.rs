@@ -48,7 +48,8 @@ impl NodeDefinition for Definition {
     }
 
     fn validate(&self) -> Result<(), String> {
-        let (urls, endpoints) = (self.urls.len(), self.endpoints.len());
+        let urls = self.urls.len();
+        let endpoints = self.endpoints.len();
         ensure(urls <= 1, format!("httpPost expects 0 or 1 arguments, got {urls}"))?;
         ensure(endpoints <= 1, format!("httpPost expects 0 or 1 endpoints, got {endpoints}"))?;
         ensure(urls + endpoints > 0, "must provide url or endpoint")?;
@@ -61,7 +62,8 @@ impl NodeDefinition for Definition {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let (sections, zone) = (&start.settings.sections, &start.settings.zone);
+        let sections = &start.settings.sections;
+        let zone = &start.settings.zone;
         let find =
             |name: &Str| sections.endpoint(name).ok_or(format!("endpoint '{name}' does not exist"));
         let endpoint = self.endpoints.first().map(find).transpose()?;

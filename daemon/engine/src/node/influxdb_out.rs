@@ -69,7 +69,8 @@ impl NodeDefinition for InfluxDbOut {
     }
 
     fn validate(&self) -> Result<(), String> {
-        let (precision, consistency) = (&*self.precision, &*self.consistency);
+        let precision = &*self.precision;
+        let consistency = &*self.consistency;
         ensure(
             ["", "n", "ns", "u", "ms", "s", "m", "h"].contains(&precision),
             format!("unknown precision {precision:?}: use 'n', 'u', 'ms', 's', 'm' or 'h'"),
@@ -149,9 +150,11 @@ impl Codec for Arc<Destination> {
 impl Buffer {
     fn flush(&mut self, counters: &Arc<WriteCounters>, out: &mut Out<'_>) {
         if self.points > 0 {
-            let (to, lines, points) =
-                (self.to.clone(), take(&mut self.lines), take(&mut self.points));
-            let (node, counters) = (out.name(), counters.clone());
+            let to = self.to.clone();
+            let lines = take(&mut self.lines);
+            let points = take(&mut self.points);
+            let node = out.name();
+            let counters = counters.clone();
             out.effect(Effect::Write(Write { node, to, lines, points, counters }));
         }
     }
@@ -180,7 +183,8 @@ impl InfluxDbOutNode {
     }
 
     fn add(&mut self, buffer: usize, point: PointView<'_>, out: &mut Out<'_>) {
-        let (definition, buffer) = (&self.definition, &mut self.buffers[buffer]);
+        let definition = &self.definition;
+        let buffer = &mut self.buffers[buffer];
         let name = or(&definition.measurement, point.name);
         let tags = &with_tags(point.tags, &definition.tags);
         let row = LineParts { name, tags, fields: point.fields, time: point.time };

@@ -106,7 +106,8 @@ fn define(
     function: impl Into<Function>,
     args: Args<'_>,
 ) -> Result<Box<dyn NodeDefinition>, String> {
-    let (function, field) = (function.into(), args.str(0));
+    let function = function.into();
+    let field = args.str(0);
     Ok(Box::new(InfluxQl { function, field, name: None, point_times: false }))
 }
 

@@ -176,7 +176,8 @@ struct JoinNode {
 
 impl JoinNode {
     fn receive(&mut self, group: &Group, time: Time, message: Message, out: &mut Out<'_>) {
-        let (time, group) = (time.round(self.join.tolerance), group.clone());
+        let time = time.round(self.join.tolerance);
+        let group = group.clone();
         let arrival = Arrival { time, input: out.input(), group, message };
         self.doubts[out.input()] = out.doubt();
         let doubt = self.doubts.iter().copied().max().unwrap_or_default();
@@ -247,7 +248,8 @@ impl RunningNode for JoinNode {
     }
 
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {
-        let (input, rounded) = (out.input(), time.round(self.join.tolerance));
+        let input = out.input();
+        let rounded = time.round(self.join.tolerance);
         let released = self.matching.as_mut().map(|it| it.advance(group, input, rounded));
         released.into_iter().flatten().for_each(|arrival| self.insert(arrival, out));
         self.groups.entry(group, || Pending::new(self.join.inputs)).heads[input] = Some(rounded);

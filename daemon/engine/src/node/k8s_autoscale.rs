@@ -102,8 +102,10 @@ impl NodeDefinition for K8sAutoscale {
         let lambda = self.replicas.as_ref().ok_or(NO_REPLICAS)?;
         let replicas = Expression::compile(lambda, Expected::Int, start.settings)
             .map_err(|e| format!("invalid replicas expression: {e}"))?;
-        let (task, is_replay) = (start.settings.task_id.clone(), start.settings.replay.is_some());
-        let (definition, state) = (self.clone(), State::default());
+        let task = start.settings.task_id.clone();
+        let is_replay = start.settings.replay.is_some();
+        let definition = self.clone();
+        let state = State::default();
         Ok(Box::new(K8sAutoscaleNode { definition, replicas, task, is_replay, state }))
     }
 }
@@ -188,7 +190,8 @@ impl K8sAutoscaleNode {
             let count = replicas.or(known).unwrap_or(self.definition.min);
             return self.complete(request, Answer::Replicas(Some(count)), out);
         }
-        let (task, cluster) = (self.task.clone(), self.definition.cluster.clone());
+        let task = self.task.clone();
+        let cluster = self.definition.cluster.clone();
         let scale = Scale { task, cluster, resource: request.resource.clone(), replicas };
         self.state.open = Some(request);
         out.request(NodeRequest::Scale(Box::new(scale)));
@@ -200,7 +203,8 @@ impl K8sAutoscaleNode {
         let state = self.state.groups.entry(&point.group, FunctionState::default);
         let extra =
             (!current_field.is_empty()).then(|| (current_field.clone(), LValue::Int(current)));
-        let (view, work) = (point.view(), Work::default());
+        let view = point.view();
+        let work = Work::default();
         let wanted = match self.replicas.evaluate(view, extra.as_slice(), out.now(), &work, state) {
             Ok(LValue::Int(wanted)) => Ok(wanted),
             Ok(other) => Err(format!("expected an int, got {}", other.kind())),

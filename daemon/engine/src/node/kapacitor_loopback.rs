@@ -69,7 +69,8 @@ impl LoopbackNode {
         let points: Vec<_> = points.map(convert).map(Arc::new).collect();
         if !points.is_empty() {
             self.written += points.len() as i64;
-            let (database, retention_policy) = (database.clone(), retention_policy.clone());
+            let database = database.clone();
+            let retention_policy = retention_policy.clone();
             out.effect(Effect::Loopback { database, retention_policy, points });
         }
     }

@@ -50,7 +50,8 @@ impl NodeDefinition for SideloadDefinition {
         let source = start.settings.sideloads.open(&self.source)?;
         let order = self.order.iter().map(|path| Template::parse("order", path, Mode::Text));
         let order = order.collect::<Result<_, _>>()?;
-        let (fields, tags) = (self.defaults.fields()?, self.defaults.tags.clone());
+        let fields = self.defaults.fields()?;
+        let tags = self.defaults.tags.clone();
         Ok(Box::new(SideloadNode { source, order, fields, tags }))
     }
 }
@@ -84,7 +85,8 @@ impl SideloadNode {
     fn find(&self, paths: &[String], key: &Str, default: &Value, out: &mut Out<'_>) -> Value {
         let found = paths.iter().find_map(|path| self.source.value(path, key));
         let converted = found.and_then(|found| {
-            let (is, wanted) = (found.kind(), default.kind());
+            let is = found.kind();
+            let wanted = default.kind();
             let error =
                 format_args!("cannot convert {key:?} from {is} to {wanted}: using the default");
             out.ok(convert(&found, default).ok_or(error))
@@ -155,7 +157,9 @@ mod tests {
     #[test]
     fn values_take_the_type_of_their_default_if_they_fit() {
         let text = |text: &str| Value::Str(text.into());
-        let (int, float, bool) = (Value::Int(0), Value::Float(0.0), Value::Bool(false));
+        let int = Value::Int(0);
+        let float = Value::Float(0.0);
+        let bool = Value::Bool(false);
         for (value, like, wanted) in [
             (Value::Float(3.0), &int, Some(Value::Int(3))),
             (Value::Float(2.5), &int, None),

@@ -125,7 +125,8 @@ impl RunningNode for StatsNode {
         if self.next.replace(time.plus(interval)).is_none() {
             return;
         }
-        let (ungrouped, is_empty) = (Group::none(), self.groups.len() == 0);
+        let ungrouped = Group::none();
+        let is_empty = self.groups.len() == 0;
         let was_empty = std::mem::replace(&mut self.reported_nothing, is_empty);
         if is_empty {
             report(&ungrouped, 0, time, out);

@@ -29,7 +29,8 @@ impl UdfCall {
     /// Checks the arguments against the types that the agent declared, and adds the option.
     pub(crate) fn set_option(&mut self, name: &str, args: &[tick::Value]) -> Result<(), String> {
         let types = self.function.options.get(name).ok_or(format!("no option {name:?}"))?;
-        let (got, expected) = (args.len(), types.len());
+        let got = args.len();
+        let expected = types.len();
         let error = format!("unexpected number of args to {name}, got {got} expected {expected}");
         ensure(got == expected, error)?;
         let convert = |(value, expected): (&tick::Value, &OptionType)| {

@@ -254,7 +254,9 @@ impl RunningNode for TimeWindow {
             self.lost = resumption.taken..resumption.now;
         }
         if resumption.downtime() >= self.window.period {
-            (self.origin, self.is_full, self.has_run) = (None, false, true);
+            self.origin = None;
+            self.is_full = false;
+            self.has_run = true;
         }
     }
 
@@ -308,7 +310,8 @@ impl RunningNode for CountWindow {
     saves!(groups, is_full, has_run);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        let (Window { period_count, every_count, fill, .. }, point) = (self.window, point.view());
+        let Window { period_count, every_count, fill, .. } = self.window;
+        let point = point.view();
         let ring = self.groups.entry(point.group, || Ring {
             name: point.name.clone(),
             remaining: if fill { period_count } else { every_count },
@@ -324,7 +327,8 @@ impl RunningNode for CountWindow {
             ring.remaining = every_count;
             let partial = ring.points.len() < period_count as usize;
             self.is_full |= !partial && !out.is_partial();
-            let (name, group) = (ring.name.clone(), point.group.clone());
+            let name = ring.name.clone();
+            let group = point.group.clone();
             let points = ring.points.iter().cloned().collect();
             out.window(&Batch { name, group, tmax: point.time, points }, partial, ring.has_run);
         }

@@ -36,7 +36,8 @@ static DESCRIPTIONS: LazyLock<BTreeMap<&str, Description>> = LazyLock::new(|| {
     let describe = |parent: &'static NodeKind| {
         let children = kinds().filter(|kind| can_follow(kind, parent)).map(|kind| kind.signature);
         let chains = table(children.chain([deadman::SIGNATURE]).collect());
-        let (go_type, properties) = (parent.go_type, table(parent.properties.signatures()));
+        let go_type = parent.go_type;
+        let properties = table(parent.properties.signatures());
         (go_type, Description { go_type, chains, properties })
     };
     kinds().map(describe).collect()
@@ -293,7 +294,8 @@ fn order(nodes: &[PlannedNode]) -> Vec<usize> {
             done.push(id);
         }
     }
-    let (mut seen, mut done) = (vec![false; nodes.len()], Vec::new());
+    let mut seen = vec![false; nodes.len()];
+    let mut done = Vec::new();
     for root in nodes.iter().rev().filter(|node| node.parents.is_empty()) {
         visit(root.id, nodes, &mut seen, &mut done);
     }

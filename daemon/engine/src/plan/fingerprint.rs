@@ -62,7 +62,8 @@ struct Fingerprints {
 
 impl Fingerprints {
     fn of(node: &PlannedNode, inputs: &[Self]) -> Self {
-        let (label, first) = (node.kind.label, inputs.first().copied().unwrap_or_default());
+        let label = node.kind.label;
+        let first = inputs.first().copied().unwrap_or_default();
         // An alert only passes data on, so its conditions and handlers do not count.
         let own = if label == "alert" { 0 } else { node.calls.all };
         let chain = |own: u64, part: fn(&Self) -> u64| {
@@ -103,7 +104,8 @@ impl Plan {
     /// An alert continues one that raises the same alert ids. Any other node continues one that computes the same,
     /// which requires that both plans read the same databases.
     pub(crate) fn predecessors(&self, old: &Self, is_same_input: bool) -> Vec<Option<usize>> {
-        let (new_keys, old_keys) = (self.keys(is_same_input), old.keys(is_same_input));
+        let new_keys = self.keys(is_same_input);
+        let old_keys = old.keys(is_same_input);
         let mut pairs = Vec::new();
         for (id, new) in new_keys.iter().enumerate() {
             let fitting = old_keys.iter().enumerate().filter_map(|(old_id, old)| {
@@ -112,10 +114,12 @@ impl Plan {
             pairs.extend(fitting);
         }
         pairs.sort_unstable();
-        let (mut found, mut is_taken) = (vec![None; new_keys.len()], vec![false; old_keys.len()]);
+        let mut found = vec![None; new_keys.len()];
+        let mut is_taken = vec![false; old_keys.len()];
         for (_, id, old_id) in pairs {
             if found[id].is_none() && !is_taken[old_id] {
-                (found[id], is_taken[old_id]) = (Some(old_id), true);
+                found[id] = Some(old_id);
+                is_taken[old_id] = true;
             }
         }
         found

@@ -24,7 +24,8 @@ impl Task {
         for node in self.plan.drawn().map(|node| &stats.nodes[node.id]) {
             let _ = write!(dot, "\n{} [{}];\n", node.name, attributes(node, labels));
             for edge in stats.edges.iter().filter(|edge| edge.parent == node.name) {
-                let (child, count) = (&edge.child, edge.collected);
+                let child = &edge.child;
+                let count = edge.collected;
                 let _ = writeln!(dot, "{} -> {child} [{processed}{count}\"];", node.name);
             }
         }

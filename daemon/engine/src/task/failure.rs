@@ -36,9 +36,11 @@ pub(crate) struct FailedMessages {
 impl FailedMessages {
     pub(crate) fn add(&mut self, number: u64, now: Time) {
         if self.last == 0 || number > self.last + 1 {
-            (self.first, self.since) = (number, now);
+            self.first = number;
+            self.since = now;
         }
-        (self.last, self.until) = (number, now);
+        self.last = number;
+        self.until = now;
     }
 
     pub(super) fn last_error(&self) -> Option<(Time, String)> {
@@ -59,7 +61,8 @@ impl Task {
         self.graph.slots.iter().find_map(|slot| {
             let info = &slot.info;
             let messages = info.failed.count(info.done())?;
-            let (error, at) = (info.failed.error.clone(), info.failed.until);
+            let error = info.failed.error.clone();
+            let at = info.failed.until;
             Some(Failure { node: info.name.clone(), messages, error, at })
         })
     }

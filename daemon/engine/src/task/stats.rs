@@ -94,11 +94,13 @@ impl Task {
 
     /// `now` is the wall clock.
     pub fn stats(&self, now: Time) -> TaskStats {
-        let (mut nodes, mut edges) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut edges = Vec::new();
         // As in the original, query results count as collected by both the query and the root.
         let results = |slot: &Slot| if slot.node.is_source() { slot.info.emitted } else { 0 };
         for (planned, slot) in self.plan.nodes.iter().zip(&self.graph.slots) {
-            let (info, edge) = (&slot.info, planned.provides.name());
+            let info = &slot.info;
+            let edge = planned.provides.name();
             let children = planned.children.iter().map(|child| &self.graph.slots[child.node]);
             edges.extend(children.clone().map(|child| EdgeStats {
                 parent: info.name.clone(),

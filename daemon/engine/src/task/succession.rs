@@ -22,7 +22,8 @@ impl Task {
         let nodes = pairs().map(|(_, id)| ("".into(), old.graph.slots[id].node.save())).collect();
         let times = SnapshotTimes { gap: (now, now), taken: now };
         let bytes = Snapshot { times, seen: old.seen.clone(), nodes }.encode();
-        let (needs, needed) = (self.plan.lookbacks(), old.plan.lookbacks());
+        let needs = self.plan.lookbacks();
+        let needed = old.plan.lookbacks();
         let mut read = || -> Result<_, snapshot::SnapshotError> {
             let (_, mut from) = snapshot::open(&bytes)?;
             from.read::<usize>()?;

@@ -64,7 +64,8 @@ fn an_edit_changes_a_level_only_on_evidence() {
 
 #[test]
 fn alerts_are_continued_by_the_most_similar_node_with_the_same_ids() {
-    let (cpu, disk) = ("|alert().crit(lambda: \"cpu\" > 1)", "|alert().crit(lambda: \"disk\" > 1)");
+    let cpu = "|alert().crit(lambda: \"cpu\" > 1)";
+    let disk = "|alert().crit(lambda: \"disk\" > 1)";
     let both = |first: &str, second: &str| format!("{first}\n{FROM}{second}");
     for (old, new, expected) in [
         (cpu.to_owned(), format!("|default(){cpu}.message('new')"), "alert2 -> alert3"),

@@ -182,13 +182,15 @@ fn a_series_is_judged_anew_for_each_database_and_whenever_tasks_change() {
     let script = "var a = stream|from().database('a').where(lambda: \"host\" == 'x')\n\
                   var b = stream|from().database('b').where(lambda: \"host\" == 'y')";
     let wanted = |script| plan(script, &BTreeMap::new()).unwrap().wanted();
-    let (mut index, mut interner) = (Index::default(), line::Interner::new());
+    let mut index = Index::default();
+    let mut interner = line::Interner::new();
     let mut taken = |index: &Index, database: &str| {
         let (database, policy) = pair(database);
         let matches = index.matches(&database, &policy).expect("a task wants some of it");
         // The second line of a series is parsed from the cache that the first one filled.
         let body = b"cpu,host=y v=1 1\ncpu,host=y v=1 2";
-        let (now, precision) = (Time(0), line::Precision::default());
+        let now = Time(0);
+        let precision = line::Precision::default();
         line::select(body, now, precision, &mut interner, &database, &policy, matches)
             .expect("two lines")
             .points

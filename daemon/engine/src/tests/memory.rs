@@ -26,7 +26,8 @@ const ONE_LARGE_GROUP: Line =
 /// Writes one point every 10 ms, through the real parser, which shares names and tags. `drain` takes the effects.
 fn write(bench: &mut Bench, line: Line, drain: fn(&mut Bench)) {
     let lines: Vec<_> = (0..POINTS).map(|n| format!("{} {}", line(n), n * 10_000_000)).collect();
-    let (body, mut interner) = (lines.join("\n"), Interner::new());
+    let body = lines.join("\n");
+    let mut interner = Interner::new();
     let (database, policy) = ("d".into(), "r".into());
     let points = line::parse(
         body.as_bytes(),

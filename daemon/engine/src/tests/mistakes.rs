@@ -63,7 +63,8 @@ fn scripts_with_mistakes_are_refused_in_the_words_users_know() {
 fn a_point_that_takes_any_memory_is_dropped_and_counted() {
     let long = format!("lambda: strReplace(\"v\", '', '{}', -1)", "0".repeat(1_000));
     let names: Vec<String> = (0..20).map(|i| format!("'f{i}'")).collect();
-    let (all, names) = ([&*long; 20].join(", "), names.join(", "));
+    let all = [&*long; 20].join(", ");
+    let names = names.join(", ");
     let point = format!("m v=\"{}\" 1", "a".repeat(1_000));
     for (script, expect) in [
         (

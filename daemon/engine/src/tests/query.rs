@@ -184,7 +184,8 @@ fn a_query_without_rows_gives_the_number_that_the_script_fills_with() {
         &[Some(5.0), Some(9.0)],
     ];
     for properties in [".fill(0)", ".fill(0).groupBy(time(4s))"] {
-        let (errors, requests) = (query("", properties), query("", properties));
+        let errors = query("", properties);
+        let requests = query("", properties);
         let script = format!(
             "var errors = {errors}\nvar requests = {requests}
              errors|join(requests).as('errors', 'requests')

@@ -89,7 +89,8 @@ fn same_in_order(want: &[Json], got: &[Json]) -> Result<(), String> {
         let of = |list: &[Json]| -> Vec<Json> {
             list.iter().filter(|r| group_of(r) == group).cloned().collect()
         };
-        let (want, got) = (of(want), of(got));
+        let want = of(want);
+        let got = of(got);
         for i in 0..want.len().max(got.len()) {
             match (want.get(i), got.get(i)) {
                 (Some(w), Some(g)) if close(w, g) => {}
@@ -277,7 +278,8 @@ fn recorded_cases_come_out_as_recorded() {
 fn restarting_or_moving_a_task_before_every_point_changes_no_result() {
     let restart = |bench: &mut Bench| bench.restart(Duration(0));
     let take_over = |bench: &mut Bench| bench.restore(&bench.snapshot(), SnapshotOrigin::Peer);
-    let (mut failures, mut compared) = (Vec::new(), 0);
+    let mut failures = Vec::new();
+    let mut compared = 0;
     for (name, mut case) in cases() {
         // Statistics start over.
         case.as_object_mut().unwrap().remove("node_stats");

@@ -21,7 +21,8 @@ impl World for Away {
     fn outage(&self, after: Time) -> Option<Outage> {
         let [since, end] = [self.0.start, self.0.end].map(|time| Time(time * 1_000_000));
         let is_over = end <= self.1;
-        let (is_found, end) = (since < self.1 && after < end, is_over.then_some(end));
+        let is_found = since < self.1 && after < end;
+        let end = is_over.then_some(end);
         is_found.then(|| Outage { since, reached_elsewhere: since, end, why: "it is off".into() })
     }
 }
@@ -167,7 +168,8 @@ fn properties_behind_a_deadman_are_those_of_its_alert_and_further_conditions_nar
 #[test]
 fn a_global_deadman_watches_the_source_of_every_task() {
     let deadman = Some((0.0, Duration::from_secs(1)));
-    let (vars, functions) = (std::collections::BTreeMap::new(), Functions::new());
+    let vars = std::collections::BTreeMap::new();
+    let functions = Functions::new();
     let definition = Definition {
         task_type: TaskType::Stream,
         vars: &vars,

@@ -56,7 +56,8 @@ fn a_deadman_notices_a_host_that_died_during_a_restart_and_blames_no_other() {
 fn a_deadman_ends_its_alert_about_no_data_even_if_another_state_raised_it() {
     for is_replaced in [false, true] {
         let script = "stream|from().groupBy('k')|deadman(0.0, 100s).topic('x')";
-        let (mut bench, mut other) = (start(script), start(script));
+        let mut bench = start(script);
+        let mut other = start(script);
         for second in [0, 100, 200] {
             at(&mut bench, second, &[]);
             at(&mut other, second, &["a"]);

@@ -16,7 +16,8 @@ fn functions() -> Functions {
         let options = options.iter().map(|(name, types)| ((*name).into(), types.to_vec()));
         Ok(Function { wants, provides, options: options.collect() })
     };
-    let (number, text) = (OptionType::Double, OptionType::String);
+    let number = OptionType::Double;
+    let text = OptionType::String;
     Functions::from([
         (
             "scale".into(),
@@ -32,7 +33,8 @@ fn functions() -> Functions {
 }
 
 fn plan(script: &str) -> Result<Plan, String> {
-    let (vars, functions) = (BTreeMap::new(), functions());
+    let vars = BTreeMap::new();
+    let functions = functions();
     let task_type = TaskType::Stream;
     let definition = Definition {
         task_type,

@@ -77,8 +77,9 @@ pub(super) fn new_detector(
     rng: &mut StdRng,
 ) -> (Detector, Broadcasts) {
     let own = Identity { id: config.member, boot: config.boot, renewals };
-    let (tuning, rng, inbox) =
-        (tuning(config, members), StdRng::from_rng(rng), Broadcasts::default());
+    let tuning = tuning(config, members);
+    let rng = StdRng::from_rng(rng);
+    let inbox = Broadcasts::default();
     (Foca::with_custom_broadcast(own, tuning, rng, PostcardCodec, inbox.clone()), inbox)
 }
 
@@ -201,12 +202,14 @@ impl Gossip {
     /// Emits the events for a change in a member's status.
     fn report_status(&mut self, now: Duration, id: MemberId) {
         let Some(seen) = self.presence.get_mut(&id) else { return };
-        let (status, boot) = (seen.status(), seen.boot.unwrap_or_default());
+        let status = seen.status();
+        let boot = seen.boot.unwrap_or_default();
         if status == seen.reported {
             return;
         }
         let was_active = seen.reported.is_active();
-        (seen.reported, seen.since) = (status, now);
+        seen.reported = status;
+        seen.since = now;
         match status {
             Status::Alive if was_active => {}
             Status::Alive => {
@@ -279,7 +282,8 @@ impl Gossip {
         }
         self.outputs.push_back(Output::RosterChanged);
         for id in report.changed {
-            let (is_own, was_live) = (id == self.config.member, live_before.contains(&id));
+            let is_own = id == self.config.member;
+            let was_live = live_before.contains(&id);
             match self.roster.removed(&id) {
                 Some(epoch) if is_own => self.event(Event::OwnRemoval { epoch, by: None }),
                 // Others remember the entry from before this member's disk was restored.

@@ -111,7 +111,8 @@ impl Gossip {
         let mut members: Vec<_> = others.filter(|m| m.id().id != self.config.member).collect();
         members.push(Member::alive(*self.detector.identity()));
         members.sort_by_key(|member| *member.id());
-        let (roster_digest, digests) = (self.roster.digest(), self.digests.clone());
+        let roster_digest = self.roster.digest();
+        let digests = self.digests.clone();
         encode(&(to, PushPull { roster_digest, entries, members, digests }))
     }
 

@@ -47,7 +47,8 @@ fn sealed_packet_opens_with_any_key_of_the_ring_and_only_then() {
         body: b"body".to_vec(),
     };
     assert_eq!(opened, expected);
-    let (other, ours) = (Key::new([8; 32]), Key::new(KEY));
+    let other = Key::new([8; 32]);
+    let ours = Key::new(KEY);
     assert!(open(3, KeyRing::sealed(vec![other.clone(), ours])).is_ok(), "not only the first");
     assert_eq!(open(3, KeyRing::sealed(vec![other])), Err(Refusal::Key), "another key");
     assert_eq!(open(4, sealed()), Err(Refusal::Key), "another cluster");
@@ -155,7 +156,9 @@ mod window {
         fn window_is_a_set_of_counters_behind_the_highest(
             steps in prop::collection::vec((0_u64..3, 0_u64..3000), 1..400)
         ) {
-            let (mut window, mut seen, mut highest) = (Window::default(), BTreeSet::new(), 0_u64);
+            let mut window = Window::default();
+            let mut seen = BTreeSet::new();
+            let mut highest = 0_u64;
             for (kind, step) in steps {
                 let counter = match kind {
                     0 => highest + step % 3,

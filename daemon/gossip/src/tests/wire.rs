@@ -26,7 +26,8 @@ fn member() -> Member<Identity> {
 }
 
 fn push_pull() -> (MemberId, PushPull) {
-    let (roster_digest, entries) = (roster().digest(), roster().to_records());
+    let roster_digest = roster().digest();
+    let entries = roster().to_records();
     (id(1), PushPull { roster_digest, entries, members: vec![member()], digests: vec![9] })
 }
 

@@ -43,8 +43,9 @@ pub(crate) struct TaskInstance {
 
 impl DeliveryOrder {
     pub(super) fn new(me: MemberId, deduplicate_inline: bool, now: Now) -> Self {
-        let (members, tasks, silences) =
-            ([(me, true)].into(), BTreeMap::new(), Silences::default());
+        let members = [(me, true)].into();
+        let tasks = BTreeMap::new();
+        let silences = Silences::default();
         let (not_before, unconfirmed) = Default::default();
         Self { me, members, tasks, deduplicate_inline, not_before, silences, unconfirmed, now }
     }
@@ -213,7 +214,8 @@ mod tests {
         };
         assert_eq!(order_of("cpu", &all, &[(last, run(1, true))]), moved(last));
         assert_eq!(order_of("cpu", &all, &[(last, run(2, true))]), hashed, "that is another task");
-        let (filling, ready) = ((hashed[2], run(1, false)), (last, run(1, true)));
+        let filling = (hashed[2], run(1, false));
+        let ready = (last, run(1, true));
         assert_eq!(order_of("cpu", &all, &[filling, ready])[..2], [last, hashed[2]]);
         let starting: Vec<_> = all.iter().map(|(n, _)| (*n, *n != hashed[0])).collect();
         assert_eq!(order_of("cpu", &starting, &[]).last(), Some(&hashed[0]));

@@ -25,7 +25,9 @@ impl Events {
     pub(crate) fn edit_task(&mut self, edit: &TaskEdit) {
         let is_old =
             |it: &CurrentAlert| it.origin.task == edit.id && it.origin.version != edit.version;
-        let (mut ending, mut vacated, mut carried) = (Vec::new(), Vec::new(), Vec::new());
+        let mut ending = Vec::new();
+        let mut vacated = Vec::new();
+        let mut carried = Vec::new();
         // Nodes may swap their topics, so everything is read before anything is written.
         for alert in self.alerts_on(is_old) {
             let node = edit.alerts.iter().find(|(old, _)| old.source == alert.origin.source);

@@ -66,10 +66,13 @@ impl Events {
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
         let EventOrigin { source, task, name, group, tags, no_recoveries, .. } =
             alert.origin.clone();
-        let (last, time) = (self.states.position(&alert.topic, &alert.id), self.now.wall);
+        let last = self.states.position(&alert.topic, &alert.id);
+        let time = self.now.wall;
         let message = format!("{} has ended: {reason}", alert.id);
-        let (category, fields) = (Str::default(), Fields::default());
-        let (recoverable, series) = (!no_recoveries, Series::Point);
+        let category = Str::default();
+        let fields = Fields::default();
+        let recoverable = !no_recoveries;
+        let series = Series::Point;
         Body {
             id: alert.id.clone(),
             details: Details::of_plain(&message),

@@ -77,6 +77,7 @@ impl Events {
 }
 
 fn update(event: &Event, is_raised: bool, deliveries: Vec<DeliveryRecord>) -> Effect {
-    let (body, is_forced) = (Arc::clone(&event.body), event.forced.is_some());
+    let body = Arc::clone(&event.body);
+    let is_forced = event.forced.is_some();
     Effect::Output(Output::Record(AlertUpdate { body, is_raised, is_forced, deliveries }))
 }

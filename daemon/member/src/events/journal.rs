@@ -18,7 +18,8 @@ impl Events {
     /// Restores states and positions, and resumes the pending events. The handlers must be loaded first.
     pub(crate) fn restore(&mut self, journal: &[Vec<u8>]) -> Result<(), Damaged> {
         let mut states: BTreeMap<RowKey, TopicState> = BTreeMap::new();
-        let (mut pending, mut positions) = (Vec::new(), Vec::new());
+        let mut pending = Vec::new();
+        let mut positions = Vec::new();
         // Each range applies to the pending events that came before it, which the number counts.
         let mut withdrawn: BTreeMap<RowKey, Vec<_>> = BTreeMap::new();
         let mut collected = Vec::new();
@@ -28,7 +29,8 @@ impl Events {
             let mut state = None;
             match Record::decode(bytes)? {
                 Record::Event { event, handlers, is_state } => {
-                    let (topic, body) = (&event.topic, &event.body);
+                    let topic = &event.topic;
+                    let body = &event.body;
                     state = is_state
                         .then(|| TopicState::new(topic, &body.id, body.position, event.state()));
                     pending.extend(handlers.into_iter().map(|handler| (event.clone(), handler)));

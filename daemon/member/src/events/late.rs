@@ -55,7 +55,8 @@ impl Events {
         if self.late.events.is_empty() {
             return;
         }
-        let (key, newest) = (row_key(topic, id), self.states.position(topic, id));
+        let key = row_key(topic, id);
+        let newest = self.states.position(topic, id);
         let range = (key, Str::default())..(key + 1, Str::default());
         let overtaken =
             self.late.events.extract_if(range, |_, (old, _)| old.body.position < newest);
@@ -64,7 +65,8 @@ impl Events {
             let Some(state) = self.topics.read().stored(topic, id) else { continue };
             if done >= newest && state.time <= delivered && state.level != old.body.level {
                 let body = Body { position: done.next(done.time), ..repeat(&old.body, state) };
-                let (previous, body) = (old.body.level, Arc::new(body));
+                let previous = old.body.level;
+                let body = Arc::new(body);
                 self.enqueue(
                     &Arc::new(Event { previous, body, ..Event::clone(&old) }),
                     vec![handler],

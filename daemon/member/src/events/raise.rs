@@ -56,7 +56,9 @@ impl Events {
     ) -> usize {
         let now = self.now.elapsed;
         handlers.retain(|handler| self.dedup.add(now, event, handler, from, &self.order));
-        let (event, is_state, count) = (Arc::clone(event), self.persist_topics, handlers.len());
+        let event = Arc::clone(event);
+        let is_state = self.persist_topics;
+        let count = handlers.len();
         if count > 0 || (is_state && from.is_none()) {
             self.effects.push_back(Effect::Write(Record::Event { event, handlers, is_state }));
         }
@@ -81,7 +83,8 @@ impl Events {
     /// An event that is not newer than the state of its id is not sent, although its task believes so. That matters if
     /// the levels differ, as when a task goes on from an old snapshot.
     fn note_if_outdated(&mut self, event: &Event) {
-        let (topic, body) = (&event.topic, &event.body);
+        let topic = &event.topic;
+        let body = &event.body;
         let Some((position, level)) = self.states.version(topic, &body.id) else { return };
         if position < body.position || level == body.level || !self.is_running(&body.data.task) {
             return;

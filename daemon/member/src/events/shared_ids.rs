@@ -18,7 +18,8 @@ pub(super) type SharedIds = BTreeMap<[(Str, u64); 2], Str>;
 impl Events {
     /// Call this before an event becomes the state of its id.
     pub(super) fn note_if_shared(&mut self, event: &Event) {
-        let (id, task) = (&event.body.id, &event.body.data.task);
+        let id = &event.body.id;
+        let task = &event.body.data.task;
         let topics = self.topics.read();
         let is_change = topics.level_of(&event.topic, id).map_or(Level::Ok, |(level, _)| level)
             != event.body.level;

@@ -174,8 +174,8 @@ impl Events {
             {
                 theirs.state.origin = own.origin;
             }
-            let (own, task) =
-                (self.states.version(&theirs.topic, &theirs.id), &theirs.state.origin.task);
+            let own = self.states.version(&theirs.topic, &theirs.id);
+            let task = &theirs.state.origin.task;
             let is_change = own < Some(theirs.version())
                 && own.map_or(Level::Ok, |(_, level)| level) != theirs.state.level;
             if is_change && self.is_running(task) {
@@ -190,7 +190,8 @@ impl Events {
 
     /// Merges a state, if it is newer or supplies missing texts.
     pub(super) fn merge_state(&mut self, theirs: TopicState) {
-        let (TopicState { topic, id, state, .. }, version) = (&theirs, theirs.version());
+        let TopicState { topic, id, state, .. } = &theirs;
+        let version = theirs.version();
         let own = self.states.get(topic, id).map(|own| (own.version, own.has_texts));
         if own >= Some((version, true)) {
             return;
@@ -251,7 +252,9 @@ impl Events {
 }
 
 pub(super) fn ok_without_texts(position: Position, origin: EventOrigin) -> EventState {
-    let (message, details, duration) = ("".into(), "".into(), model::Duration(0));
+    let message = "".into();
+    let details = "".into();
+    let duration = model::Duration(0);
     EventState {
         time: position.time,
         level: Level::Ok,

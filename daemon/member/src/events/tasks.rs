@@ -63,7 +63,8 @@ impl Events {
 
     pub(crate) fn set_progress(&mut self, id: &Str, progress: TaskProgress) {
         if let Some(task) = self.order.task(self.me, id).filter(|task| task.progress != progress) {
-            let (since, not_before) = (self.now.elapsed, self.spread_at());
+            let since = self.now.elapsed;
+            let not_before = self.spread_at();
             self.order.put_task(self.me, id, TaskInstance { progress, since, not_before, ..task });
             self.tasks_changed();
         }

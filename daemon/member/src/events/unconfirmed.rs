@@ -99,7 +99,8 @@ impl Events {
 
     /// Call this before a local event becomes the state of its id.
     pub(super) fn note_if_unconfirmed(&mut self, event: &Event) {
-        let (task, position) = (&event.body.data.task, event.body.position);
+        let task = &event.body.data.task;
+        let position = event.body.position;
         if self.order.unconfirmed.tasks.get(task).is_none_or(|ids| ids.len() >= MAX_IDS) {
             return;
         }
@@ -114,7 +115,8 @@ impl Events {
     /// An event that a receiver has got cannot be withdrawn.
     pub(super) fn confirm_delivered(&mut self, event: &Event) {
         let Some(ids) = self.order.unconfirmed.tasks.get_mut(&event.body.data.task) else { return };
-        let (key, body) = (row_key(&event.topic, &event.body.id), &event.body);
+        let key = row_key(&event.topic, &event.body.id);
+        let body = &event.body;
         let Some(span) = ids.get_mut(&key).filter(|span| span.first <= body.position) else {
             return;
         };
@@ -128,7 +130,8 @@ impl Events {
     /// An attempt may succeed after its event was withdrawn. The task has to know that, to send the right level.
     pub(super) fn restore_if_withdrawn(&mut self, event: &Event) {
         let Unconfirmed { withdrawn, .. } = &mut self.order.unconfirmed;
-        let (topic, body) = (&event.topic, &event.body);
+        let topic = &event.topic;
+        let body = &event.body;
         if withdrawn.remove(&(row_key(topic, &body.id), body.position)) {
             let state = TopicState::new(topic, &body.id, body.position, event.state());
             self.merge_states(std::iter::once(state));

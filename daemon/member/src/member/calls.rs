@@ -79,7 +79,8 @@ impl Member {
         purpose: Purpose,
     ) {
         self.counters.calls_out += 1;
-        let (id, header) = (self.calls.open(member, purpose), self.header(member));
+        let id = self.calls.open(member, purpose);
+        let header = self.header(member);
         let deadline = request.call().deadline();
         self.send(Output::Call { id, to, header, request: Box::new(request), deadline });
     }

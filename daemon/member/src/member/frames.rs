@@ -96,7 +96,8 @@ impl Member {
     pub(super) fn drop_messages(&mut self, id: MemberId) {
         self.calls.cancel(|to, purpose| to == Some(id) && purpose == Purpose::Frame);
         if let Some(peer) = self.peers.get_mut(&id) {
-            (peer.outbox, peer.positions_synced) = (Outbox::default(), false);
+            peer.outbox = Outbox::default();
+            peer.positions_synced = false;
         }
     }
 }

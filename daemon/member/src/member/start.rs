@@ -29,7 +29,10 @@ impl Member {
     ) -> Result<Self, Damaged> {
         let Identity { member: id, cluster: NewCluster { id: cluster, key }, next_cluster, boot } =
             identity;
-        let (state, highest, epoch, has_begun) = (ClusterState::Uninitialized, 0, 0, false);
+        let state = ClusterState::Uninitialized;
+        let highest = 0;
+        let epoch = 0;
+        let has_begun = false;
         let fresh =
             IdentityRow { member: id, cluster, state, highest, boot, epoch, has_begun, key };
         let identity = IdentityRow { member: id, boot, ..stored.identity()?.unwrap_or(fresh) };

@@ -236,9 +236,12 @@ impl Member {
     }
 
     pub fn cluster_view(&self) -> ClusterView {
-        let (now, own, ready) = (self.now.elapsed, self.digests(), self.membership.is_ready());
+        let now = self.now.elapsed;
+        let own = self.digests();
+        let ready = self.membership.is_ready();
         let members = self.gossip.members().into_iter().map(|seen| {
-            let (is_me, peer) = (seen.id == self.id, self.peers.get(&seen.id));
+            let is_me = seen.id == self.id;
+            let peer = self.peers.get(&seen.id);
             let sync = peer.and_then(|peer| {
                 let equal = peer.digests.is_some_and(|theirs| peer.sync.is_healthy(&own, &theirs));
                 Some(PeerSync { ago: now.saturating_sub(peer.sync.ended?), equal })
@@ -306,8 +309,10 @@ impl Member {
 
     pub fn replication_view(&self) -> ReplicationView {
         let Counters { syncs, syncs_failed, conflicts, .. } = self.counters;
-        let (specs, states) = (self.specs.iter().len(), self.state_count());
-        let (done, pending) = (self.done_count(), self.pending_count());
+        let specs = self.specs.iter().len();
+        let states = self.state_count();
+        let done = self.done_count();
+        let pending = self.pending_count();
         ReplicationView { specs, states, done, pending, syncs, syncs_failed, conflicts }
     }
 }

@@ -38,7 +38,8 @@ fn inline(nodes: &[&str], version: u64) -> BTreeMap<Str, Vec<HandlerSpec>> {
 }
 
 fn start(world: &mut World, n: usize, nodes: &[&str], version: u64) {
-    let (inline, progress) = (inline(nodes, version), rpc::TaskProgress::READY);
+    let inline = inline(nodes, version);
+    let progress = rpc::TaskProgress::READY;
     world.input(n, Input::TaskStarted(TaskStarted { id: "t".into(), inline, version, progress }));
 }
 
@@ -79,7 +80,8 @@ fn edit(world: &mut World, n: usize, nodes: Nodes) {
     let (old, mut new): (Vec<_>, Vec<_>) = nodes.iter().copied().unzip();
     new.retain(|it| !it.is_empty());
     let pair = |(old, new): &(&str, &str)| (node(old), (!new.is_empty()).then(|| node(new)));
-    let (inline, alerts) = (inline(&old, 1), nodes.iter().map(pair).collect());
+    let inline = inline(&old, 1);
+    let alerts = nodes.iter().map(pair).collect();
     world.input(n, Input::TaskStopped { id: "t".into(), deleted: false });
     world.input(n, Input::TaskEdited(TaskEdit { id: "t".into(), version: 2, inline, alerts }));
     start(world, n, &new, 2);

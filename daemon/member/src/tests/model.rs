@@ -64,7 +64,8 @@ impl Check {
         for step in &way {
             run.take(step);
         }
-        let (print, next) = (run.print(), run.next());
+        let print = run.print();
+        let next = run.next();
         let mut wrong = None;
         if next.is_empty() {
             let known = self.ends.lock().expect("no panic").get(&print).cloned();
@@ -102,10 +103,12 @@ fn check(rows: impl Iterator<Item = Row>) -> String {
     let words = std::env::var("MODEL").unwrap_or_default();
     let mut wrong = String::new();
     for row in rows.filter(|row| row.title().contains(&words)) {
-        let (title, began) = (row.title(), Instant::now());
+        let title = row.title();
+        let began = Instant::now();
         let checker = Check { row, ends: Mutex::default() }.checker().threads(2).timeout(LIMIT);
         let checker = checker.finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
-        let (states, took) = (checker.unique_state_count(), began.elapsed());
+        let states = checker.unique_state_count();
+        let took = began.elapsed();
         let broken = checker.discovery(AGREED);
         let found = match broken {
             Some(_) => "broken",

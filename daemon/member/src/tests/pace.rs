@@ -48,7 +48,8 @@ fn pace_of_a_cluster_of_one() {
                     }
                     Output::Attempt { attempt, .. } => {
                         sent += 1;
-                        let (token, outcome) = (attempt.token, Outcome::Delivered);
+                        let token = attempt.token;
+                        let outcome = Outcome::Delivered;
                         inputs.push(Input::Attempted { token, outcome });
                     }
                     _ => {}

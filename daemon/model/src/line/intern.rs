@@ -48,14 +48,17 @@ impl Interner {
     pub fn within(bytes: usize) -> Self {
         let max_bytes = MAX_BYTES.min(bytes / GENERATIONS_WITH_OVERHEAD);
         let mut interner = Self::new();
-        (interner.names.max_bytes, interner.series.max_bytes) = (max_bytes, max_bytes);
+        interner.names.max_bytes = max_bytes;
+        interner.series.max_bytes = max_bytes;
         interner
     }
 
     /// Caches the name and tags of a raw series key, which must not be cached yet.
     pub(super) fn remember(&mut self, key: &[u8], name: &Str, tags: &Tags) {
         if key.len() <= MAX_KEY_BYTES && !key.contains(&b'\n') {
-            let (name, tags, layout) = (name.clone(), tags.clone(), self.layout.clone());
+            let name = name.clone();
+            let tags = tags.clone();
+            let layout = self.layout.clone();
             let wanted = Decision::default();
             self.series.insert(Series { key: key.into(), name, tags, layout, wanted });
         }
@@ -220,7 +223,8 @@ impl<V: Keyed> Generations<V> {
     fn insert(&mut self, value: V) {
         self.grow(value.key().len());
         let Generation { index, entries, .. } = &mut self.young;
-        let (new, at) = (hash(value.key()), entries.len() as u32);
+        let new = hash(value.key());
+        let at = entries.len() as u32;
         entries.push(value);
         index.insert_unique(new, at, |at| hash(entries[*at as usize].key()));
     }

@@ -175,7 +175,8 @@ mod tests {
                 lines.iter().map(|(_, point)| point).filter(|point| is_wanted(&point.name)).collect();
             let mut interner = Interner::new();
             for _ in 0..2 {
-                let (body, precision) = (body.as_bytes(), Precision::Nanos);
+                let body = body.as_bytes();
+                let precision = Precision::Nanos;
                 let (database, policy) = ("plant".into(), "raw".into());
                 let found = select(body, DEFAULT, precision, &mut interner, &database, &policy, &is_wanted)
                     .expect("valid");
@@ -190,7 +191,8 @@ mod tests {
     fn an_invalid_line_of_an_unwanted_measurement_rejects_the_body() {
         for bad in ["v=1.5i", "v=\"\u{7f}", "v=t 99999999999999999999", "v=1e999", "v"] {
             let body = format!("m v=1,w=\"x\" 1\nm {bad}");
-            let (database, mut interner) = ("d".into(), Interner::new());
+            let database = "d".into();
+            let mut interner = Interner::new();
             let precision = Precision::Nanos;
             let none = |_: &Str| false;
             let read = select(

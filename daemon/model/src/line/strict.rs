@@ -11,8 +11,10 @@ use crate::{Fields, Point, Str, Tags, Value, parse_int};
 /// Finds the end of the line that starts at `at`: a line feed outside a quoted field value.
 pub(super) fn line_end(body: &[u8], at: usize) -> usize {
     let mut i = at;
-    let (mut in_fields, mut quoted) = (false, false);
-    let (mut equals, mut commas) = (0usize, 0usize);
+    let mut in_fields = false;
+    let mut quoted = false;
+    let mut equals = 0usize;
+    let mut commas = 0usize;
     while i < body.len() {
         match body[i] {
             b'\\' if i + 2 < body.len() => i += 1,

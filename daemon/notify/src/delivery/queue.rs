@@ -102,7 +102,10 @@ impl Queue {
         same_id.push_back(token);
         self.by_key.insert(key, token);
         let deadline = s.now + s.limits.timeout;
-        let (attempts, started, cancelled, paused) = (0, None, false, None);
+        let attempts = 0;
+        let started = None;
+        let cancelled = false;
+        let paused = None;
         let entry = Entry { key, event, since, deadline, attempts, started, cancelled, paused };
         self.entries.insert(token, entry);
     }
@@ -146,8 +149,11 @@ impl Queue {
             self.retries_running += 1;
             self.counters.retries += 1;
         }
-        let (handler, event) = (self.name.clone(), Arc::clone(&entry.event));
-        let (key, since, number) = (entry.key, entry.since, entry.attempts);
+        let handler = self.name.clone();
+        let event = Arc::clone(&entry.event);
+        let key = entry.key;
+        let since = entry.since;
+        let number = entry.attempts;
         Attempt { token: Token(token), handler, key, event, since, number }
     }
 
@@ -256,7 +262,8 @@ impl Queue {
     }
 
     pub(super) fn counters(&self) -> DeliveryCounters {
-        let (pending, running) = (self.entries.len(), self.pacing.running + self.retries_running);
+        let pending = self.entries.len();
+        let running = self.pacing.running + self.retries_running;
         DeliveryCounters { pending, running, ..self.counters.clone() }
     }
 

@@ -113,7 +113,9 @@ fn most_running(answer: u64, millis: u64) -> usize {
     for key in 0..3_000 {
         w.offer(key, &format!("id{key}"));
     }
-    let (mut running, mut most, end) = (VecDeque::new(), 0, w.now + Duration::from_millis(millis));
+    let mut running = VecDeque::new();
+    let mut most = 0;
+    let end = w.now + Duration::from_millis(millis);
     while w.now < end {
         running.extend(w.start().into_iter().map(|attempt| (w.now, attempt)));
         most = most.max(running.len());

@@ -46,6 +46,7 @@ fn show_mode(mode: i64) -> String {
 }
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let (path, text) = (c.text("path").to_owned(), c.event.alert_data());
+    let path = c.text("path").to_owned();
+    let text = c.event.alert_data();
     Ok(HandlerRequest::File { path, mode: mode(c.options)?, text })
 }

@@ -39,7 +39,8 @@ pub(super) static OPSGENIE: HandlerKind = HandlerKind {
 };
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let (id, message) = (&*c.body().id, &*c.body().message);
+    let id = &*c.body().id;
+    let message = &*c.body().message;
     let (url, level, note) = match c.body().level {
         Level::Ok => ("recovery_url", "RECOVERY", message),
         level => ("url", level.name(), ""),

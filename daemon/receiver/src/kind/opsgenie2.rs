@@ -52,7 +52,8 @@ pub(super) static OPSGENIE2: HandlerKind = HandlerKind {
 };
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let (id, message) = (&*c.body().id, &*c.body().message);
+    let id = &*c.body().id;
+    let message = &*c.body().message;
     // Limits: docs.opsgenie.com/docs/alert-api
     let alias = URL_SAFE.encode(id);
     let alias = fit_key(&alias, 512);

@@ -18,6 +18,7 @@ pub(super) static TCP: HandlerKind = HandlerKind {
 };
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
-    let (address, data) = (c.text("address").to_owned(), c.event.alert_data() + "\n");
+    let address = c.text("address").to_owned();
+    let data = c.event.alert_data() + "\n";
     Ok(HandlerRequest::Tcp { address, data, answer: None })
 }

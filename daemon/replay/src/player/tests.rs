@@ -60,7 +60,8 @@ fn start(task_type: TaskType, script: &str) -> Player {
         deadman: DeadmanTexts { id: "{{ .Group }}".into(), message: "".into() },
         ..Settings::new("t".into(), vec![("d".into(), "r".into())])
     };
-    let (vars, functions) = (&BTreeMap::new(), &Functions::new());
+    let vars = &BTreeMap::new();
+    let functions = &Functions::new();
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     let plan = Plan::build(script, definition).expect("a valid script");
     Player::start(&plan, &settings, at(1000)).expect("it starts")

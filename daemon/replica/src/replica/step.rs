@@ -69,7 +69,8 @@ impl Replica {
             return false;
         }
         let rest = &next.points[self.done..];
-        let (task, points) = (&mut self.state.task, &rest[..rest.len().min(limit)]);
+        let task = &mut self.state.task;
+        let points = &rest[..rest.len().min(limit)];
         task.seen.is_fed_directly = next.write.kind != WriteKind::Subscription;
         self.done += if self.spec.catch_up.0 == 0 || task.seen.is_fed_directly {
             task.handle_points(now.wall, points, world)

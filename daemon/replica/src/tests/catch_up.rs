@@ -63,8 +63,9 @@ fn spec(rule: &str, has_run: bool) -> Arc<TaskSpec> {
     let script = format!(
         "stream|from().groupBy('host'){rule}.id('{{{{ .Group }}}}').stateChangesOnly().topic('t')"
     );
-    let (task_type, vars, functions) =
-        (tick::TaskType::Stream, &BTreeMap::new(), &Functions::new());
+    let task_type = tick::TaskType::Stream;
+    let vars = &BTreeMap::new();
+    let functions = &Functions::new();
     let definition = Definition { task_type, vars, template: false, functions, deadman: None };
     let plan = Plan::build(&script, definition).expect("valid");
     let settings = Settings { has_run, ..Settings::new("t".into(), vec![dbrp()]) };
@@ -76,7 +77,8 @@ impl Lab {
     fn new(rule: &str) -> Self {
         let (second, replica, fault, stored, known, is_reading, topic, sent, gaps) =
             Default::default();
-        let (spec, log) = (spec(rule, false), WriteLog::new(0));
+        let spec = spec(rule, false);
+        let log = WriteLog::new(0);
         Self { spec, second, log, replica, fault, stored, known, is_reading, topic, sent, gaps }
     }
 
@@ -104,7 +106,8 @@ impl Lab {
     fn run_until(&mut self, end: u64) {
         while self.second < end {
             self.second += 1;
-            let (body, dbrp) = (self.write(), dbrp());
+            let body = self.write();
+            let dbrp = dbrp();
             let interner = &mut Interner::new();
             let points =
                 line::parse(body.as_bytes(), Time(0), Precision::Nanos, interner, &dbrp.0, &dbrp.1);
@@ -241,7 +244,8 @@ fn a_gap_that_cannot_be_read_is_reported_and_the_task_goes_on() {
     lab.start(None);
     lab.run_until(10);
     let stored = lab.snapshot(SnapshotOrigin::Stop);
-    (lab.replica, lab.fault) = (None, Some(Fault::Cut));
+    lab.replica = None;
+    lab.fault = Some(Fault::Cut);
     lab.run_until(20);
     lab.restart(&stored);
     let expected = Gap { from: stored.times.taken, until: lab.now().wall, why: "no route".into() };

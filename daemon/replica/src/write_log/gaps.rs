@@ -69,7 +69,8 @@ impl WriteLog {
             let watch = writes.watch.get_or_insert(Watch::new(now));
             if has_contact && watch.heard + GRACE < watch.heard_elsewhere {
                 // This member would take the writes that only it has missed for a gap. The others probe.
-                (watch.checked, watch.complete) = (now, now);
+                watch.checked = now;
+                watch.complete = now;
             } else if watch.checked + PROBE_AFTER <= now {
                 due.push(writes.dbrp.clone());
             }
@@ -111,7 +112,10 @@ impl WriteLog {
             self.add_gap(now, index);
         }
         if let Some(watch) = &mut self.writes[index].watch {
-            (watch.checked, watch.heard, watch.complete, watch.is_broken) = (now, now, now, false);
+            watch.checked = now;
+            watch.heard = now;
+            watch.complete = now;
+            watch.is_broken = false;
         }
     }
 

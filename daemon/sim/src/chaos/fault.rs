@@ -133,7 +133,8 @@ impl ChaosRun<'_> {
         let is_up = |world: &World, n: usize| world.nodes[n].is_up() && !world.nodes[n].stopping;
         let host = self.plan.host;
         let n = self.pick(|world, n| is_up(world, n) && host.is_none_or(|host| host == n))?;
-        let (world, rng) = (&mut self.world, &mut self.rng);
+        let world = &mut self.world;
+        let rng = &mut self.rng;
         world.say(|| format!("fault: {kind} at m{n}"));
         // Faults that end a process return early. The world records them until the next start.
         match kind {
@@ -336,7 +337,8 @@ impl ChaosRun<'_> {
 
     /// Checks that every standalone member can be added in the calm period.
     pub(super) fn add_standalone_members(&mut self) {
-        let (main, world) = (self.main_cluster(), &mut self.world);
+        let main = self.main_cluster();
+        let world = &mut self.world;
         for n in world.hosts(|world, n| !main.contains(&n) && !world.is_in_cluster(n)) {
             let mut added = world.add(main[0], n);
             // Another change may be in progress.

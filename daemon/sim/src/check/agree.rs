@@ -49,7 +49,8 @@ impl World {
     pub(crate) fn check_removed(&mut self, n: usize, attempt: &Attempt, name: &EventName) {
         let Some(member) = &self.nodes[n].member else { return };
         let replicated = member.topic_handler(&name.topic, &attempt.handler.handler).is_some();
-        let (id, alone) = (self.nodes[n].id, member.state() == ClusterState::Uninitialized);
+        let id = self.nodes[n].id;
+        let alone = member.state() == ClusterState::Uninitialized;
         let removed = running(&self.nodes)
             .any(|(other, member)| other != n && member.roster().removed(&id).is_some());
         self.checks.require("removed", self.now, !(replicated && alone && removed), || {

@@ -43,7 +43,8 @@ pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Chec
         }
     }
     for (name, task) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
-        let (at, is_missed) = (since_start(name.at), is_missed(observed, name));
+        let at = since_start(name.at);
+        let is_missed = is_missed(observed, name);
         let suffix = excuse(observed, task, at, at);
         checks.irregular.add(&format!("missed{}", suffix.unwrap_or_default()), is_missed.into());
         if suffix.is_none() {

@@ -34,7 +34,8 @@ fn observed() -> Observed {
 
 /// Returns the violations and the irregular events after `plant` has changed what was observed.
 fn judged(plant: impl FnOnce(&mut Observed)) -> (Vec<&'static str>, String) {
-    let (mut observed, mut checks) = (observed(), Checks::default());
+    let mut observed = observed();
+    let mut checks = Checks::default();
     plant(&mut observed);
     judge(&observed, 100 * SECOND, &mut checks);
     (checks.violations.iter().map(|v| v.invariant).collect(), checks.irregular.to_string())
@@ -115,7 +116,8 @@ fn a_write_that_is_gone_and_a_deleted_topic_that_is_shown_are_reported() {
 }
 
 pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
-    let (redundancy, task_members) = (Some(0), 0);
+    let redundancy = Some(0);
+    let task_members = 0;
     ChaosPlan {
         members,
         minutes: 3,
@@ -144,7 +146,8 @@ fn without_faults_every_event_arrives_once_in_order_and_promptly() {
 #[test]
 fn one_member_with_all_points_is_enough() {
     use FaultKind::{DroppedData, LateData, LostData, Offline, Pause, RepeatedData};
-    let (mut events, mut false_alerts) = (0, 0);
+    let mut events = 0;
+    let mut false_alerts = 0;
     for kind in [Pause, Offline, LostData, LateData, RepeatedData, DroppedData] {
         for (members, task_members) in [(2, 0), (3, 0), (5, 0), (5, 2)] {
             let plan =
@@ -207,13 +210,15 @@ fn alerts_are_judged_by_the_undisturbed_run() {
     ];
     let event = |at: u32, level| EventName { level, ..name("a", true_time(at * SECOND).0) };
     for (arrivals, is_complete, violations, irregular) in cases {
-        let (mut observed, mut checks) = (Observed::default(), Checks::default());
+        let mut observed = Observed::default();
+        let mut checks = Checks::default();
         observed.expected.extend([event(10, Critical), event(20, Ok)].map(|it| (it, "t".into())));
         let writes = (0..100).filter(|_| is_complete).map(|number| number * WRITE_INTERVAL);
         observed.complete.insert("t".into(), writes.collect());
         for (order, &(at, level)) in (30..).zip(arrivals) {
             let seen = observed.event(&event(at, level));
-            (seen.task, seen.raised) = ("t".into(), Some((at * SECOND, 0)));
+            seen.task = "t".into();
+            seen.raised = Some((at * SECOND, 0));
             seen.arrivals.insert("h".into(), vec![(order * SECOND, 0)]);
         }
         judge_alerts(&observed, 100 * SECOND, &mut checks);

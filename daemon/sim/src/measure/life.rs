@@ -55,7 +55,8 @@ fn false_alarms(seed: u64, members: usize) -> usize {
     let mut world = settled_cluster(seed, members);
     world.network.quality.loss = 0.05;
     let end = world.now + Duration::from_mins(10);
-    let (mut alarms, mut before) = (0, 0);
+    let mut alarms = 0;
+    let mut before = 0;
     while world.now < end {
         world.run(Duration::from_millis(250));
         let now = shown_as_failed(&world).count();

@@ -41,7 +41,8 @@ impl Mesh {
 
     /// Runs for `limit`, or until a broadcast was received `wanted` times. Returns the elapsed time.
     fn run(&mut self, limit: Duration, wanted: usize) -> Duration {
-        let (began, mut received) = (self.now, 0);
+        let began = self.now;
+        let mut received = 0;
         while received < wanted && self.now < began + limit {
             let next = self.machines.iter().filter_map(Gossip::poll_timeout).min();
             self.now = next.unwrap_or(Duration::MAX).min(began + limit);
@@ -56,7 +57,9 @@ impl Mesh {
 
     /// Delivers all packets and their responses. Returns the number of broadcasts received.
     fn deliver(&mut self) -> usize {
-        let (now, machines, mut received) = (self.now, &mut self.machines, 0);
+        let now = self.now;
+        let machines = &mut self.machines;
+        let mut received = 0;
         let host = |address: &str| node_of(address).expect("a simulated address").0;
         let mut senders: VecDeque<usize> = (0..machines.len()).collect();
         while let Some(n) = senders.pop_front() {

@@ -23,7 +23,8 @@ impl World {
 
 /// Adds the decisions that are frequent enough to be expected in every campaign.
 fn add(decisions: &mut Counts, counters: &member::Counters) {
-    let (dedup, gossip) = (&counters.dedup, &counters.gossip);
+    let dedup = &counters.dedup;
+    let gossip = &counters.gossip;
     let counts = [
         ("call-refused", counters.calls_refused),
         ("warming-up", counters.events.warming_up),

@@ -26,7 +26,8 @@ impl World {
                 self.execute(n, output);
             }
         }
-        let (life, fsync) = (self.nodes[n].life, self.nodes[n].fsync);
+        let life = self.nodes[n].life;
+        let fsync = self.nodes[n].fsync;
         if let Some(number) = last {
             let jitter = Duration::from_nanos(self.rng.next_u64() % 500_000);
             self.schedule(fsync + jitter, Happening::Commit(n, life, number));
@@ -210,7 +211,8 @@ impl World {
         (header, request): (&Header, &Request),
         deadline: Duration,
     ) {
-        let (call, body) = (request.call(), &*encode_request(header, request));
+        let call = request.call();
+        let body = &*encode_request(header, request);
         let life = self.nodes[n].life;
         let delay = self.network.delay(&mut self.rng);
         let failed = |world: &mut Self, after: Duration, error: CallError| {

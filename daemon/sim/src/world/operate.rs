@@ -72,7 +72,8 @@ impl World {
         for (from, to) in links {
             if from == n && self.network.connects(n, to) {
                 let delay = self.network.delay(&mut self.rng);
-                let (member, life) = (self.nodes[n].id, self.nodes[to].life);
+                let member = self.nodes[n].id;
+                let life = self.nodes[to].life;
                 self.schedule(delay, Happening::Input(to, life, Input::HungUp { member }));
             }
         }
@@ -168,13 +169,15 @@ impl World {
 
     /// Passes an event of a task to its member.
     pub(super) fn raise_event(&mut self, n: usize, event: Event) {
-        let (name, task) = (EventName::from(&event), event.body.data.task.clone());
+        let name = EventName::from(&event);
+        let task = event.body.data.task.clone();
         self.note(name.to_string().as_bytes());
         if self.data.is_some() {
             self.say(|| format!("m{n} raises {name}"));
         }
         self.note_filling(n, &task, &name);
-        let (position, is_apart) = (event.body.position, self.is_apart(n, &task));
+        let position = event.body.position;
+        let is_apart = self.is_apart(n, &task);
         let taken = |world: &Self| Some(world.nodes[n].member.as_ref()?.counters().events.raised);
         let before = taken(self);
         self.input(n, Input::Raise(event));
@@ -185,8 +188,10 @@ impl World {
         }
         let seen = self.observed.event(&name);
         if seen.raised.is_none() {
-            (seen.raised, seen.position) = (Some((self.now, n)), position);
-            (seen.task, seen.is_apart) = (task.clone(), is_apart);
+            seen.raised = Some((self.now, n));
+            seen.position = position;
+            seen.task = task.clone();
+            seen.is_apart = is_apart;
         }
         let node = &self.nodes[n];
         let Some(member) = &node.member else { return };
@@ -248,7 +253,8 @@ impl World {
     /// Kills the process and wipes its disk. The next start creates a new member.
     pub(crate) fn lose_disk(&mut self, n: usize) {
         self.crash(n, FaultKind::LostDisk);
-        let (lost, before) = (self.on_disk(n), self.held());
+        let lost = self.on_disk(n);
+        let before = self.held();
         self.number += 1;
         self.nodes[n].disk = crate::disk::Disk::default();
         self.nodes[n].id = member_id(1_000_000 + self.number as usize);
@@ -259,7 +265,9 @@ impl World {
     /// Makes a backup of the host's disk.
     pub(crate) fn copy_disk(&mut self, n: usize) {
         let node = &mut self.nodes[n];
-        let (disk, id, cluster) = (node.disk.copy(), node.id, node.cluster);
+        let disk = node.disk.copy();
+        let id = node.id;
+        let cluster = node.cluster;
         node.copy = Some(Backup { made: self.now, disk, id, cluster });
     }
 
@@ -269,9 +277,12 @@ impl World {
         self.crash(n, FaultKind::OldDisk);
         if let Some(Backup { made, disk, id, cluster }) = self.nodes[n].copy.clone() {
             self.say(|| format!("the disk of m{n} is as it was at {:.3}s", made.as_secs_f64()));
-            let (lost, before) = (self.on_disk(n), self.held());
+            let lost = self.on_disk(n);
+            let before = self.held();
             let node = &mut self.nodes[n];
-            (node.disk, node.id, node.cluster) = (disk, id, cluster);
+            node.disk = disk;
+            node.id = id;
+            node.cluster = cluster;
             if node.apart.is_none() {
                 node.apart = Some(self.observed.begin(FaultKind::OldDisk, self.now));
             }

@@ -44,7 +44,8 @@ impl World {
         stage: Stage,
         began: Duration,
     ) {
-        let (is_offline, now) = (self.network.offline.contains(&n), self.moment(n).elapsed);
+        let is_offline = self.network.offline.contains(&n);
+        let now = self.moment(n).elapsed;
         let log = &mut self.nodes[n].runner.log;
         let clearance = match stage {
             _ if began + TIMEOUT <= now => return self.fail(n, &attempt, "no response"),
@@ -78,7 +79,8 @@ impl World {
 
     fn send(&mut self, n: usize, attempt: &Attempt) {
         self.nodes[n].runner.is_connected = true;
-        let (name, handler) = (EventName::from(&*attempt.event), attempt.handler.handler.clone());
+        let name = EventName::from(&*attempt.event);
+        let handler = attempt.handler.handler.clone();
         let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
         if let Some(after) = arrives.filter(|_| attempt.event.group.is_some()) {
             self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
@@ -100,7 +102,8 @@ impl World {
     }
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
-        let (now, event) = (self.now, self.observed.event(&name));
+        let now = self.now;
+        let event = self.observed.event(&name);
         if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
             let task = event.task.clone();
             self.observed.event(&name).is_apart |= self.is_apart(n, &task);

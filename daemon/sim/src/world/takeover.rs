@@ -40,7 +40,9 @@ impl World {
         failure: Job,
     ) {
         let (callee, _) = node_of(&to.address).expect("a simulated address");
-        let (life, header, deadline) = (self.nodes[caller].life, to.header, self.now + deadline);
+        let life = self.nodes[caller].life;
+        let header = to.header;
+        let deadline = self.now + deadline;
         let call = DaemonCall { caller, life, callee, header, request, deadline, failure };
         let delay = self.network.delay(&mut self.rng);
         self.schedule(delay, Happening::Call(call));
@@ -56,7 +58,8 @@ impl World {
                 && header.cluster == member.cluster()
                 && member.roster().live(&header.from).is_some()
         });
-        let (id, now) = (self.nodes[callee].id, self.moment(callee).elapsed);
+        let id = self.nodes[callee].id;
+        let now = self.moment(callee).elapsed;
         let job = match (request, failure) {
             (Request::Compare(request), _) if is_authorized => {
                 Job::Page(id, Some(self.nodes[callee].runner.log.serve(now, request)))
@@ -144,7 +147,8 @@ impl World {
         if let Response::Absent(other) | Response::Failed(other) = response {
             self.note_refusal(n, id, other);
         }
-        let (moment, runner) = (self.moment(n), &mut self.nodes[n].runner);
+        let moment = self.moment(n);
+        let runner = &mut self.nodes[n].runner;
         if let Some(task) = runner.tasks.get_mut(id) {
             task.replica.handle_response(moment, response, &runner.log);
         }
@@ -212,7 +216,8 @@ impl World {
         let is_new = self.nodes[n].is_upgraded || (0..self.nodes.len()).any(is_out_of_reach);
         self.number += 1;
         let new_generation = is_new.then_some(self.number);
-        let (node, now) = (&self.nodes[n], self.moment(n).wall);
+        let node = &self.nodes[n];
+        let now = self.moment(n).wall;
         let stored = node.disk.snapshots.get(id).filter(|_| !node.is_upgraded);
         let Some(((bytes, generation), data)) = stored.zip(self.data.as_ref()) else {
             return (None, new_generation.unwrap_or(0));

@@ -146,7 +146,8 @@ impl World {
         }
         if stops {
             let node = &mut self.nodes[n];
-            (node.hands_over_until, node.disk.is_stopped) = (None, true);
+            node.hands_over_until = None;
+            node.disk.is_stopped = true;
             self.input(n, Input::Stop);
         }
     }

@@ -26,7 +26,8 @@ impl World {
     /// Makes the next write, and sends it to the undisturbed run and to all hosts.
     pub(super) fn produce(&mut self) {
         let Some(data) = &mut self.data else { return };
-        let (now, time) = (self.now, true_time(self.now));
+        let now = self.now;
+        let time = true_time(self.now);
         let write = Arc::new(data.source.write(now, time));
         for (task, name) in data.undisturbed.handle(time, &write) {
             self.check_watched(&task);
@@ -101,14 +102,16 @@ impl World {
         let now = self.moment(n).elapsed;
         let node = &mut self.nodes[n];
         let Some(member) = &node.member else { return };
-        let (requests, found) = (node.runner.log.tick(now), member.others());
+        let requests = node.runner.log.tick(now);
+        let found = member.others();
         let peer = |other: &Callee| Peer { id: other.member, is_up: other.is_up };
         node.runner.log.set_peers(now, &found.iter().map(peer).collect::<Vec<_>>());
         let others = std::mem::replace(&mut node.runner.others, found);
         for (id, request) in requests {
             let other = others.iter().find(|other| other.member == id);
             let other = other.expect("the log knows only these members");
-            let (request, deadline) = (Request::Compare(request), rpc::Call::Compare.deadline());
+            let request = Request::Compare(request);
+            let deadline = rpc::Call::Compare.deadline();
             self.call_daemon(n, other, request, deadline, Job::Page(id, None));
         }
         self.later(n, COMPARE_INTERVAL, Job::Compare);
@@ -124,7 +127,8 @@ impl World {
     fn compared(&mut self, n: usize) {
         let now = self.moment(n).elapsed;
         let runner = &mut self.nodes[n].runner;
-        let (is_cut_off, is_in_doubt) = (runner.log.is_cut_off(), runner.log.is_in_doubt(now));
+        let is_cut_off = runner.log.is_cut_off();
+        let is_in_doubt = runner.log.is_in_doubt(now);
         let was_in_doubt = std::mem::replace(&mut runner.was_in_doubt, is_in_doubt);
         if std::mem::replace(&mut runner.was_cut_off, is_cut_off) != is_cut_off {
             self.say(|| format!("m{n} is {}cut off", if is_cut_off { "" } else { "no longer " }));

@@ -99,7 +99,8 @@ impl Passwords {
             return Ok(true);
         }
         let stored = user.map(|user| user.password.clone());
-        let (given, dummy_hash) = (password.clone(), self.dummy_hash.clone());
+        let given = password.clone();
+        let dummy_hash = self.dummy_hash.clone();
         // The turn is held until bcrypt has finished, even if the client disconnects.
         let compare = move || (matches(stored.as_ref(), &given, &dummy_hash), turn);
         let is_correct =
@@ -118,7 +119,8 @@ impl Passwords {
     }
 
     pub(crate) async fn hash(&self, password: Secret) -> Result<Password, HashError> {
-        let (turn, cost) = (self.wait_for_bcrypt().await?, self.cost);
+        let turn = self.wait_for_bcrypt().await?;
+        let cost = self.cost;
         let hash = move || {
             let _turn = turn;
             bcrypt::non_truncating_hash(password.expose(), cost)
@@ -146,7 +148,8 @@ impl Passwords {
 
     /// The cache answers at once, so an address may ask it only a few times in vain about the same user.
     fn ask_cache(&self, user: &User, password: &Secret, from: IpAddr) -> Result<bool, Busy> {
-        let (mut misses, now) = (self.misses.lock(), Instant::now());
+        let mut misses = self.misses.lock();
+        let now = Instant::now();
         let key = (network(from), user.name.clone());
         if misses
             .get(&key)
@@ -171,9 +174,11 @@ impl Passwords {
     }
 
     fn remember(&self, user: &User, password: &Secret) {
-        let (mut cache, now) = (self.cache.lock(), Instant::now());
+        let mut cache = self.cache.lock();
+        let now = Instant::now();
         let given = hmac::sign(&self.cache_key, password.expose().as_bytes());
-        let (stored, expires) = (user.password.clone(), now + self.cache_ttl);
+        let stored = user.password.clone();
+        let expires = now + self.cache_ttl;
         cache.retain(|_, login| login.expires > now);
         cache.insert(user.name.clone(), CachedLogin { stored, given, expires });
     }
@@ -273,7 +278,8 @@ mod tests {
         let turn = passwords.bcrypt.clone().acquire_owned().await.expect("open");
         let guesses = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         for n in 0..4 * MAX_PER_ADDRESS {
-            let (passwords, guesses) = (passwords.clone(), guesses.clone());
+            let passwords = passwords.clone();
+            let guesses = guesses.clone();
             let from = IpAddr::from([10, 0, 0, n as u8 % 4]);
             tokio::spawn(async move {
                 let _ = passwords.check(None, Secret::new("guess"), from).await;

@@ -131,7 +131,8 @@ mod tests {
     }
 
     fn user(kind: Kind, permissions: &[Permission]) -> Identity {
-        let (permissions, password) = (permissions.to_vec().into(), Password::None);
+        let permissions = permissions.to_vec().into();
+        let password = Password::None;
         Identity::User(Arc::new(User { name: "ann".into(), kind, permissions, password }))
     }
 

@@ -122,7 +122,8 @@ impl Users {
         let Password::Hash(hash) = &user.password else {
             unreachable!("passwords are hashed before they are stored")
         };
-        let (permissions, hash) = (user.permissions.clone(), hash.expose().to_owned());
+        let permissions = user.permissions.clone();
+        let hash = hash.expose().to_owned();
         self.store.put(USERS, &user.name, &StoredUser { kind: user.kind, permissions, hash })?;
         self.stored.write().insert(user.name.clone(), user.clone());
         Ok(user)

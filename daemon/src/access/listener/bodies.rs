@@ -47,7 +47,9 @@ pub(crate) struct Bodies {
 
 impl Default for Bodies {
     fn default() -> Self {
-        let (held, refused, lines) = (0.into(), 0.into(), Semaphore::new(MAX_LINES));
+        let held = 0.into();
+        let refused = 0.into();
+        let lines = Semaphore::new(MAX_LINES);
         Self {
             max_bytes: MAX_BYTES,
             timeout: BODY_TIMEOUT,

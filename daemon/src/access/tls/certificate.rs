@@ -38,7 +38,8 @@ impl Certificate {
     pub(crate) fn read(certificate: &Path, key: &Path) -> anyhow::Result<Arc<Self>> {
         let stamps = [stamp(certificate), stamp(key)];
         let taken = Mutex::new(Taken { stamps, pair: pair(certificate, key)? });
-        let (chain, key) = (certificate.to_owned(), key.to_owned());
+        let chain = certificate.to_owned();
+        let key = key.to_owned();
         Ok(Arc::new(Self { chain, key, taken }))
     }
 

@@ -57,7 +57,8 @@ pub(crate) fn keyed(keys: &[Key]) -> anyhow::Result<MemberTls> {
     let chain = vec![params.signed_by(&pair, issuer)?.der().clone()];
     let private = || PrivateKeyDer::Pkcs8(pair.serialize_der().into());
 
-    let (provider, roots) = (Arc::new(ring::default_provider()), Arc::new(roots));
+    let provider = Arc::new(ring::default_provider());
+    let roots = Arc::new(roots);
     let of_members =
         WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
     let mut server = ServerConfig::builder_with_provider(provider.clone())
@@ -157,7 +158,8 @@ mod tests {
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         let connector = TlsConnector::from(Arc::new(caller.client));
         let (client, server) = tokio::join!(connector.connect(name, here), callee.accept(there));
-        let (mut client, (mut server, shown)) = (client.ok()?, server.ok()?);
+        let mut client = client.ok()?;
+        let (mut server, shown) = server.ok()?;
         // A resumption ticket would arrive after the handshake.
         server.write_all(b"x").await.expect("sent");
         assert_eq!(client.read_u8().await.expect("received"), b'x');

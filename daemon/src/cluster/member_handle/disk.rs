@@ -103,7 +103,8 @@ impl Disk {
     /// Waits until the writes that the member had made at `time` survive a crash of the process, but no longer
     /// than [`DISK_WAIT`] after that time. Call it after [`Self::flush`].
     pub(crate) fn written(&self, time: Duration) -> impl Future<Output = ()> + use<> {
-        let (needed, mut written_until) = (time.min(self.sent_until), self.written_until.clone());
+        let needed = time.min(self.sent_until);
+        let mut written_until = self.written_until.clone();
         async move {
             let left = (needed + DISK_WAIT).saturating_sub(clock::elapsed());
             let _ = timeout(left, written_until.wait_for(|until| *until >= needed)).await;
@@ -159,7 +160,9 @@ impl Writer {
     /// Writes a batch in order and returns when all of it is durable. Calls `written` as soon as all of it
     /// survives a crash of the process.
     fn persist(&self, batch: Vec<(WriteNumber, Write)>, written: &dyn Fn()) {
-        let (mut changes, mut records, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut changes = Vec::new();
+        let mut records = Vec::new();
+        let mut bytes = 0;
         for (_, write) in batch {
             match write {
                 Write::Put(row, value) => {

@@ -209,7 +209,8 @@ fn secrets_are_sent_to_no_new_address() {
   token = "t"
 "#;
     let base = file(&(text + more));
-    let (elsewhere, headers) = ("http://b", json!({"X-Key": "own"}));
+    let elsewhere = "http://b";
+    let headers = json!({"X-Key": "own"});
     let login = json!({"username": "me", "password": "mine"});
     for (path, options, lacks) in [
         ("influxdb/main", json!({"urls": [elsewhere]}), "password"),

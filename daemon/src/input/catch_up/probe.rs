@@ -35,7 +35,8 @@ impl Prober {
     pub(crate) async fn run(self) {
         let mut ticks = interval(COMPARE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut probes, mut open) = (JoinSet::new(), BTreeSet::new());
+        let mut probes = JoinSet::new();
+        let mut open = BTreeSet::new();
         // Older points than these times were written before a task read the database.
         let mut watched_since = BTreeMap::<Dbrp, Time>::new();
         loop {
@@ -90,16 +91,19 @@ impl Prober {
         client: &Client,
         since: Time,
     ) -> Result<Option<Time>, String> {
-        let (known, dbrp, name) =
-            (&self.ingest.newest, &measurements.dbrp, measurements.name.as_ref());
+        let known = &self.ingest.newest;
+        let dbrp = &measurements.dbrp;
+        let name = measurements.name.as_ref();
         let after = known.get(dbrp, name).map_or(since, |time| time.max(since));
-        let (mut times, mut early) = (after.plus(model::Duration(1))..clock::now(), None);
+        let mut times = after.plus(model::Duration(1))..clock::now();
+        let mut early = None;
         for _ in 0..MAX_EARLY {
             let Some(time) = measurements.newest(client, &times).await? else { break };
             if !known.came_early(dbrp, name, time) {
                 return Ok(Some(time));
             }
-            (times.end, early) = (time, early.or(Some(time)));
+            times.end = time;
+            early = early.or(Some(time));
         }
         early.inspect(|time| known.advance(dbrp, name, *time));
         Ok(None)

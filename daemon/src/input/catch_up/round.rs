@@ -49,7 +49,8 @@ impl<'a> Round<'a> {
     }
 
     pub(super) async fn run(mut self) {
-        let (mut start, mut length) = (Time(i64::MIN), FIRST_LENGTH);
+        let mut start = Time(i64::MIN);
+        let mut length = FIRST_LENGTH;
         let mut end = self.later.iter().map(|(_, it)| it.read.until.plus(Duration(1))).max();
         let target = self.reader.slice_points;
         loop {
@@ -83,7 +84,8 @@ impl<'a> Round<'a> {
         // An InfluxDB that hangs is waited for once, and not for each of its databases.
         let mut hanging = BTreeMap::<Vec<String>, String>::new();
         for dbrp in self.index.pairs().cloned().collect::<BTreeSet<_>>() {
-            let (sources, began) = (self.reader.subscriptions.sources(&dbrp), Instant::now());
+            let sources = self.reader.subscriptions.sources(&dbrp);
+            let began = Instant::now();
             let points = match hanging.get(&sources) {
                 Some(why) => Err(why.clone()),
                 None => self.read_database(&dbrp, times, limit).await,

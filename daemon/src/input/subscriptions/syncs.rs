@@ -89,7 +89,9 @@ impl SubscriptionSyncs {
         let (same, new): (Vec<_>, Vec<_>) = subscribing.partition(is_same);
         let sync = |config: &InfluxDb| {
             let (_, client) = clients.get(&config.name)?;
-            let (config, client, tokens) = (config.clone(), client.clone(), self.tokens.clone());
+            let config = config.clone();
+            let client = client.clone();
+            let tokens = self.tokens.clone();
             Some(SubscriptionSync::new(config, client, self.api_port, tokens, &self.udp_inputs))
         };
         let begin = new.into_iter().filter_map(sync).collect();

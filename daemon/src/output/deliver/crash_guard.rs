@@ -88,7 +88,8 @@ impl CrashGuard {
         // A full disk must not prevent the start.
         let _ = file.set_len(0).and_then(|()| file.write_all_at(all.as_flattened(), 0));
         let slots = Arc::new(Mutex::new(Slots { all, ..Slots::default() }));
-        let ((wake, wakes), (done, written)) = (sync_channel(1), watch::channel(0));
+        let (wake, wakes) = sync_channel(1);
+        let (done, written) = watch::channel(0);
         let of_thread = slots.clone();
         let write = move || write_changes(&file, &of_thread, &wakes, &done);
         thread::Builder::new().name(FILE.to_owned()).spawn(write)?;

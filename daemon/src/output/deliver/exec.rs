@@ -37,7 +37,8 @@ async fn run(program: &str, args: &[String], data: &[u8]) -> Result<(), Outcome>
         // The program does not have to read its input.
         let _ = stdin.write_all(&data).await;
     };
-    let (out, err) = (child.stdout.take(), child.stderr.take());
+    let out = child.stdout.take();
+    let err = child.stderr.take();
     let output: [Arc<Mutex<Vec<u8>>>; 2] = Default::default();
     let buffers = output.clone();
     // Background processes of the program may continue to write, so a separate task reads the

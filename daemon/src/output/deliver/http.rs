@@ -147,7 +147,8 @@ pub(crate) fn limit(http: &Http) -> Duration {
 }
 
 async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<(), Outcome> {
-    let (service, refusal) = (http.service, http.refusal);
+    let service = http.service;
+    let refusal = http.refusal;
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
     let secrets = secrets.with_request(&request);
     // Errors contain only the host, because path and query may contain a token.

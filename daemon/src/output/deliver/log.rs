@@ -44,7 +44,8 @@ pub(super) async fn attempt(
     within(ATTEMPT_LIMIT, async {
         let lock = timeout(LOCK_WAIT, files.lock(&target).lock_owned()).await;
         let lock = lock.map_err(|_| failed("an earlier write has not finished".to_owned()))?;
-        let (files, target) = (Arc::clone(files), target.clone());
+        let files = Arc::clone(files);
+        let target = target.clone();
         let write = move || {
             let _lock = lock;
             files.open(&target, mode)?.write_all(data.as_bytes())

@@ -31,7 +31,8 @@ pub(crate) fn points(events: &[alert::Event]) -> Option<Write> {
     let mut lines = String::new();
     let points =
         bodies.iter().filter(|body| !body.quiet && render(body, &mut lines)).count() as u64;
-    let (node, to) = ("history".into(), DESTINATION.clone());
+    let node = "history".into();
+    let to = DESTINATION.clone();
     (points > 0).then(|| Write { node, to, lines, points, counters: Arc::default() })
 }
 

@@ -59,7 +59,8 @@ impl Files {
             return Ok(());
         }
         let size = lines.len() as u64;
-        let (part, time) = (self.part(), self.time / PARTS);
+        let part = self.part();
+        let time = self.time / PARTS;
         let has_room = |current: &Current| {
             current.size + size <= part && now.since(current.began).to_std() <= time
         };
@@ -85,7 +86,8 @@ impl Files {
         }
         let found = find(&self.dir)?;
         let last = found.last().map_or(Time(i64::MIN), |found| found.began);
-        let (mut room, mut ended) = (self.size - self.part(), now);
+        let mut room = self.size - self.part();
+        let mut ended = now;
         for Found { began, path } in found.into_iter().rev() {
             let is_over = now.since(ended).to_std() > self.time;
             let rest = room.checked_sub(path.metadata()?.len());

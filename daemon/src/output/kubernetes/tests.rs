@@ -42,7 +42,9 @@ fn cluster(id: &str, servers: &[&str]) -> Kubernetes {
 }
 
 fn question(kind: &str, name: &str, replicas: Option<i64>) -> Scale {
-    let (namespace, kind, name) = ("shop".into(), kind.into(), name.into());
+    let namespace = "shop".into();
+    let kind = kind.into();
+    let name = name.into();
     let resource = Resource { namespace, kind, name };
     Scale { task: "t".into(), cluster: "".into(), resource, replicas }
 }
@@ -73,8 +75,8 @@ async fn a_scale_is_read_and_set_at_the_first_server_that_answers() {
             "GET /apis/apps/v1/namespaces/shop/deployments/secret/scale Bearer t0k - ",
         ]
     );
-    let (away, question) =
-        ([cluster("", &["http://127.0.0.1:1"])], question("deployments", "web", None));
+    let away = [cluster("", &["http://127.0.0.1:1"])];
+    let question = question("deployments", "web", None);
     let error = scale(&away, &question).await.expect_err("no server");
     assert!(error.starts_with("no response from the API server: "), "{error}");
 }

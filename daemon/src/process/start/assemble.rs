@@ -184,7 +184,8 @@ impl Base {
             align_windows: identity.in_cluster && config.cluster.align_windows,
         };
         let disabled = &config.disabled_handlers;
-        let (interval, runs_programs) = (config.snapshot_interval, !disabled.contains("exec"));
+        let interval = config.snapshot_interval;
+        let runs_programs = !disabled.contains("exec");
         let memory_limit = config.memory_limit.unwrap_or_else(memory::for_tasks);
         let context = TaskContext {
             services: services.clone(),
@@ -212,7 +213,8 @@ impl Base {
             }),
             sideloads: Arc::new(Sideloads::new(services.clone(), Runtime::current())),
         };
-        let (workers, ingest) = (self.workers.clone(), self.ingest.clone());
+        let workers = self.workers.clone();
+        let ingest = self.ingest.clone();
         let member = (self.member.clone(), self.dialer.caller.clone());
         let snapshots = SnapshotFiles::open(&config.data_dir);
         let runner = Runner::new(workers, ingest, member, cluster, context, snapshots);

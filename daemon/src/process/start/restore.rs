@@ -47,7 +47,8 @@ pub(super) fn restore(
     addresses: Addresses,
 ) -> anyhow::Result<Restored> {
     let identity = identify(store, stored)?;
-    let (from, boot) = (identity.member, identity.boot);
+    let from = identity.member;
+    let boot = identity.boot;
     let member_config = member_config(config, addresses.clone());
     let member =
         Member::new(member_config, identity, stored, Box::new(random), member_handle::now())

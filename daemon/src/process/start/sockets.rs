@@ -26,7 +26,9 @@ impl Addrs {
     /// The addresses under which other members reach this one.
     pub(super) fn advertised(&self, config: &Config) -> Addresses {
         let host = &config.hostname;
-        let (gossip, rpc, api) = (&config.cluster, &config.rpc, &config.http);
+        let gossip = &config.cluster;
+        let rpc = &config.rpc;
+        let api = &config.http;
         Addresses {
             gossip: gossip.bind.advertised(&gossip.advertise, host, self.gossip.port()).into(),
             rpc: rpc.bind.advertised(&rpc.advertise, host, self.rpc.port()).into(),

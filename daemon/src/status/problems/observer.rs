@@ -132,8 +132,10 @@ impl MemberFacts {
             let names: Vec<Str> = lacking.map(|(_, name)| name.clone()).collect();
             (!names.is_empty()).then(|| (task.clone(), names))
         });
-        let (now, elapsed) = (clock::now(), clock::elapsed());
-        let (mut failing_handlers, mut delivered) = (BTreeMap::new(), BTreeMap::new());
+        let now = clock::now();
+        let elapsed = clock::elapsed();
+        let mut failing_handlers = BTreeMap::new();
+        let mut delivered = BTreeMap::new();
         for (name, counters) in member.deliveries() {
             let subject = || format!("handler {} of topic {}", name.handler, name.topic);
             let age = elapsed.saturating_sub(counters.last_attempt);
@@ -237,7 +239,8 @@ impl Observer {
 
     pub(super) async fn check(&mut self) -> Result<(), Gone> {
         fault::point("observe");
-        let (failing, audit) = (self.problems.lock().failing_elsewhere(), self.audit.clone());
+        let failing = self.problems.lock().failing_elsewhere();
+        let audit = self.audit.clone();
         let reconnected = self.app.ingest.write_log.read().reconnected();
         let facts = move |member: &Member| MemberFacts::of(member, &failing, &audit, reconnected);
         let mut member = self.app.member.look(facts).await?;
@@ -254,7 +257,8 @@ impl Observer {
             list.delivered = std::mem::take(&mut member.delivered);
             member.failing_handlers.retain(|name, failure| list.still_fails(name, failure.at, now));
         }
-        let (app, audit) = (&*self.app, &*self.audit);
+        let app = &*self.app;
+        let audit = &*self.audit;
         let (skews, zones) = {
             let list = self.problems.lock();
             (list.skews(), list.zones())
@@ -358,14 +362,16 @@ impl Observer {
     }
 
     async fn audit_if_due(&mut self) -> Result<(), Gone> {
-        let (began, state) = (Instant::now(), self.app.tasks.last_change());
+        let began = Instant::now();
+        let state = self.app.tasks.last_change();
         let due = if state == self.audited { self.next_audit } else { self.earliest_audit };
         if began >= due {
             self.audited = state;
             self.audit = Arc::new(self.audit().await?);
             let after =
                 |pause: Duration| Instant::now() + pause.max(began.elapsed() * PAUSE_FACTOR);
-            (self.earliest_audit, self.next_audit) = (after(CHECK_INTERVAL), after(AUDIT_INTERVAL));
+            self.earliest_audit = after(CHECK_INTERVAL);
+            self.next_audit = after(AUDIT_INTERVAL);
         }
         Ok(())
     }

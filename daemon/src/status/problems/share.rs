@@ -52,17 +52,20 @@ impl Problems {
 pub(super) async fn share(app: Arc<App>, problems: Arc<Problems>) {
     // The last report that arrived, and the members that received it.
     let mut sent = (Vec::new(), Str::default());
-    let (mut steps, mut recheck_at) = (clock::Steps::new(), None);
+    let mut steps = clock::Steps::new();
+    let mut recheck_at = None;
     while let Ok(up) = app.member.look(others).await {
         let report = problems.lock().report();
         let json: Str = serde_json::to_string(&report).expect("texts and numbers").into();
-        let (count, news) = (up.len(), (up, json.clone()));
+        let count = up.len();
+        let news = (up, json.clone());
         if steps.poll().is_some() {
             recheck_at = Some(Duration::ZERO);
         }
         if count > 0 && (news != sent || recheck_at.is_some_and(|at| at <= clock::elapsed())) {
             let question = Question { about: PROBLEMS.into(), json };
-            let (caller, asked) = (&app.dialer.caller, clock::now());
+            let caller = &app.dialer.caller;
+            let asked = clock::now();
             let answers = ask_others(&app.member, caller, question, Call::Ask.deadline()).await;
             let agree = problems.compare_clocks(asked, &answers);
             recheck_at = (!agree).then(|| clock::elapsed() + RECHECK);

@@ -40,7 +40,8 @@ impl Traffic {
                 if now.since(stream.last).to_std() > GAP {
                     stream.since = now;
                 }
-                (stream.total, stream.last) = (total, now);
+                stream.total = total;
+                stream.last = now;
             }
         }
         let stopped = self.0.iter().filter(|(_, stream)| {
@@ -68,7 +69,8 @@ mod tests {
             ((0..=60).filter(|minute| *minute != 30 && *minute != 31).collect(), vec![]),
             (vec![0, 60], vec![]),
         ] {
-            let (mut traffic, mut total) = (Traffic::default(), 0);
+            let mut traffic = Traffic::default();
+            let mut total = 0;
             let stopped = (0..70).filter(|now| {
                 total += u64::from(points.contains(now));
                 let totals = [(Str::from("telegraf"), total)].into_iter().collect();

@@ -25,7 +25,8 @@ pub(crate) async fn collect(app: &App) -> Result<Statistics, Gone> {
     let (cluster, counters, topics) = app.member.look(look).await?;
     let mut sets = Vec::new();
     let mut add = |name: &str, mut tags: Json, values: Json| {
-        (tags["cluster_id"], tags["server_id"]) = (json!(cluster), json!(app.member_id));
+        tags["cluster_id"] = json!(cluster);
+        tags["server_id"] = json!(app.member_id);
         tags["host"] = json!(app.config.hostname);
         sets.push(Json::from_iter([("name", name.into()), ("tags", tags), ("values", values)]));
     };

@@ -173,7 +173,8 @@ pub(super) fn scan(
     visit: &mut dyn FnMut(Position, u8, &[u8]),
 ) -> Result<Scan, Damage> {
     let header = decode_header(bytes).ok_or(Damage::Header)?;
-    let (mut at, mut next) = (HEADER, header.first);
+    let mut at = HEADER;
+    let mut next = header.first;
     while let Some(frame) = frame_at(bytes, at, header.number) {
         if frame.first != next {
             return Err(Damage::Missing(at, next, frame.first.saturating_sub(1)));

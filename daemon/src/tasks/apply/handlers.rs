@@ -49,7 +49,8 @@ impl HandlerPlan {
         scope: Scope<'_>,
         report: &mut Report,
     ) -> TaskResult<Self> {
-        let (existing, mut plan) = (existing(runner).await?, Self::default());
+        let existing = existing(runner).await?;
+        let mut plan = Self::default();
         let sections = runner.context.services.sections();
         for (id, (file, (spec, _))) in files {
             let old = existing.get(id);

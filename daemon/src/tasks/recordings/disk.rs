@@ -35,9 +35,11 @@ fn missed_reserve(free: u64, all: u64) -> Option<u64> {
 impl Write for RecordingFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let disk = rustix::fs::fstatvfs(&self.0)?;
-        let (free, all) = (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize);
+        let free = disk.f_bavail * disk.f_frsize;
+        let all = disk.f_blocks * disk.f_frsize;
         let Some(reserve) = missed_reserve(free, all) else { return self.0.write(bytes) };
-        let (free, reserve) = (free / 1_000_000, reserve / 1_000_000);
+        let free = free / 1_000_000;
+        let reserve = reserve / 1_000_000;
         let text = format!(
             "only {free} MB are free on the disk of [replay] dir, and {reserve} MB are kept for alerts: delete \
              recordings, or move the directory to another disk"

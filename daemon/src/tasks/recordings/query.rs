@@ -21,7 +21,8 @@ impl Recordings {
         task: &TaskDefinition,
         range: (Time, Time),
     ) -> TaskResult<Vec<PastQueries>> {
-        let (runner, (from, to)) = (&self.tasks.runner, range);
+        let runner = &self.tasks.runner;
+        let (from, to) = range;
         runner
             .plan(task)?
             .past_queries(&runner.settings(task), from, to)
@@ -78,7 +79,8 @@ impl Recordings {
         let add = |series: Series| {
             control.check()?;
             for BatchPoint { tags, fields, time } in series.points {
-                let (database, retention_policy) = (database.clone(), retention_policy.clone());
+                let database = database.clone();
+                let retention_policy = retention_policy.clone();
                 let point = Point {
                     database,
                     retention_policy,

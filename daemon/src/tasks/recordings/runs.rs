@@ -97,7 +97,8 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
     ) -> Result<Self, StoreError> {
         let mut known: BTreeMap<_, _> = store.list(table)?.into_iter().collect();
         for run in known.values_mut().filter(|run| run.status == RunStatus::Running) {
-            (run.status, run.error) = (RunStatus::Failed, CRASHED.to_owned());
+            run.status = RunStatus::Failed;
+            run.error = CRASHED.to_owned();
         }
         let (running, ended) = Default::default();
         Ok(Self { store, table, known: Mutex::new(known), running, ended })
@@ -146,7 +147,9 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         }
         let run = BackgroundRun::new(id, clock::now(), RunStatus::Running, info.clone());
         self.put(run.clone())?;
-        let (this, id, control) = (self.clone(), id.to_owned(), Arc::<RunControl>::default());
+        let this = self.clone();
+        let id = id.to_owned();
+        let control = Arc::<RunControl>::default();
         running.insert(id.clone(), control.clone());
         drop(running);
         let started = std::thread::Builder::new().name("replay".to_owned()).spawn(move || {
@@ -167,7 +170,8 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
             *run = BackgroundRun::new(id, clock::now(), RunStatus::Finished, info);
             if let Err(error) = result {
                 tracing::warn!(service = "replay", id, %error, "failed");
-                (run.status, run.error) = (RunStatus::Failed, error.to_string());
+                run.status = RunStatus::Failed;
+                run.error = error.to_string();
             }
             if let Err(error) = self.store.put(self.table, id, run) {
                 tracing::error!(service = "replay", id, %error, "after a restart this will be shown as failed");

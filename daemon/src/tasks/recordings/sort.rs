@@ -43,7 +43,8 @@ impl Sorter {
     /// Writes all points in order of time. Points with the same time keep their order.
     pub(super) fn finish(mut self) -> io::Result<()> {
         self.write_part()?;
-        let (mut out, mut heads) = (PointWriter::create(&self.to)?, BTreeMap::new());
+        let mut out = PointWriter::create(&self.to)?;
+        let mut heads = BTreeMap::new();
         let mut parts = Vec::new();
         for (n, path) in self.written.iter().enumerate() {
             parts.push(PointReader::open(path)?);

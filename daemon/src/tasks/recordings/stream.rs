@@ -130,7 +130,8 @@ mod tests {
             feed.admit(QUEUE_BYTES, 7, std::time::Duration::from_secs(second));
         }
         let (_sender, inbox) = channel();
-        let (path, control) = (dir.path().join("r.srpl"), RunControl::default());
+        let path = dir.path().join("r.srpl");
+        let control = RunControl::default();
         let result = record(&path, Time(50), Duration(0), &inbox, &feed, &control);
         let error = result.expect_err("points are missing").to_string();
         assert!(error.starts_with("7 points are missing"), "{error}");

@@ -94,27 +94,32 @@ fn read_failed(error: io::Error) -> String {
 impl Replays {
     /// Plays a file to its end, and returns the statistics of the task.
     pub(super) fn play(&self, job: &Job, path: &Path) -> RunResult<Json> {
-        let (runner, name) = (&self.tasks.runner, name_of(job.id, &job.task.id));
+        let runner = &self.tasks.runner;
+        let name = name_of(job.id, &job.task.id);
         // Agents of user-defined functions are spawned on the runtime.
         let _runtime = self.recordings.runtime.enter();
         let mut reader = Reader::open(path, job.task.kind).map_err(read_failed)?;
-        let (first, now) = (reader.read(job.control).map_err(read_failed)?, clock::now());
+        let first = reader.read(job.control).map_err(read_failed)?;
+        let now = clock::now();
         let recorded = first.as_ref().map_or(now, |(time, _)| *time);
         let start = if job.info.recording_time { recorded } else { now };
         // The replay and the live task must not inhibit each other.
-        let (replay, inhibitors) = (Some(job.id.into()), Inhibitors::default());
-        let (plan, settings) = (runner.plan(&job.task)?, runner.settings(&job.task));
+        let replay = Some(job.id.into());
+        let inhibitors = Inhibitors::default();
+        let plan = runner.plan(&job.task)?;
+        let settings = runner.settings(&job.task);
         let player = Player::start(&plan, &Settings { replay, inhibitors, ..settings }, start)?;
         // A separate version keeps de-duplication from dropping events that were sent before.
-        let (inline, version) =
-            (player.task().handlers().into_iter().collect(), xxh3_64(job.id.as_bytes()));
+        let inline = player.task().handlers().into_iter().collect();
+        let version = xxh3_64(job.id.as_bytes());
         let started =
             TaskStarted { id: name.clone(), inline, version, progress: rpc::TaskProgress::READY };
         self.task_host.tell(Input::TaskStarted(started));
         let sender = job.sender.clone();
         let wake: Wake = Arc::new(move || drop(sender.send(Command::Wake)));
         let agents = runner.context.functions.start(&name, plan.agents(), &wake);
-        let (task_host, backlog) = (&self.task_host, Arc::default());
+        let task_host = &self.task_host;
+        let backlog = Arc::default();
         let host = ReplayHost { job, task_host, name: name.clone(), version, backlog, agents };
         let pace = (job.info.clock == ReplayClock::Real).then(|| (clock::elapsed(), start));
         let mut playback = Playback { player, host, shift: start.since(recorded), pace };

@@ -31,7 +31,9 @@ impl Runner {
     /// Stops a task that is disabled.
     pub(crate) async fn pause(self: &Arc<Self>, id: &str) {
         let Some(paused) = self.interrupt(id).await else { return self.stopped(id).await };
-        let (runner, id, start) = (Arc::downgrade(self), id.to_owned(), paused.handle.start);
+        let runner = Arc::downgrade(self);
+        let id = id.to_owned();
+        let start = paused.handle.start;
         self.paused.lock().insert(id.clone(), paused);
         tokio::spawn(async move {
             sleep(QUEUED_FOR).await;

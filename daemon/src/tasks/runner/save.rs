@@ -25,7 +25,8 @@ impl Runner {
             (id, handle.spec.key, remains)
         };
         let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
-        let (_saving, mut ids) = (self.saving.lock().await, Vec::new());
+        let _saving = self.saving.lock().await;
+        let mut ids = Vec::new();
         let mut result = Ok(());
         while let Some((id, key, remains)) = suspended.next().await {
             if let Remains::Snapshot(snapshot) = remains {

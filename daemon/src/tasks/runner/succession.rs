@@ -50,10 +50,12 @@ impl Runner {
                 }
             }
         };
-        let (of_old, of_new) = (topics(&old_task), topics(&new_task));
+        let of_old = topics(&old_task);
+        let of_new = topics(&new_task);
         let successors = new_plan.alert_successors(&old_plan).into_iter();
         let alerts = successors.map(|(old, new)| (of_old(old), new.map(&of_new))).collect();
-        let (id, version) = (new.id.as_str().into(), new.version());
+        let id = new.id.as_str().into();
+        let version = new.version();
         self.member.tell(Input::TaskEdited(TaskEdit { id, version, inline, alerts }));
     }
 }

@@ -120,7 +120,8 @@ impl Runner {
     }
 
     pub(super) fn start_agents(&self, handle: &TaskHandle) -> Vec<Agent> {
-        let (worker, spec) = (handle.worker.clone(), &handle.spec);
+        let worker = handle.worker.clone();
+        let spec = &handle.spec;
         let wake: Wake = Arc::new(move || worker.give(Job::Wake));
         let agents =
             self.context.functions.start(&spec.settings.task_id, spec.plan.agents(), &wake);
@@ -167,7 +168,8 @@ impl Runner {
             return None;
         }
         request.read = self.ingest.write_log.read().read(source.member);
-        let (task, call) = (request.task.clone(), Request::State(request));
+        let task = request.task.clone();
+        let call = Request::State(request);
         let error = match self.caller.call(&source.address, &source.header, &call, deadline).await {
             Ok(Ok(Reply::State(reply))) => return Some(reply),
             Ok(Ok(_)) => "unexpected type of response".to_owned(),
@@ -192,7 +194,8 @@ impl Runner {
         let subscribes = |dbrp: &Dbrp| self.context.subscriptions.includes(dbrp);
         self.ingest.write_log.write().merge(clock::elapsed(), from, &copy.page, subscribes);
         let stored = is_starting.then(|| self.snapshots.read(id, spec.key)).flatten();
-        let (task, stored) = (spec.start().ok()?, stored.map(|it| it.times.taken));
+        let task = spec.start().ok()?;
+        let stored = stored.map(|it| it.times.taken);
         let state = panics::catch(|| State::adopt(task, &copy, stored, clock::now())).ok()?;
         let state = state.map_err(|error| warn_unreadable(spec, error)).ok()??;
         for (node, snapshot) in copy.agents {
@@ -215,7 +218,8 @@ impl Runner {
     /// Serves the request of another member.
     pub(crate) async fn state(&self, from: MemberId, request: StateRequest) -> StateReply {
         let Some(handle) = self.handle(&request.task) else { return StateReply::Absent };
-        let (id, (answer, answered)) = (request.task.clone(), oneshot::channel());
+        let id = request.task.clone();
+        let (answer, answered) = oneshot::channel();
         let served = Box::new(move |served: Result<(StateOffer, &RunningTask), StateReply>| {
             let _ = answer.send(served.map(|(offer, running)| {
                 let agents =

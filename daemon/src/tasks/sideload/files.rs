@@ -55,7 +55,8 @@ pub(super) fn fingerprint(directory: &Path) -> u64 {
 
 /// Reads every file that ends in `.yaml`, `.yml` or `.json`.
 pub(super) fn read(directory: &Path) -> Result<Values, String> {
-    let (mut values, mut bytes) = (Values::new(), 0);
+    let mut values = Values::new();
+    let mut bytes = 0;
     for file in list(directory)? {
         let is_read = file.extension().is_some_and(|e| e == "yaml" || e == "yml" || e == "json");
         if !is_read {

@@ -83,7 +83,8 @@ impl Connection {
         writer: Box<dyn AsyncWrite + Send + Sync + Unpin>,
         program: Option<Child>,
     ) -> Self {
-        let (reader, writer) = (Reader(BufReader::new(reader)), Writer(BufWriter::new(writer)));
+        let reader = Reader(BufReader::new(reader));
+        let writer = Writer(BufWriter::new(writer));
         Self { reader, writer, program: Program(program) }
     }
 

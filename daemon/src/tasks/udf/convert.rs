@@ -64,8 +64,10 @@ pub(super) fn asks(data: &Data) -> Vec<Ask> {
         }
         Data::Batch(batch) => {
             let Batch { name, group, tmax, points } = batch;
-            let (by_name, tags) = (group.dimensions().by_name, texts(group.tags()));
-            let (name_text, id) = (name.to_string(), group.id());
+            let by_name = group.dimensions().by_name;
+            let tags = texts(group.tags());
+            let name_text = name.to_string();
+            let id = group.id();
             let size = i64::try_from(points.len()).unwrap_or(i64::MAX);
             let begin = Begin {
                 name: name_text.clone(),
@@ -130,7 +132,8 @@ impl BatchAssembler {
                 if points.len() >= MAX_BATCH {
                     return Err(format!("a batch has more than {MAX_BATCH} points"));
                 }
-                let (fields, tags) = (fields(&mut point), tags(point.tags));
+                let fields = fields(&mut point);
+                let tags = tags(point.tags);
                 points.push(BatchPoint { fields, tags, time: Time(point.time) });
                 Ok(None)
             }
@@ -140,21 +143,24 @@ impl BatchAssembler {
                     point.dimensions.into_iter().map(Str::from).collect();
                 dimensions.sort_unstable();
                 let dimensions = Dimensions { by_name: point.by_name, tags: dimensions };
-                let (name, tags) = (Str::from(point.name), tags(point.tags));
+                let name = Str::from(point.name);
+                let tags = tags(point.tags);
                 let group = Group::of(&dimensions, &name, &tags);
-                let (database, retention_policy) =
-                    (point.database.into(), point.retention_policy.into());
+                let database = point.database.into();
+                let retention_policy = point.retention_policy.into();
                 let time = Time(point.time);
                 let point = model::Point { database, retention_policy, name, tags, fields, time };
                 Ok(Some(Data::Point(Arc::new(point), group)))
             }
             (Answer::End(end), batch @ Some(_)) => {
                 let (begin, points) = batch.take().unwrap_or_default();
-                let (name, tags) = (Str::from(end.name), tags(end.tags));
+                let name = Str::from(end.name);
+                let tags = tags(end.tags);
                 let names = tags.iter().map(|(name, _)| name.clone()).collect();
                 let dimensions = Dimensions { by_name: begin.by_name, tags: names };
                 let group = Group::of(&dimensions, &name, &tags);
-                let (tmax, points) = (Time(end.tmax), points.into());
+                let tmax = Time(end.tmax);
+                let points = points.into();
                 Ok(Some(Data::Batch(Batch { name, group, tmax, points })))
             }
             (Answer::Begin(_), Some(_)) => Err("it began a batch within a batch".to_owned()),

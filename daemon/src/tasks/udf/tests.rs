@@ -17,7 +17,8 @@ use super::*;
 /// are echoed.
 async fn count(stream: UnixStream) {
     let (reader, mut writer) = stream.into_split();
-    let (mut reader, mut seen) = (BufReader::new(reader), 0);
+    let mut reader = BufReader::new(reader);
+    let mut seen = 0;
     while let Ok(mut length) = reader.read_u8().await.map(usize::from) {
         if length > 127 {
             length = length & 127 | usize::from(reader.read_u8().await.expect("a length")) << 7;

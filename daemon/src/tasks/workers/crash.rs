@@ -71,8 +71,9 @@ impl Loop {
         running.feed.release(running.replica.take_freed());
         release(&running.replica.into_parts().1, &running.feed);
         self.held.insert(key, (VecDeque::new(), running.feed.clone()));
-        let (id, start, worker) =
-            (running.id.clone(), running.start, Worker { jobs: self.own.clone() });
+        let id = running.id.clone();
+        let start = running.start;
+        let worker = Worker { jobs: self.own.clone() };
         self.host.crashed(CrashedTask { id, key, start, worker, panic });
     }
 }

@@ -59,12 +59,15 @@ impl Host for StalledHost {
 }
 
 fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask) {
-    let (wants, provides, options) = (engine::Edge::Stream, engine::Edge::Stream, BTreeMap::new());
+    let wants = engine::Edge::Stream;
+    let provides = engine::Edge::Stream;
+    let options = BTreeMap::new();
     let function = engine::Function { wants, provides, options };
     let functions = engine::Functions::from([("f".into(), Ok(function))]);
     let plan = script::check(script, &serde_json::Map::new(), &functions).expect("a script").plan;
     let settings = Settings::new(id.into(), Vec::new());
-    let (key, feed) = (TaskKey(key), Arc::<Feed>::default());
+    let key = TaskKey(key);
+    let feed = Arc::<Feed>::default();
     let member = MemberId::from_uuid(uuid::Uuid::nil());
     let spec = Arc::new(TaskSpec::new(plan, settings, member));
     let replica =
@@ -139,7 +142,8 @@ async fn a_panic_while_a_task_is_read_removes_only_that_task_and_frees_its_queue
         [(1, "a"), (2, "b"), (3, "c")].map(|(key, id)| {
             let (key, feed, mut start) = running(key, id, "stream|from()|httpOut('o')");
             // A task that is starting holds its points.
-            let (spec, log) = (start.replica.spec().clone(), replica::WriteLog::new(0));
+            let spec = start.replica.spec().clone();
+            let log = replica::WriteLog::new(0);
             let task = spec.start().expect("it starts");
             start.replica = Replica::starting(spec, task, clock::both(), &log);
             worker.give(Job::Start(Box::new(start)));

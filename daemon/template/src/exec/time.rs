@@ -24,7 +24,8 @@ pub(super) fn call<'a>(
     args: &[Datum<'a>],
     zone: &'a TimeZone,
 ) -> Called<'a> {
-    let (want, got) = (usize::from(WITH_ARGUMENT.contains(&name)), args.len());
+    let want = usize::from(WITH_ARGUMENT.contains(&name));
+    let got = args.len();
     if got != want {
         return Err(format!("wrong number of args for {name}: want {want} got {got}"));
     }

@@ -40,7 +40,8 @@ impl Parser<'_> {
             if self.scope.variables.len() == MAX_VARIABLES {
                 return self.fail(format_args!("more than {MAX_VARIABLES} variables"));
             }
-            let (name, separator) = (self.take().text, self.take().text);
+            let name = self.take().text;
+            let separator = self.take().text;
             self.scope.variables.push(name);
             names.push(name.into());
             if separator != "," {

@@ -91,7 +91,8 @@ pub(super) fn unknown(
         ChainOp::Property => "property".to_owned(),
         other => format!("{} method", word(other)),
     };
-    let (word, symbol) = (word(op), other.as_ref());
+    let word = word(op);
+    let symbol = other.as_ref();
     Diagnostic::at(
         pos,
         format!(

@@ -144,6 +144,7 @@ pub(super) fn invalid_call(
         [one] => format!("argument {one} is"),
         ref many => format!("arguments {} are", many.join(", ")),
     };
-    let (name, known) = (function.name, scope.names());
+    let name = function.name;
+    let known = scope.names();
     format!("Cannot call function {name:?} {missing} missing, values in scope are {known:?}").into()
 }

@@ -57,7 +57,8 @@ pub(super) fn all() -> impl Iterator<Item = &'static Function> {
 /// Finds the function for a call. Rejects an unknown name or a wrong number of arguments, because the
 /// call would fail for every point. `extra` lists the functions of [`super::Extra`].
 pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static Function, String> {
-    let (name, count) = (&*call.name, call.args.len());
+    let name = &*call.name;
+    let count = call.args.len();
     let extra: Vec<&str> = extra.iter().map(|(name, _)| *name).collect();
     if extra.contains(&name) {
         return Err(format!("function {name:?} takes no arguments"));
@@ -125,7 +126,8 @@ impl Function {
         };
         let mut all: Vec<String> = self.signatures.iter().map(signature).collect();
         all.sort_unstable();
-        let (name, all) = (self.name, all.join(", "));
+        let name = self.name;
+        let all = all.join(", ");
         format!("Cannot call function {name:?} with {arguments}, available signatures are [{all}].")
     }
 }

@@ -128,7 +128,8 @@ fn a_side_that_is_not_evaluated_is_still_type_checked() {
 fn a_type_error_leaves_the_state_unchanged() {
     let lambda = parse_lambda("spread(\"f\") + abs(\"g\") > 1.0").expect("parses");
     let compiled = Compiled::new(&lambda, Expected::Bool).expect("compiles");
-    let (mut state, tags) = (FunctionState::default(), Tags::default());
+    let mut state = FunctionState::default();
+    let tags = Tags::default();
     let zone = TimeZone::UTC;
     let env = Env { now: Time(0), zone: &zone, seed: 0, work: &Work::default() };
     let mut judge = |f: f64, g: Option<f64>| {

@@ -68,7 +68,8 @@ fn replace(args: &[LValue]) -> Outcome {
     let [LValue::Str(s), LValue::Str(old), LValue::Str(new), LValue::Int(n)] = args else {
         return Err(invalid_arguments());
     };
-    let (mut text, mut end) = (String::new(), 0);
+    let mut text = String::new();
+    let mut end = 0;
     for (at, found) in s.match_indices(&**old).take(usize::try_from(*n).unwrap_or(usize::MAX)) {
         text.extend([&s[end..at], new]);
         check_length(text.len())?;
@@ -82,7 +83,8 @@ fn regex_replace(args: &[LValue], env: &Env<'_>) -> Outcome {
     let [LValue::Regex(pattern), LValue::Str(s), LValue::Str(by)] = args else {
         return Err(invalid_arguments());
     };
-    let (mut text, mut end) = (String::new(), None);
+    let mut text = String::new();
+    let mut end = None;
     for found in pattern.matches(s, env.work)? {
         let Some(whole) = found.get(0) else { continue };
         env.work.spend(by.len())?;
@@ -170,7 +172,8 @@ mod tests {
     fn work_on_texts_ends_soon() {
         let long = |text: &str, n: usize| text.repeat(n);
         let million = |c: &str| {
-            let (thousand, by) = (long("a", 1_000), long(c, 1_000));
+            let thousand = long("a", 1_000);
+            let by = long(c, 1_000);
             format!("strReplace('{thousand}', 'a', '{by}', -1)")
         };
         let (x, y) = (million("x"), million("y"));

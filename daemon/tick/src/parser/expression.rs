@@ -32,11 +32,13 @@ impl<'a> Parser<'a> {
                 }
             }
             Token::Lambda => {
-                let (comment, pos) = (parser.take_comment(), parser.next().pos);
+                let comment = parser.take_comment();
+                let pos = parser.next().pos;
                 node(pos, ExprKind::Lambda(parser.binary_expression()?.into()), comment)
             }
             Token::Symbol("[") => {
-                let (comment, pos) = (parser.take_comment(), parser.next().pos);
+                let comment = parser.take_comment();
+                let pos = parser.next().pos;
                 node(pos, ExprKind::List(parser.items(Self::list_item, "]")?), comment)
             }
             _ => parser.binary_expression(),
@@ -58,7 +60,8 @@ impl<'a> Parser<'a> {
     fn chain(&mut self, head: Expr) -> Parsed {
         let mut links = Vec::new();
         while let Some(op) = self.chain_op() {
-            let (mut comment, op_pos) = (self.take_comment(), self.next().pos);
+            let mut comment = self.take_comment();
+            let op_pos = self.next().pos;
             let name = self.identifier(&mut comment)?;
             let target = if op == ChainOp::Chain || self.sees("(") {
                 LinkTarget::Call(self.call(&name, Self::expression)?)
@@ -152,15 +155,18 @@ impl<'a> Parser<'a> {
     }
 
     fn unary(&mut self, op: UnaryOp) -> Parsed {
-        let (mut comment, pos) = (self.take_comment(), self.next().pos);
+        let mut comment = self.take_comment();
+        let pos = self.next().pos;
         let mut operand = Box::new(self.primary()?);
         append(&mut comment, operand.comment.take());
         node(pos, ExprKind::Unary { op, operand }, comment)
     }
 
     fn literal(&mut self) -> Parsed {
-        let (comment, lexeme) = (self.take_comment(), self.next());
-        let (text, pos) = (lexeme.text, lexeme.pos);
+        let comment = self.take_comment();
+        let lexeme = self.next();
+        let text = lexeme.text;
+        let pos = lexeme.pos;
         let kind = match lexeme.token {
             Token::Number => literal::number(text),
             Token::Duration => literal::duration(text),

@@ -10,7 +10,8 @@ use crate::foreign::Certificate;
 pub(super) fn certificate(desired: &Desired) -> Option<Certificate> {
     let issuer = &desired.spec.tls.cert_manager.as_ref()?.issuer_ref;
     let names = &desired.names;
-    let (service, domain) = (format!("{}.{}.svc", names.cluster, names.namespace), &names.domain);
+    let service = format!("{}.{}.svc", names.cluster, names.namespace);
+    let domain = &names.domain;
     let mut hosts = vec![
         names.host("*"),
         format!("{service}.{domain}"),

@@ -67,7 +67,8 @@ pub(super) fn breach(template: &Value, desired: &Desired) -> Option<String> {
             return Some(format!("metadata.annotations[{name}]"));
         }
     }
-    let (spec, account) = (&template["spec"], desired.names.headless());
+    let spec = &template["spec"];
+    let account = desired.names.headless();
     // The second is the old name of the first, which counts where the first is missing.
     if spec["serviceAccountName"] != account {
         return Some("spec.serviceAccountName".to_owned());

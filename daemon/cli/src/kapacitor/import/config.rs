@@ -69,8 +69,8 @@ impl Import {
                 _ => drop(options.insert(option.clone(), value.clone())),
             }
         }
-        let (count, names) =
-            (options.len(), options.keys().cloned().collect::<Vec<_>>().join(", "));
+        let count = options.len();
+        let names = options.keys().cloned().collect::<Vec<_>>().join(", ");
         let result = match here {
             _ if count == 0 => return Ok(()),
             _ if section == INFLUXDB => {

@@ -56,7 +56,8 @@ fn read_file(
         read_recording(&path)
     } else {
         let text = file::read(&name)?;
-        let (precision, interner) = (Precision::Nanos, &mut Interner::default());
+        let precision = Precision::Nanos;
+        let interner = &mut Interner::default();
         let parsed = parse(text.as_bytes(), Time(0), precision, interner, &place.0, &place.1);
         parsed.map_err(|errors| first_error(&text, &errors))
     };

@@ -15,7 +15,9 @@ pub(super) fn render(outcomes: &[Outcome]) -> String {
         failures(outcomes)
     );
     for suite in outcomes.chunk_by(|a, b| a.file == b.file) {
-        let (file, tests, failures) = (escape(&suite[0].file), suite.len(), failures(suite));
+        let file = escape(&suite[0].file);
+        let tests = suite.len();
+        let failures = failures(suite);
         let _ = writeln!(
             xml,
             "  <testsuite name=\"{file}\" tests=\"{tests}\" failures=\"{failures}\">"

@@ -111,7 +111,9 @@ fn pieces(text: &str) -> Vec<Piece> {
 
 /// The byte ranges of the field values.
 fn values(text: &str) -> Vec<(usize, usize)> {
-    let (mut in_fields, mut is_quoted, mut is_escaped) = (false, false, false);
+    let mut in_fields = false;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let mut values = Vec::new();
     let mut start = None;
     for (at, c) in text.char_indices().chain([(text.len(), ' ')]) {

@@ -44,7 +44,9 @@ impl Past {
         }
         let mut sources = Vec::new();
         for (database, policy, name) in all {
-            let (db, rp, measurement) = (ident(&database), ident(&policy), ident(&name));
+            let db = ident(&database);
+            let rp = ident(&policy);
+            let measurement = ident(&name);
             let tags = format!("SHOW TAG KEYS ON {db} FROM {measurement}");
             let fields = format!("SHOW FIELD KEYS ON {db} FROM {measurement}");
             let points = format!(
@@ -95,7 +97,9 @@ impl Source {
 
     /// Converts a row, whose columns are both tags and fields.
     fn point(&self, name: &Str, columns: &[Str], row: Vec<Json>) -> Option<Arc<Point>> {
-        let (mut time, mut tags, mut fields) = (None, Vec::new(), Vec::new());
+        let mut time = None;
+        let mut tags = Vec::new();
+        let mut fields = Vec::new();
         for (column, cell) in columns.iter().zip(row) {
             let value = match cell {
                 Json::Number(nanos) if **column == *"time" => {

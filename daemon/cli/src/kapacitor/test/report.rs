@@ -98,7 +98,8 @@ fn timeline(rows: &[TimelineRow]) -> String {
         for line in 0..expected.len().max(got.len()) {
             let part = |lines: &[String]| lines.get(line).cloned().unwrap_or_default();
             let (mark, at) = if line == 0 { (*mark, &**at) } else { (' ', "") };
-            let (expected, got) = (part(expected), part(got));
+            let expected = part(expected);
+            let got = part(got);
             let line = format!("  {mark} {at:>times$}  {expected:width$}  {got}");
             text.extend([line.trim_end(), "\n"]);
         }
@@ -135,7 +136,8 @@ impl Cells {
             lines => lines.iter().flat_map(|line| wrap(line)).collect(),
         };
         let (first, last) = (&run[0], &run[run.len() - 1]);
-        let (mut expected, mut got) = (cell(&first.expected), cell(&first.got));
+        let mut expected = cell(&first.expected);
+        let mut got = cell(&first.got);
         if run.len() > 1 {
             let side = if first.got.is_empty() { &mut expected } else { &mut got };
             let last = time(last.at);

@@ -225,7 +225,8 @@ impl TestHost {
     fn write(&mut self, now: Time, write: &Write) {
         let Destination { precision, database, retention_policy, .. } = &*write.to;
         let precision = Precision::from_param(precision);
-        let (lines, interner) = (write.lines.as_bytes(), &mut Interner::default());
+        let lines = write.lines.as_bytes();
+        let interner = &mut Interner::default();
         match parse(lines, now, precision, interner, database, retention_policy) {
             Ok(points) => self.observed.written.extend(points),
             Err(errors) => {

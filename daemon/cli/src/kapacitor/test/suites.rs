@@ -78,7 +78,8 @@ impl Suites {
         let Opened { text, suite, handlers } = match self.open(path, &file) {
             Ok(opened) => opened,
             Err(FileError { line, text }) => {
-                let (name, took) = (String::new(), start.elapsed());
+                let name = String::new();
+                let took = start.elapsed();
                 return vec![Outcome { file, line, name, took, result: Err(text) }];
             }
         };

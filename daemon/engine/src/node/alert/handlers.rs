@@ -106,12 +106,14 @@ pub(super) fn specs(
         .iter()
         .cloned()
         .chain(global.map(|kind| InlineHandler { kind, options: Map::new() }));
-    let (mut specs, mut numbers) = (Vec::new(), BTreeMap::new());
+    let mut specs = Vec::new();
+    let mut numbers = BTreeMap::new();
     for handler in all.filter(|handler| !settings.disabled_handlers.contains(handler.kind.name)) {
         handler.check(settings)?;
         let number = numbers.entry(handler.kind.name).and_modify(|n| *n += 1).or_insert(0);
-        let (topic, kind, options) =
-            (topic.to_string(), handler.kind.name.to_owned(), handler.options);
+        let topic = topic.to_string();
+        let kind = handler.kind.name.to_owned();
+        let options = handler.options;
         let id = format!("{kind}{number}");
         specs.push(HandlerSpec {
             id,

@@ -108,7 +108,8 @@ fn number_in(point: PointView<'_>, field: &str) -> Option<f64> {
 pub(super) fn thresholds(condition: &Expr, field: &str) -> Vec<f64> {
     use BinaryOp::{And, Greater, GreaterEqual, Less, LessEqual, Or};
     let is_field = |it: &Expr| matches!(&it.kind, ExprKind::Reference(name) if **name == *field);
-    let (mut open, mut found) = (vec![condition], Vec::new());
+    let mut open = vec![condition];
+    let mut found = Vec::new();
     while let Some(expr) = open.pop() {
         match &expr.kind {
             ExprKind::Lambda(inner) => open.push(inner),

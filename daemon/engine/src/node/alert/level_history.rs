@@ -75,8 +75,11 @@ impl LevelHistory {
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
         let ring = (0..length).map(|i| if i == 0 { level } else { Level::Ok }).collect();
         let last = first.unwrap_or(Time(0));
-        let (published, is_unsent) = (level, false);
-        let (newest, flapping, present) = (0, false, None);
+        let published = level;
+        let is_unsent = false;
+        let newest = 0;
+        let flapping = false;
+        let present = None;
         Self { level, ring, newest, flapping, first, last, present, published, is_unsent }
     }
 
@@ -100,7 +103,9 @@ impl LevelHistory {
     pub(super) fn adapt(&mut self, rules: &Rules, has_new_topic: bool) {
         let length = if rules.flapping.is_some() { rules.history.max(2) } else { 0 };
         if self.ring.len() != length {
-            (self.ring, self.newest, self.flapping) = (vec![self.level; length].into(), 0, false);
+            self.ring = vec![self.level; length].into();
+            self.newest = 0;
+            self.flapping = false;
         }
         self.is_unsent |= has_new_topic && self.published != Level::Ok;
     }
@@ -169,7 +174,8 @@ impl LevelHistory {
 
     /// Records an event and returns its duration.
     pub(super) fn fire(&mut self, step: LevelChange, time: Time) -> Duration {
-        (self.last, self.present) = (time, None);
+        self.last = time;
+        self.present = None;
         if step.previous == Level::Ok && step.level != Level::Ok {
             self.first = Some(time);
         }

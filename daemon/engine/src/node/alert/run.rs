@@ -209,12 +209,14 @@ impl RunningNode for AlertNode {
         let Some(mut worst) = views(batch).next() else { return };
         let whole = PointView { tags: batch.group.tags(), time: batch.tmax, ..worst };
         let slot = states.of(whole, evaluator, out);
-        let (mut lowest, mut highest) = (None, Level::Ok);
+        let mut lowest = None;
+        let mut highest = Level::Ok;
         for point in views(batch) {
             let Some(level) = evaluator.level(point, slot, whole, out) else { continue };
             lowest = Some(level.min(lowest.unwrap_or(level)));
             if level > highest {
-                (highest, worst) = (level, point);
+                highest = level;
+                worst = point;
             }
         }
         let Some(lowest) = lowest else { return };
@@ -376,7 +378,8 @@ impl Evaluator {
     /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of
     /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
     fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
-        let (tags, group) = (&Tags::empty(), &Group::none());
+        let tags = &Tags::empty();
+        let group = &Group::none();
         let point = PointView { group, tags, ..count };
         let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
         let id = self.id(point);
@@ -445,14 +448,16 @@ impl Evaluator {
         subject: Subject<'_>,
         out: &mut Out<'_>,
     ) -> Option<Arc<Body>> {
-        let (state, time) = (slot.as_mut()?, out.plausible(subject.point.time));
+        let state = slot.as_mut()?;
+        let time = out.plausible(subject.point.time);
         let current = state.history.level();
         match out.doubt() {
             Doubt::Incomplete if level != current => return None,
             Doubt::LowerBound if level < current => return None,
             _ => {}
         }
-        let (point, names) = (subject.point, self.conditions.references());
+        let point = subject.point;
+        let names = self.conditions.references();
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
             // An edit has added `inhibit`.
             state.inhibition = Some(Inhibition::new(point.tags.clone()));
@@ -524,8 +529,9 @@ impl Evaluator {
         out: &mut Out<'_>,
     ) -> Body {
         let PointView { name, tags, fields, time, .. } = of.point;
-        let (level, group, mut errors) =
-            (state.history.level(), state.texts.group.clone(), Vec::new());
+        let level = state.history.level();
+        let group = state.texts.group.clone();
+        let mut errors = Vec::new();
         let mut data = self.template_data(of.point, &group);
         let id = self.templates.id(&data, &mut state.texts, &mut errors);
         let event = EventData { id: &id, level, duration };
@@ -548,7 +554,8 @@ impl Evaluator {
                 .batch
                 .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
         };
-        let (source, position) = (self.source.clone(), Position::default());
+        let source = self.source.clone();
+        let position = Position::default();
         Body { id, message, details, time, duration, level, data, quiet: false, source, position }
     }
 

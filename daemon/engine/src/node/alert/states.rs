@@ -94,7 +94,8 @@ impl States {
         let tracked = if node.templates.group_determines_id(point, first) {
             self.groups.entry(point.group, Tracked::default)
         } else {
-            let (id, ids) = (node.id(point), self.ids.entry(point.group, FxHashMap::default));
+            let id = node.id(point);
+            let ids = self.ids.entry(point.group, FxHashMap::default);
             if ids.len() >= MAX_IDS && !ids.contains_key(&id) {
                 ids.clear();
             }

@@ -62,7 +62,8 @@ impl Aggregator {
                 BatchPoint { fields, tags, time: if point_times { time } else { state.time } }
             }
             Outcome::Many(samples) => {
-                let (name, group) = (state.name.clone(), group.clone());
+                let name = state.name.clone();
+                let group = group.clone();
                 let points: Vec<BatchPoint> = samples.into_iter().map(point).collect();
                 let tmax = points.iter().map(|p| p.time).fold(state.time, Time::max);
                 return out.batch(&Batch { name, group, tmax, points: points.into() });
@@ -76,7 +77,8 @@ impl RunningNode for AggregateNode {
     saves!(groups);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
-        let (aggregator, point) = (&self.aggregator, point.view());
+        let aggregator = &self.aggregator;
+        let point = point.view();
         let fresh = || GroupState { name: point.name.clone(), time: point.time, open: None };
         let state = self.groups.entry(point.group, fresh);
         if state.time != point.time {

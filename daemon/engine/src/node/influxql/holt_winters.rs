@@ -43,7 +43,8 @@ impl HoltWinters {
         let error =
             format!("at most {MAX_POINTS} points and seasons of {MAX_SEASON} are supported");
         ensure(horizon <= MAX_POINTS && season <= MAX_SEASON, error)?;
-        let (season, interval) = (if season < 2 { 0 } else { season }, args.duration(3));
+        let season = if season < 2 { 0 } else { season };
+        let interval = args.duration(3);
         ensure(interval.0 > 0, "holtWinters must have a positive interval")?;
         Ok(Aggregate::HoltWinters(Self { horizon, season, interval, with_fit }))
     }
@@ -65,7 +66,8 @@ impl HoltWinters {
         }
         let model = Model { series: &series, season: self.season };
         let forecast = model.forecast(&mut model.fit(), self.horizon);
-        let (first, next) = (samples.first()?.time, samples.last()?.time.plus(self.interval));
+        let first = samples.first()?.time;
+        let next = samples.last()?.time.plus(self.interval);
         let (skipped, from) = if self.with_fit { (0, first) } else { (series.len(), next) };
         let values = forecast.into_iter().skip(skipped).enumerate().filter(|(_, y)| !y.is_nan());
         Some(
@@ -77,7 +79,8 @@ impl HoltWinters {
 
     /// The grid cell of a time. Halves are rounded down.
     fn cell(&self, time: Time) -> i64 {
-        let (interval, half) = (self.interval.0, self.interval.0 / 2);
+        let interval = self.interval.0;
+        let half = self.interval.0 / 2;
         time.0 / interval + i64::from(time.0 % interval > half)
     }
 
@@ -112,7 +115,8 @@ struct Model<'a> {
 impl Model<'_> {
     /// The initial guess of level, trend and seasons. The factors are left at 0.
     fn guess(&self) -> Vec<f64> {
-        let (y, m) = (self.series, self.season);
+        let y = self.series;
+        let m = self.season;
         let mut parameters = vec![0.0; SEASONS + m];
         let known = |x: f64| if x.is_nan() { 0.0 } else { x };
         if m == 0 {
@@ -187,7 +191,8 @@ impl Model<'_> {
             let new_trend = beta * (new_level - level) + (1.0 - beta) * phi * trend;
             let new_season = gamma * (y / expected) + (1.0 - gamma) * season;
             y = (new_level + damping * new_trend) * ahead;
-            (level, trend) = (new_level, new_trend);
+            level = new_level;
+            trend = new_trend;
             damping += power(phi, t);
             if m > 0 {
                 seasons[(2 * t - 2) % m] = new_season;

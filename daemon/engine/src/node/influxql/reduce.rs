@@ -214,7 +214,8 @@ impl Accumulator {
 
 /// True if the selector prefers this value to the best point so far.
 fn beats(selector: Aggregate, value: &Value, time: Time, (best, point): &Selected) -> bool {
-    let (by_value, by_time) = (order(value, best), time.cmp(&point.time));
+    let by_value = order(value, best);
+    let by_time = time.cmp(&point.time);
     match (selector, by_time) {
         (Aggregate::Min | Aggregate::Max, Less) if by_value == Some(Equal) => true,
         (Aggregate::Min, _) => by_value == Some(Less),
@@ -251,16 +252,20 @@ fn median(mut samples: Vec<Sample>) -> Option<Outcome> {
 /// long and began no later than the leader's run ended.
 fn mode(mut samples: Vec<Sample>) -> Option<Outcome> {
     samples.sort_by(|a, b| total_order(&a.value, &b.value));
-    let (mut leader, mut longest) = (samples.first()?, 0);
-    let (mut run_start, mut run) = (leader, 0);
+    let mut leader = samples.first()?;
+    let mut longest = 0;
+    let mut run_start = leader;
+    let mut run = 0;
     for sample in &samples {
         if sample.value != run_start.value {
-            (run_start, run) = (sample, 1);
+            run_start = sample;
+            run = 1;
             continue;
         }
         run += 1;
         if run > longest || (run == longest && run_start.time <= leader.time) {
-            (leader, longest) = (sample, run);
+            leader = sample;
+            longest = run;
         }
     }
     Some(Outcome::Value(leader.value.clone(), (samples.len() == 1).then_some(leader.time)))

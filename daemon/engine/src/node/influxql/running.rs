@@ -81,7 +81,8 @@ impl Transform for RunningFunctionNode {
             None => {}
         }
         let Some((value, time)) = state.result.clone() else { return Step::Drop };
-        let (fields, tags) = (self.call.output(value), point.group.tags().clone());
+        let fields = self.call.output(value);
+        let tags = point.group.tags().clone();
         Step::Replace(BatchPoint { fields, tags, time })
     }
 

@@ -81,7 +81,8 @@ impl Simplex {
     /// One round: reflects the worst corner, expands if the result is the best so far, contracts if
     /// it is among the worst, and shrinks if nothing helps.
     fn improve(&mut self, f: &mut impl FnMut(&mut [f64]) -> f64) {
-        let (best, worst) = (self.best(), self.worst());
+        let best = self.best();
+        let worst = self.worst();
         let second = self.second(best, worst);
         let centre = self.centre_without(worst);
         let mut reflected = between(&centre, &self.corners[worst], -1.0);

@@ -108,7 +108,9 @@ impl Matching {
     pub(super) fn receive(&mut self, arrival: Arrival) -> Vec<Arrival> {
         let Arrival { time, input, ref group, .. } = arrival;
         let mut out = self.advance(group, input, time);
-        let (is_specific, on, inputs) = (self.is_specific(group), self.on(group), self.inputs);
+        let is_specific = self.is_specific(group);
+        let on = self.on(group);
+        let inputs = self.inputs;
         let state = self.state.groups.entry(&on, || OnGroup::new(inputs));
         if is_specific && inputs > 2 && !state.begins_set(&arrival) {
             out.push(arrival);
@@ -141,8 +143,9 @@ impl Matching {
 
     /// Moves an input of a group to `time`. Returns the messages that no longer need to wait.
     pub(super) fn advance(&mut self, group: &Group, input: usize, time: Time) -> Vec<Arrival> {
-        let (on, is_specific, full) =
-            (self.on(group), self.is_specific(group), self.state.held > MAX_HELD);
+        let on = self.on(group);
+        let is_specific = self.is_specific(group);
+        let full = self.state.held > MAX_HELD;
         let state = self.state.groups.entry(&on, || OnGroup::new(self.inputs));
         state.marks[input] = Some(time);
         let low_mark = state.marks.iter().copied().min().flatten();

@@ -40,7 +40,8 @@ impl Merger {
         let merged = match set.slots.iter().flatten().next() {
             Some(Message::Point(first)) => self.point(set, &first.point, time, group),
             Some(Message::Batch(first)) => {
-                let (name, points) = (self.name(&first.name), self.points(set, group).into());
+                let name = self.name(&first.name);
+                let points = self.points(set, group).into();
                 Some(Message::Batch(Batch { name, group: group.clone(), tmax: time, points }))
             }
             _ => None,
@@ -93,7 +94,8 @@ impl Merger {
             Some(Message::Batch(batch)) => batch.points.iter().peekable(),
             _ => [].iter().peekable(),
         });
-        let (mut inputs, mut points) = (inputs.collect::<Vec<_>>(), Vec::new());
+        let mut inputs = inputs.collect::<Vec<_>>();
+        let mut points = Vec::new();
         let Some(like) = inputs.iter_mut().find_map(|it| it.peek().copied()) else { return points };
         let tolerance = self.tolerance;
         let rounded = |point: &&BatchPoint| point.time.round(tolerance);

@@ -108,7 +108,8 @@ mod tests {
         };
         let mut all = Specific::default();
         let push = |all: &mut Specific, host: usize, time: i64| {
-            let (group, time) = (group(host), Time(time));
+            let group = group(host);
+            let time = Time(time);
             let message = Message::Barrier(group.clone(), time);
             all.push(Arrival { time, input: 0, group, message }, false);
         };

@@ -89,8 +89,12 @@ impl CronDateTime for Local {
     fn to_civil(&self) -> CivilDateTime {
         let at = self.0.datetime();
         let part = |n: i8| u32::from(n.unsigned_abs());
-        let (year, month, day) = (i32::from(at.year()), part(at.month()), part(at.day()));
-        let (hour, minute, second) = (part(at.hour()), part(at.minute()), part(at.second()));
+        let year = i32::from(at.year());
+        let month = part(at.month());
+        let day = part(at.day());
+        let hour = part(at.hour());
+        let minute = part(at.minute());
+        let second = part(at.second());
         CivilDateTime::from_ymd_hms_opt(year, month, day, hour, minute, second)
             .expect("both have the same calendar")
     }
@@ -103,9 +107,11 @@ impl CronDateTime for Local {
     fn resolve_civil(&self, civil: CivilDateTime) -> Result<Resolution<Self>, CronError> {
         let part = |n: u32| i8::try_from(n).map_err(|_| CronError::InvalidDate);
         let year = i16::try_from(civil.year()).map_err(|_| CronError::InvalidDate)?;
-        let (month, day) = (part(civil.month())?, part(civil.day())?);
-        let (hour, minute, second) =
-            (part(civil.hour())?, part(civil.minute())?, part(civil.second())?);
+        let month = part(civil.month())?;
+        let day = part(civil.day())?;
+        let hour = part(civil.hour())?;
+        let minute = part(civil.minute())?;
+        let second = part(civil.second())?;
         let at = DateTime::new(year, month, day, hour, minute, second, 0)
             .map_err(|_| CronError::InvalidDate)?;
         let zoned = self.0.time_zone().to_ambiguous_zoned(at);
@@ -181,8 +187,8 @@ mod tests {
             for (now, expect) in
                 [("01:47:01", "01:48:00"), ("01:48:30", "01:48:00"), ("01:59:30", "01:59:00")]
             {
-                let (last, now) =
-                    (time("2001-09-09T01:47:00Z"), time(&format!("2001-09-09T{now}Z")));
+                let last = time("2001-09-09T01:47:00Z");
+                let now = time(&format!("2001-09-09T{now}Z"));
                 assert_eq!(schedule.next(last, now), Some(time(&format!("2001-09-09T{expect}Z"))));
             }
         }

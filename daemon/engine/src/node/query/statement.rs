@@ -51,7 +51,8 @@ codec!(Filled { name, fields, missed });
 impl Statement {
     pub(super) fn new(definition: &QueryDefinition, allowance: Allowance) -> Result<Self, String> {
         let select = Select::parse(&definition.text)?;
-        let (mut intervals, mut tags) = (Vec::new(), Vec::new());
+        let mut intervals = Vec::new();
+        let mut tags = Vec::new();
         for dimension in &definition.by {
             match dimension {
                 Value::Time { length, offset } => intervals.push((*length, *offset)),
@@ -79,7 +80,8 @@ impl Statement {
             },
             Some(other) => return Err(format!("unexpected fill option {}", other.type_name())),
         };
-        let (definition, interval) = (definition.clone(), intervals.pop());
+        let definition = definition.clone();
+        let interval = intervals.pop();
         let filled = Groups::default();
         let statement = Self { definition, select, interval, tags, fill, filled, allowance };
         // Tell the author now. The daemon checks each query again when it sends it.
@@ -169,7 +171,8 @@ impl Statement {
         let mut allowance = self.allowance;
         allowance.spend(rows.saturating_mul(missing().count() * size_of::<BatchPoint>()))?;
         for (group, Filled { name, fields, .. }) in missing() {
-            let (name, tags) = (name.clone(), group.tags());
+            let name = name.clone();
+            let tags = group.tags();
             let row = |time| BatchPoint { fields: fields.clone(), tags: tags.clone(), time };
             let points = self.row_times(tick).map(row).collect();
             batches.push(self.batch(Series { name, tags: tags.clone(), points }, tick));

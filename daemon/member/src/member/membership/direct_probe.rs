@@ -33,7 +33,9 @@ impl Member {
         let was_refused = self.peers.get(&member).is_some_and(|p| p.refused_probe == Some(boot));
         if !was_refused && !self.calls.any(|to, open| to == Some(member) && open == purpose) {
             let id = self.calls.open(Some(member), purpose);
-            let (service, address, deadline) = (Service::Gossip, to.address, TIMEOUT);
+            let service = Service::Gossip;
+            let address = to.address;
+            let deadline = TIMEOUT;
             self.outputs.push_back(Output::Probe { id, service, address, member, deadline });
         }
     }

@@ -96,7 +96,8 @@ impl Member {
             }
             Ok(AddStep::Dial(service, address)) => {
                 add.dialling = Some(service);
-                let (id, deadline) = (self.calls.open(None, Purpose::Add), PROBE_WAIT);
+                let id = self.calls.open(None, Purpose::Add);
+                let deadline = PROBE_WAIT;
                 self.outputs.push_back(Output::Probe { id, service, address, member, deadline });
             }
             Ok(AddStep::Admit(mut admission)) => {
@@ -119,7 +120,8 @@ impl Member {
     fn join_request(&self, admission: &Admission) -> Join {
         let mut roster = self.gossip.roster().clone();
         roster.merge(admission.records());
-        let (specs, highest) = (self.specs.to_vec(), self.specs.highest());
+        let specs = self.specs.to_vec();
+        let highest = self.specs.highest();
         Join {
             cluster: self.cluster(),
             key: self.key().clone(),

@@ -164,7 +164,8 @@ impl Member {
             return callers.extend(caller);
         }
         let wait = if caller.is_some() { RESUME_AFTER } else { Call::Drain.deadline() };
-        let (until, callers) = (self.now.elapsed + wait, Vec::from_iter(caller));
+        let until = self.now.elapsed + wait;
+        let callers = Vec::from_iter(caller);
         self.membership.phase = Phase::Draining { until, callers, handed_over: false };
         self.log(Info, "draining", &[]);
         self.events.leave();

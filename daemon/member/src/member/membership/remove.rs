@@ -117,7 +117,8 @@ impl Member {
 
     /// Gives this member an entry that outranks its tombstone of `epoch`.
     fn add_self_again(&mut self, epoch: u32) {
-        let (me, roster) = (self.id, self.gossip.roster());
+        let me = self.id;
+        let roster = self.gossip.roster();
         let Some(mut entry) = roster.live(&me).cloned() else { return };
         entry.epoch = entry.epoch.max(epoch.saturating_add(1));
         entry.stamp = roster.next_stamp(me);

@@ -139,7 +139,8 @@ impl Member {
         state: ClusterState,
         roster: Roster,
     ) {
-        (self.membership.identity.cluster, self.membership.identity.state) = (cluster, state);
+        self.membership.identity.cluster = cluster;
+        self.membership.identity.state = state;
         self.set_key(key);
         self.persist_identity();
         self.gossip.change_cluster(self.now.elapsed, cluster, roster);

@@ -22,7 +22,8 @@ impl Member {
             // The caller may have just started, and must not repeat the deliveries that are in progress here.
             self.events.dedup.report_deliveries(caller);
         }
-        let (mut page, mut bytes) = (PullPage::default(), 0);
+        let mut page = PullPage::default();
+        let mut bytes = 0;
         page.next =
             differing(self.row_hashes(pull.table, self.id, pull.from), &pull.ranges, |key| {
                 bytes += self.read_row(pull.table, key, &mut page.rows);
@@ -87,14 +88,17 @@ mod tests {
 
     /// Pulls all pages, and returns the numbers of calls and of rows.
     fn pull(own: &mut Table, theirs: &Table, page_rows: usize) -> (usize, usize) {
-        let (mut next, mut calls, mut rows) = (Some(0), 0, 0);
+        let mut next = Some(0);
+        let mut calls = 0;
+        let mut rows = 0;
         while let Some(from) = next {
             let mut page = Vec::new();
             next = differing(hashes(theirs, from), &summarize(hashes(own, from)), |key| {
                 page.push(key);
                 page.len() < page_rows
             });
-            (calls, rows) = (calls + 1, rows + page.len());
+            calls = calls + 1;
+            rows = rows + page.len();
             for key in page {
                 own.insert(key, theirs[&key].max(own.get(&key).copied().unwrap_or(0)));
             }

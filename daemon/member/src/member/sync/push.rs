@@ -69,7 +69,8 @@ impl Member {
     pub(in crate::member) fn send_push(&mut self, to: MemberId) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
         let mut changes = std::mem::take(&mut peer.changes);
-        let (mut rows, mut bytes) = (SharedRows::default(), 0);
+        let mut rows = SharedRows::default();
+        let mut bytes = 0;
         while bytes < PAGE_BYTES
             && let Some((table, key)) = changes.queued.pop_first()
         {

@@ -25,7 +25,8 @@ pub(super) fn calm(mut run: Run) -> Option<String> {
             world.start(at);
         }
     }
-    let (end, mut rests) = (world.now + CALM, false);
+    let end = world.now + CALM;
+    let mut rests = false;
     loop {
         run.world.run(LOOK);
         let wrong = disagreement(&run.world).or_else(|| unsent(&run)).or_else(|| undone(&run));

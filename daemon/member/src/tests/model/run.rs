@@ -200,7 +200,8 @@ impl Run {
 
     /// The possible next steps. There are none once all commands have completed.
     pub(super) fn next(&self) -> Vec<Step> {
-        let (letters, unasked) = (self.letters(), self.unasked());
+        let letters = self.letters();
+        let unasked = self.unasked();
         if self.is_over() {
             return Vec::new();
         }

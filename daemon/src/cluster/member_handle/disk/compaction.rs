@@ -45,8 +45,11 @@ mod tests {
     /// Seals `segments` segments whose records are either all live or all dead. Returns the number of
     /// rewrites and the peak number of segments.
     fn run(segments: u64, commits: u64, matter: bool) -> (u64, usize) {
-        let (mut compaction, mut sealed, mut next) = (Compaction::default(), VecDeque::new(), 0);
-        let (mut again, mut most) = (0, 0);
+        let mut compaction = Compaction::default();
+        let mut sealed = VecDeque::new();
+        let mut next = 0;
+        let mut again = 0;
+        let mut most = 0;
         for commit in 0..segments * commits {
             if commit % commits == 0 {
                 next += 1;

@@ -17,7 +17,8 @@ const ENDLESS: &str = "";
 
 /// Responds to commands until the client disconnects or starts TLS.
 async fn converse(mut stream: impl AsyncBufRead + AsyncWrite + Unpin, offer: &str, heard: &Heard) {
-    let (mut line, mut in_text) = (String::new(), false);
+    let mut line = String::new();
+    let mut in_text = false;
     let hello = format!("250-here\r\n250 {offer}");
     while stream.read_line(&mut line).await.is_ok_and(|read| read > 0) {
         let said = std::mem::take(&mut line).trim_end().to_owned();
