@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use e2e::cluster::{add, all_received, everyone_lists};
 use e2e::program::need;
 use e2e::{Behaviour, Member, Receiver, until};
 use serde_json::{Value as Json, json};
-
-use crate::cluster::{add, all_received, everyone_lists};
 
 const SOON: Duration = Duration::from_secs(30);
 
