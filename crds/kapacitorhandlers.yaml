@@ -51,6 +51,13 @@ spec:
                 description: A lambda expression that selects alerts, such as `level() >= WARNING`. Empty selects all.
                 maxLength: 4096
                 type: string
+              notify:
+                description: |-
+                  Makes the handler group, remind and escalate, and send the end of each alert that it has sent. The options are
+                  group-by, wait, interval, repeat, after, during, except, fallback and message; `{}` gives the defaults.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
               options:
                 description: |-
                   The options of this kind. Any string can be replaced by `{secretKeyRef: {name: NAME, key: KEY}}`, which reads

@@ -11,5 +11,4 @@ tests:
   - alert: CRITICAL alerts/chat:switch=a at 30s
     message: 'CRITICAL: 2 alerts for switch=a: ping/web1, ping/web2'
   - CRITICAL alerts/chat:switch=a at 4h30s
-  - CRITICAL alerts/chat:switch=a at 5h
-  - OK alerts/chat:switch=a at 5h5m
+  - OK alerts/chat:switch=a at 5h30s

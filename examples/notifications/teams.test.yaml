@@ -17,8 +17,8 @@ tests:
   alerts:
   - CRITICAL alerts/db-chat:switch=a at 30s
   - CRITICAL alerts/db-night:switch=a at 30s
-  - OK alerts/db-chat:switch=a at 20m
-  - OK alerts/db-night:switch=a at 20m
+  - OK alerts/db-chat:switch=a at 20m30s
+  - OK alerts/db-night:switch=a at 20m30s
 - name: a host without a team goes to the fallback
   points:
   - ping,host=new,switch=a percent_packet_loss=100

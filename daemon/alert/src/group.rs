@@ -49,10 +49,14 @@ impl AlertGroup {
         })
     }
 
-    /// `dc=north,switch=a`
+    /// `dc=north,switch=a`. A comma in a value is escaped, so that different keys get different texts.
     pub fn describe_key(key: &Tags) -> String {
-        let pairs: Vec<String> =
-            key.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let pairs: Vec<String> = key
+            .iter()
+            .map(|(name, value)| {
+                format!("{name}={}", value.replace('\\', r"\\").replace(',', r"\,"))
+            })
+            .collect();
         pairs.join(",")
     }
 

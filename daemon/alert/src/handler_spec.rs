@@ -167,10 +167,9 @@ fn read_options<'de, D: Deserializer<'de>>(d: D) -> Result<Map<String, Value>, D
     Ok(options)
 }
 
-/// An empty `notify:` in YAML is null, and means the defaults.
+/// Refuses null: an empty `notify:` in YAML could mean the defaults, or none.
 fn read_notify<'de, D: Deserializer<'de>>(d: D) -> Result<Option<Map<String, Value>>, D::Error> {
     match Value::deserialize(d)? {
-        Value::Null => Ok(Some(Map::new())),
         Value::Object(mut block) => {
             block.sort_keys();
             Ok(Some(block))

@@ -13,7 +13,7 @@ use model::{Duration, Str, Time};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::{AnonymousTopic, Event, EventOrigin, Glob, Level, Position};
+use crate::{AnonymousTopic, Body, Event, EventOrigin, Glob, Level, Position};
 pub use current::CurrentAlert;
 pub use shared::{SharedTopics, TopicReader};
 
@@ -198,6 +198,18 @@ impl Topics {
     pub fn level_of(&self, topic: &str, id: &str) -> Option<(Level, Time)> {
         let topic = self.open.get(topic).or_else(|| self.closed.get(topic))?;
         topic.states.get(id).map(|entry| (entry.level(), entry.time()))
+    }
+
+    /// True if the event has the level and the task of the state of its id. An unknown id counts as OK.
+    pub fn is_repeat(&self, event: &Event) -> bool {
+        let Body { id, level, data, .. } = &*event.body;
+        match self.open.get(&event.topic).and_then(|topic| topic.states.get(id)) {
+            Some(Entry::Event(last)) => {
+                last.body.level == *level && last.body.data.task == data.task
+            }
+            Some(Entry::Restored(state)) => state.level == *level && state.origin.task == data.task,
+            None => *level == Level::Ok,
+        }
     }
 
     /// The state of an event id in an open or closed topic.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use alert::{Body, Level, Topics};
+use alert::{Body, CurrentAlert, Event, Level, Topics};
 use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
@@ -40,9 +40,15 @@ impl Acknowledgement {
         })
     }
 
-    /// True for an alert with this level, which left OK at the event time `since`.
-    pub fn covers(&self, level: Level, since: Time) -> bool {
-        level != Level::Ok && level <= self.level && since <= self.event_time
+    /// True if the alert has neither ended nor got worse since.
+    pub fn covers(&self, alert: &CurrentAlert) -> bool {
+        self.covers_level(alert.level, alert.since, alert.level_since)
+    }
+
+    /// An alert that has come back to the acknowledged level was worse meanwhile, or has got worse again.
+    fn covers_level(&self, level: Level, since: Time, level_since: Time) -> bool {
+        let is_unchanged = level == self.level && level_since <= self.event_time;
+        level != Level::Ok && since <= self.event_time && (level < self.level || is_unchanged)
     }
 }
 
@@ -64,8 +70,11 @@ impl Acknowledgements {
     }
 
     /// The acknowledgement that applies to an alert in this state.
-    pub fn covering(&self, body: &Body) -> Option<&Acknowledgement> {
-        self.get(&body.id).filter(|it| it.covers(body.level, body.time.minus(body.duration)))
+    pub fn covering(&self, event: &Event) -> Option<&Acknowledgement> {
+        let Body { id, level, time, duration, .. } = &*event.body;
+        self.get(id).filter(|it| {
+            it.covers_level(*level, time.minus(*duration), event.level_since.unwrap_or(*time))
+        })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Acknowledgement> {

@@ -83,7 +83,10 @@ impl Period {
     fn parse(text: &str) -> Result<Self, String> {
         let mut words: Vec<&str> = text.split_whitespace().collect();
         let zone = words.pop().unwrap_or_default();
-        if zone.is_empty() || zone.contains(':') || parse_days(zone).is_ok() {
+        if zone.is_empty()
+            || zone.starts_with(|c: char| c.is_ascii_digit())
+            || parse_days(zone).is_ok()
+        {
             return Err("has no time zone".to_owned());
         }
         let zone =

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use alert::{Event, HandlerName, HandlerSpec, Level};
+use model::Str;
 use receiver::{Action, KindError};
 
 use crate::matching::Match;
@@ -56,6 +57,12 @@ impl Handler {
                 "remove changed() from the match: the handler sends only changes anyway",
             );
         }
+        let group_by = policy.as_ref().and_then(|policy| policy.group_by.as_ref());
+        if let Some((option, tag)) = group_by.and_then(|tags| ungrouped_address_tag(&spec, tags)) {
+            return refuse(&format!(
+                "{option} depends on the tag {tag:?}, which may differ within a group: add it to group-by"
+            ));
+        }
         Ok(Self { spec, action, matching, policy })
     }
 
@@ -82,19 +89,30 @@ impl Handler {
         self.matching.as_ref().is_none_or(|matching| matching.takes(event))
     }
 
-    /// Advice for a handler that opens incidents, and seems unable to close them.
+    /// Advice for a `match` that is valid, but probably does not do what its author wants.
     pub fn advice(&self) -> Option<&'static str> {
+        let matching = self.spec.matching.replace(char::is_whitespace, "");
+        if matching.contains(r#""==""#) || matching.contains(r#""!=""#) {
+            return Some(
+                "its match compares two tags: write a value in single quotes, as in \"team\" == 'db'",
+            );
+        }
         let is_sent = |level| self.takes(&alert::sample::event("", "", level, 0));
-        let reads_tags = self.spec.matching.contains('"');
-        let drops_ends = self.policy.is_none()
-            && !self.action.is_internal()
-            && calls(&self.spec.matching, "level")
+        let drops_ends = calls(&matching, "level")
             && !is_sent(Level::Ok)
-            && (reads_tags || Level::ALL.into_iter().any(is_sent));
-        drops_ends.then_some(
-            "its match seems to drop recoveries, so the receiver never learns that an alert has ended: \
-             add `notify: {}` to the handler, and it sends the end of every alert that it has sent",
-        )
+            && (matching.contains('"') || Level::ALL.into_iter().any(is_sent));
+        match self.action.kind.name {
+            _ if !drops_ends || self.policy.is_some() => None,
+            "aggregate" => None,
+            "publish" => Some(
+                "its match seems to drop recoveries, so alerts stay on for ever in the topics that it publishes to: \
+                 move level() to the handlers of those topics",
+            ),
+            _ => Some(
+                "its match seems to drop recoveries, so the receiver never learns that an alert has ended: \
+                 add `notify: {}` to the handler, and it sends the end of every alert that it has sent",
+            ),
+        }
     }
 
     pub fn name(&self) -> HandlerName {
@@ -111,6 +129,21 @@ impl Handler {
     }
 }
 
+/// The first option that chooses the recipient by a tag that is not among `group_by`, and that tag.
+fn ungrouped_address_tag(spec: &HandlerSpec, group_by: &[Str]) -> Option<(&'static str, String)> {
+    ["channel", "chat-id", "to-templates", "to-field", "url"].into_iter().find_map(|option| {
+        // `.Tags "team"` or `.Tags.team`, here within JSON.
+        let text = spec.options.get(option)?.to_string();
+        let names = text.split(".Tags").skip(1).filter_map(|rest| {
+            rest.trim_start_matches([' ', '.', '\\', '"']).split([' ', '\\', '}', ')']).next()
+        });
+        let ungrouped = names
+            .filter(|name| !name.is_empty())
+            .find(|name| !group_by.iter().any(|it| **it == **name))?;
+        Some((option, ungrouped.to_owned()))
+    })
+}
+
 /// True if a match calls this function without arguments.
 fn calls(matching: &str, function: &str) -> bool {
     matching.replace(char::is_whitespace, "").contains(&format!("{function}()"))
@@ -123,6 +156,28 @@ mod tests {
     fn handler(json: &str) -> Result<Handler, String> {
         let spec = HandlerSpec::from_json(json.as_bytes()).expect("json");
         Handler::compile(Arc::new(spec)).map_err(|e| e.to_string())
+    }
+
+    #[test]
+    fn a_handler_that_would_misroute_is_refused_or_gets_advice() {
+        let slack = r##""kind": "slack", "options": {"channel": "#{{ index .Tags \"team\" }}"}"##;
+        let publish = r#""kind": "publish", "options": {"topics": ["b"]}"#;
+        for (kind, fields, expect) in [
+            (slack, r#""notify": {"group-by": ["dc"]}"#, "channel depends on the tag \"team\""),
+            (slack, r#""notify": {"group-by": ["dc", "team"]}"#, "fine"),
+            (slack, r#""match": "changed()", "notify": {}"#, "remove changed()"),
+            (slack, r#""match": "level() >= WARNING""#, "add `notify: {}`"),
+            (slack, r#""match": "level() >= WARNING", "notify": {}"#, "fine"),
+            (slack, r#""match": "level() != INFO""#, "fine"),
+            (slack, r#""match": "\"team\" == \"db\"""#, "compares two tags"),
+            (publish, r#""match": "level() == CRITICAL""#, "stay on for ever"),
+            (publish, r#""notify": {}"#, "publish and aggregate send nothing"),
+        ] {
+            let compiled = handler(&format!(r#"{{"id": "h", "topic": "a", {kind}, {fields}}}"#));
+            let said =
+                compiled.map_or_else(|error| error, |it| it.advice().unwrap_or("fine").to_owned());
+            assert!(said.contains(expect), "{fields}: {said}");
+        }
     }
 
     #[test]

@@ -30,6 +30,9 @@ use crate::{Acknowledgements, Handler, Handlers, Policy, Silences};
 const PAUSE_PER_ALERT: Duration = Duration(10_000);
 const SMALL_GROUP: usize = 100;
 
+/// While a handler has more alerts than this, those that end before their message are forgotten.
+const MAX_REMEMBERED: usize = 200_000;
+
 /// A state machine without I/O. Times are those of the wall clock, so that timers survive a restart.
 ///
 /// Inputs: [`Reporter::observe`] for each new state of an alert, [`Reporter::merge`] for each report, and
@@ -94,6 +97,7 @@ impl Reporter {
                 self.outputs.extend(saves.map(ReporterOutput::Save));
             }
             group.is_due = false;
+            group.not_before = Time::default();
             group.wake_by(now, *key, &mut self.timers);
         }
         if !new.is_empty() {
@@ -127,6 +131,14 @@ impl Reporter {
             if self.remove_candidate(now, &name, id).is_some() {
                 self.outputs.push_back(ReporterOutput::Save(SavedAlert::none(&name, id.clone())));
             }
+        }
+    }
+
+    /// The states of a topic were deleted. None that its reports mention will arrive any more.
+    pub fn topic_deleted(&mut self, now: Time, topic: &Str) {
+        for (key, group) in self.groups.iter_mut().filter(|(_, it)| it.handler.topic == *topic) {
+            group.trust_states();
+            group.wake_by(now, *key, &mut self.timers);
         }
     }
 
@@ -257,8 +269,11 @@ impl Reporter {
             known.event = Arc::clone(event);
             return;
         }
+        let unreported =
+            self.group_of(&name, &event.body.id).and_then(|it| it.unreported(&event.body.id));
+        let is_owed = unreported.is_some_and(|it| it.due.is_some());
         let mut candidate = match self.remove_candidate(facts.now, &name, &event.body.id) {
-            Some(known) => known.changed_to(event),
+            Some(known) => known.changed_to(event, is_owed),
             // Its timers have run out before, as for an alert that was reported before a restart.
             None if self.has_reported(&name, event) => Candidate::new(
                 facts.now.minus(policy.after.unwrap_or_default()).minus(policy.wait),
@@ -278,10 +293,12 @@ impl Reporter {
         let Some(key) = self.tracked(name).and_then(|it| it.group_of.get(id)).copied() else {
             return;
         };
+        let has_room = self.tracked(name).is_some_and(|it| it.group_of.len() <= MAX_REMEMBERED);
         let group = self.groups.get_mut(&key).expect("a candidate keeps its group");
-        let unreported = group.unreported(id).map(|it| (it.due.is_some(), Arc::clone(&it.cause)));
+        let unreported =
+            group.unreported(id).map(|it| (has_room && it.due.is_some(), Arc::clone(&it.cause)));
         if let Some((true, _)) = unreported {
-            group.candidates.get_mut(id).expect("it was just found").has_ended = true;
+            group.candidates.get_mut(id).expect("it was just found").remember();
         } else {
             self.remove_candidate(now, name, id);
         }

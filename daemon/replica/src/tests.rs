@@ -292,7 +292,7 @@ fn if_all_members_are_behind_the_one_that_missed_least_goes_on() {
 #[test]
 fn if_all_members_stall_one_goes_on_and_the_others_copy_it() {
     let mut cluster = Cluster::start(3);
-    cluster.now = cluster.now + 3 * SECOND;
+    cluster.now += 3 * SECOND;
     cluster.written = 6;
     for (n, backlog) in [[6, 4, 5], [5, 6, 4], [4, 6, 5]].into_iter().enumerate() {
         for number in backlog {

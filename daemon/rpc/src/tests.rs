@@ -67,6 +67,7 @@ fn state() -> TopicState {
         after_deletion: None,
         position: position(),
         state: EventState {
+            level_since: None,
             time: Time(1),
             level: Level::Warning,
             message: "m".into(),
@@ -116,6 +117,7 @@ fn rows() -> SharedRows {
     let failed = vec!["u".into()];
     let is_leaving = true;
     SharedRows {
+        reports: Vec::new(),
         positions: vec![(QueueId(7), position())],
         specs: vec![spec()],
         tasks: Some(TaskList { version: (BootGeneration(7), 1), tasks, failed, is_leaving }),

@@ -84,7 +84,7 @@ pub(crate) enum Happening {
     Arrival(usize, EventName, Str),
     /// The receiver finally refuses such an attempt.
     Refusal(usize, EventName, Str),
-    /// The receiver takes or finally refuses the message of a handler with `notify`.
+    /// The receiver takes the message of a handler with `notify`.
     Message(usize, Box<notify::Attempt>),
 }
 
@@ -364,7 +364,7 @@ impl World {
             }
             Happening::Arrival(n, name, handler) => self.arrive(n, name, handler),
             Happening::Message(n, attempt) => {
-                self.message_arrives(n, attempt.handler, &attempt.event)
+                self.message_arrives(n, attempt.handler, &attempt.event);
             }
             Happening::Refusal(n, name, handler) => self.refuse(n, &name, handler),
         }

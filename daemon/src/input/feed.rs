@@ -63,7 +63,7 @@ impl Feed {
             queue.dropped += points as u64;
             return Admission::Dropped;
         }
-        queue.bytes = queue.bytes + bytes;
+        queue.bytes += bytes;
         queue.last = bytes;
         queue.full_since = queue.full_since.or(Some(now)).filter(|_| queue.is_full());
         if queue.is_full() { Admission::Full } else { Admission::Queued }

@@ -121,8 +121,7 @@ impl AlertFacts {
     fn read(member: &Member, topic: &str, id: &str, now: Time) -> Option<Self> {
         let alert = member.topics().alert(topic, id)?;
         let silences = member.silences().filter(|silence| silence.is_active(now));
-        let acknowledgement =
-            member.acknowledgements().get(id).filter(|it| it.covers(alert.level, alert.since));
+        let acknowledgement = member.acknowledgements().get(id).filter(|it| it.covers(&alert));
         let names = member.handlers_of(topic).map(|handler| handler.name());
         let waiting = names
             .filter_map(|name| Some((name.handler.clone(), member.wait_reason(&name, &alert.id)?)));

@@ -91,8 +91,7 @@ impl AlertSnapshot {
         silenced_until: Option<Time>,
     ) -> ListedAlert<'a> {
         let is_disabled = self.disabled.contains(&alert.origin.task);
-        let acknowledgement =
-            self.acknowledgements.get(&alert.id).filter(|it| it.covers(alert.level, alert.since));
+        let acknowledgement = self.acknowledgements.get(&alert.id).filter(|it| it.covers(alert));
         ListedAlert {
             alert,
             silenced_until,

@@ -122,7 +122,7 @@ impl Daemon {
         let flags = Flags { config: Some(file), ..self.flags.clone() };
         let config = load(&flags, &Environment::default()).unwrap_or_else(|e| panic!("{e}"));
         let (_, log) = logging::open(&config.logging).expect("a log");
-        self.running = Some((start(config, log.clone()).await?, log));
+        self.running = Some((Box::pin(start(config, log.clone())).await?, log));
         Ok(())
     }
 

@@ -112,7 +112,9 @@ fn use_new_features(member: &Member) -> BTreeMap<String, Json> {
         let specs = specs(member)?;
         if specs.len() == 2 { Ok(specs) } else { Err(format!("{specs:?}")) }
     });
-    specs.values_mut().for_each(|spec| spec["later"] = json!({"wait": "30s"}));
+    for spec in specs.values_mut() {
+        spec["later"] = json!({"wait": "30s"});
+    }
     specs.insert("note".to_owned(), json!({"by": "ann"}));
     let orders = json!([
         [["task", ["cpu"]], specs["task"].to_string()],

@@ -73,7 +73,7 @@ fn a_flood_is_one_message_for_each_switch() {
     receiver.each(|message| {
         hosts.extend(
             message["alerts"].as_array().expect("a list").iter().map(|it| it["id"].to_string()),
-        )
+        );
     });
     assert_eq!(hosts.len(), 2_000);
     prints(&members[2], &["history", "-alert", "h21"], "in the message alerts/pager:switch=s1");

@@ -121,6 +121,7 @@ struct Known(BTreeMap<(String, String), EventState>);
 impl Known {
     fn with(mut self, topic: &str, level: alert::Level, at: i64) -> Self {
         let state = EventState {
+            level_since: None,
             message: "".into(),
             details: "".into(),
             time: Time(at),

@@ -49,7 +49,7 @@ impl Events {
                 Record::Collected(saved) => collected.push(saved),
                 Record::Report(report) => reports.push(report),
                 Record::Unreported(saved) => {
-                    _ = unreported.insert((saved.handler_name(), saved.id.clone()), saved)
+                    unreported.insert((saved.handler_name(), saved.id.clone()), saved);
                 }
                 Record::Unknown => {}
             }

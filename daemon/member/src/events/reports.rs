@@ -3,7 +3,7 @@
 //! When a message is due, each member queues a placeholder for it, and de-duplication picks the sender as for any
 //! event. The sender composes the message anew for each attempt, and then shares its report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Body, Event, GroupKey, HandlerName, Level, Report, Source, Topics};
@@ -21,6 +21,9 @@ use crate::persist::Record;
 /// An acknowledgement whose alert no topic has is deleted after this time.
 const ORPHAN_AGE: Duration = Duration::from_secs(24 * 3600);
 
+/// A message that the receiver has refused is sent again after this time, or when its handler is edited.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(60);
+
 /// Maximum number of alerts that are remembered for having matched no handler.
 const MAX_UNROUTED: usize = 10_000;
 
@@ -30,6 +33,8 @@ pub(super) struct DueMessages {
     queued: BTreeMap<QueueId, GroupKey>,
     /// The message of the last attempt.
     attempted: BTreeMap<QueueId, Message>,
+    /// The groups whose last message was refused. The history has only the first refusal.
+    refused: BTreeSet<QueueId>,
 }
 
 impl Events {
@@ -69,7 +74,7 @@ impl Events {
         let event = last_event(&self.topics.read(), &self.states, topic, id);
         match &event {
             Some(event) => {
-                self.report(|reporter, facts, handlers| reporter.observe(facts, handlers, event))
+                self.report(|reporter, facts, handlers| reporter.observe(facts, handlers, event));
             }
             None => self.reporter.forget(self.now.wall, topic, id),
         }
@@ -136,7 +141,7 @@ impl Events {
             let states: Vec<_> =
                 topics.names().filter_map(|topic| topics.alert(topic, &it.alert)).collect();
             let has_moved_on = states.iter().any(|state| state.time > it.event_time);
-            let is_covered = states.iter().any(|state| it.covers(state.level, state.since));
+            let is_covered = states.iter().any(|state| it.covers(state));
             !is_covered && (has_moved_on || self.now.wall.since(it.at) > ORPHAN_AGE)
         };
         self.acknowledgements.iter().filter(is_void).map(|it| it.alert.clone()).collect()
@@ -145,7 +150,7 @@ impl Events {
     pub(super) fn handle_reporter_output(&mut self, output: ReporterOutput) {
         match output {
             ReporterOutput::Save(saved) => {
-                self.effects.push_back(Effect::Write(Record::Unreported(saved)))
+                self.effects.push_back(Effect::Write(Record::Unreported(saved)));
             }
             ReporterOutput::NeverDue { handler, event } => {
                 let record = self.new_record(&event, handler, DeliveryState::Unchanged);
@@ -214,18 +219,23 @@ impl Events {
         let queue = QueueId(finished.key);
         let Some(message) = self.due_messages.attempted.remove(&queue) else { return };
         let group = &message.event.body.id;
-        for event in &message.news {
+        let is_refused = matches!(finished.end, End::Refused(_));
+        let was_refused = is_refused && !self.due_messages.refused.insert(queue);
+        for event in message.news.iter().filter(|_| !was_refused) {
             let Some(mut record) = self.finished_record(event, finished) else { continue };
             if event.body.id != *group && record.reason.is_empty() {
                 record.reason = format!("in the message {group}");
             }
             self.record(event, record);
         }
-        // A message that was given up is due again. One that was refused would only be refused again.
-        if !matches!(finished.end, End::Delivered | End::Refused(_)) {
+        let key = GroupKey::of(&finished.handler.topic, &finished.handler.handler, group);
+        // Someone may repair the key or the address, so the message stays due.
+        if is_refused && self.due_messages.queued.remove(&queue).is_some() {
+            self.reporter.postpone(key, self.now.wall.plus(REFUSAL_PAUSE));
+        }
+        if finished.end != End::Delivered {
             return;
         }
-        let key = GroupKey::of(&finished.handler.topic, &finished.handler.handler, group);
         let after_last = self.reporter.report(key).map(|last| last.at.plus(Duration(1)));
         let report = message.report(after_last.unwrap_or_default().max(self.now.wall));
         self.due_messages.queued.remove(&queue);
@@ -244,6 +254,7 @@ impl Events {
             QueueId::of(&placeholder(&report.topic, &report.group, report.at), &report.handler);
         if self.reporter.merge(self.now.wall, report.clone()) {
             self.effects.push_back(Effect::Write(Record::Report(report)));
+            self.due_messages.refused.remove(&queue);
             self.withdraw_message(queue);
         }
     }

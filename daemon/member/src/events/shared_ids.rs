@@ -21,9 +21,7 @@ impl Events {
         let id = &event.body.id;
         let task = &event.body.data.task;
         let topics = self.topics.read();
-        let is_change = topics.level_of(&event.topic, id).map_or(Level::Ok, |(level, _)| level)
-            != event.body.level;
-        if !is_change || self.shared_ids.len() >= MAX_PAIRS {
+        if topics.is_repeat(event) || self.shared_ids.len() >= MAX_PAIRS {
             return;
         }
         let kinds = |topic: &str| {

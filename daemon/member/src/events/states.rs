@@ -247,6 +247,7 @@ impl Events {
         for id in on {
             self.state_changed(topic, &id);
         }
+        self.reporter.topic_deleted(self.now.wall, topic);
         self.effects.push_back(Effect::Write(Record::Dropped(topic.clone())));
     }
 }

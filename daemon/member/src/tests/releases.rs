@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use alert::{Level, Position};
+use alert::{Level, Position, Report, ReportedAlert};
 use dedup::QueueId;
 use expect_test::expect_file;
 use model::wire::{Recording, encode};
@@ -65,6 +65,24 @@ fn check_records(recording: &mut Recording) {
     recording.check("done", &Record::Done(QueueId(7), POSITION));
     recording.check("dropped", &Record::Dropped("cpu".into()));
     recording.check("forget", &Record::Forget);
+    let alerts = vec![ReportedAlert {
+        id: "a".into(),
+        level: Level::Critical,
+        position: POSITION,
+        at: Time(4),
+    }];
+    let key = Some([("dc".into(), "x".into())].into_iter().collect());
+    let report = Report {
+        topic: "cpu".into(),
+        handler: "h".into(),
+        group: "g".into(),
+        key,
+        at: Time(5),
+        alerts,
+    };
+    recording.check_bytes("key of a group", &report.group_key().0.to_le_bytes());
+    recording.check_bytes("hash of a report", &report.hash().to_le_bytes());
+    recording.check("report", &Record::Report(report));
     let range = (Position::FIRST, POSITION);
     recording.check("withdrawn", &Record::Withdrawn("cpu".into(), "a".into(), range));
 }

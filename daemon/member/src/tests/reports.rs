@@ -91,7 +91,9 @@ fn kills_of_all_members_reset_no_timer_and_repeat_no_message() {
                 }
                 world.kill(member);
             }
-            ALL.into_iter().for_each(|member| world.start(member));
+            for member in ALL {
+                world.start(member);
+            }
             world.run(wait * MINUTE / 2);
             assert_eq!(messages(&mut world).len(), expect, "after {wait} more minutes");
         }
@@ -157,10 +159,25 @@ fn an_aggregate_keeps_its_window_over_an_edit_and_a_kill_and_sends_it_once() {
 }
 
 #[test]
-fn a_message_that_is_refused_is_not_sent_again() {
+fn a_message_that_is_refused_is_sent_again_now_and_then_until_the_receiver_is_repaired() {
     let mut world = cluster("{}");
-    world.outcome = Outcome::Failed { retryable: false, text: "400".into() };
+    world.outcome = Outcome::Failed { retryable: false, text: "401".into() };
     raise(&mut world, &ALL, "a1", Level::Critical);
     world.run(10 * MINUTE);
+    assert!(messages(&mut world).len() <= 3 * 10, "each member tries at most once a minute");
+    world.outcome = Outcome::Delivered;
+    world.run(10 * MINUTE);
     assert_eq!(messages(&mut world), [(Level::Critical, 1)]);
+}
+
+#[test]
+fn deleting_a_topic_ends_its_alerts_at_once() {
+    let mut world = cluster("{}");
+    raise(&mut world, &ALL, "a1", Level::Critical);
+    world.run(SECOND);
+    world.command(0, Command::DeleteTopic { topic: "t".into() }).expect("deleted");
+    world.run(SECOND);
+    assert_eq!(messages(&mut world), [(Level::Critical, 1), (Level::Ok, 1)]);
+    world.run(10 * MINUTE);
+    assert_eq!(messages(&mut world), []);
 }

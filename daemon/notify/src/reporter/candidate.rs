@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use alert::{Event, HandlerName, Level, Position, ReportedAlert};
+use alert::{Event, HandlerName, ReportedAlert};
 use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
@@ -16,8 +16,8 @@ pub struct Candidate {
     pub(super) event: Arc<Event>,
     /// The event that brought it to its level. The history says what became of that one.
     pub(super) cause: Arc<Event>,
-    /// The position of the first event that matched. A report of an earlier one is about an earlier alert.
-    pub(super) first: Position,
+    /// An earlier event with a higher level that was due, and that no message has had.
+    pub(super) peak: Option<Arc<Event>>,
     /// When it began to match, by this member's clock.
     pub(super) since: Time,
     /// When this member found that it had outlasted `wait`, with nothing holding it back.
@@ -60,7 +60,7 @@ impl Candidate {
         Self {
             event: Arc::clone(event),
             cause: Arc::clone(event),
-            first: event.body.position,
+            peak: None,
             since: now,
             due: None,
             has_ended: false,
@@ -73,16 +73,34 @@ impl Candidate {
         !self.has_ended && old.level == new.level && old.data.tags == new.data.tags
     }
 
-    /// The same alert in another state, or in another group. Its timers go on.
-    pub(super) fn changed_to(self, event: &Arc<Event>) -> Self {
+    /// The same alert in another state, or in another group. Its timers go on. `is_owed` is true if a message about it is
+    /// overdue.
+    pub(super) fn changed_to(self, event: &Arc<Event>, is_owed: bool) -> Self {
         let is_same_level = !self.has_ended && self.event.body.level == event.body.level;
+        let peak =
+            Some(Arc::clone(self.worst())).filter(|it| is_owed && it.body.level > event.body.level);
+        let due = self.due.filter(|_| is_owed);
         let cause = if is_same_level { self.cause } else { Arc::clone(event) };
-        Self { event: Arc::clone(event), cause, has_ended: false, ..self }
+        Self { event: Arc::clone(event), cause, peak, due, has_ended: false, ..self }
     }
 
-    /// True if a report with this entry for its id has told the receiver of it.
+    /// Keeps it in its worst state until a message has had that.
+    pub(super) fn remember(&mut self) {
+        if let Some(peak) = self.peak.take() {
+            self.event = Arc::clone(&peak);
+            self.cause = peak;
+        }
+        self.has_ended = true;
+    }
+
+    fn worst(&self) -> &Arc<Event> {
+        self.peak.as_ref().unwrap_or(&self.cause)
+    }
+
+    /// True if a report with this entry for its id has told the receiver of it, and of its worst level.
     pub(super) fn is_listed_as(&self, reported: Option<&ReportedAlert>) -> bool {
-        reported.is_some_and(|it| it.level != Level::Ok || it.position >= self.first)
+        let worst = &self.worst().body;
+        reported.is_some_and(|it| it.level >= worst.level || it.position >= worst.position)
     }
 
     /// The time from which it may be in a message.
@@ -100,7 +118,7 @@ impl Candidate {
         if self.has_ended {
             return None;
         }
-        let acknowledgement = facts.acknowledgements.covering(&self.event.body);
+        let acknowledgement = facts.acknowledgements.covering(&self.event);
         if let Some(acknowledgement) = acknowledgement.filter(|_| policy.after.is_some()) {
             return Some(WaitReason::Acknowledged(acknowledgement.author.clone()));
         }

@@ -1,8 +1,9 @@
 //! One group of one handler: its alerts, its last report, and when the next message is due.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
-use alert::{GroupKey, HandlerName, Level, Position, Report, ReportedAlert};
+use alert::{Event, GroupKey, HandlerName, Level, Position, Report, ReportedAlert};
 use model::{Duration, Str, Tags, Time};
 
 use super::candidate::{Candidate, SavedAlert, WaitReason};
@@ -31,6 +32,8 @@ pub(super) struct Group {
     reported_at: Time,
     /// When this member got the report.
     heard_at: Time,
+    /// When this member first found that a reported alert has ended or dropped to a lower level.
+    improved_at: Option<Time>,
     /// True from [`ReporterOutput::Due`] until the next report. A message stays due even if the difference vanishes,
     /// because an attempt that seemed to fail may have told the receiver of it.
     pub(super) is_due: bool,
@@ -59,6 +62,7 @@ impl Group {
             level: Level::Ok,
             reported_at: Time::default(),
             heard_at: Time::default(),
+            improved_at: None,
             is_due: false,
             not_before: Time::default(),
             timer: None,
@@ -86,6 +90,7 @@ impl Group {
         self.reported_at = report.at.min(now);
         self.heard_at = now;
         self.report = Some(report);
+        self.improved_at = None;
         self.is_due = false;
         self.not_before = Time::default();
         let is_settled =
@@ -96,7 +101,8 @@ impl Group {
     /// Moves the times that are now in the future back to `now`.
     pub(super) fn rewind(&mut self, now: Time) {
         let times = [&mut self.reported_at, &mut self.heard_at, &mut self.not_before];
-        for time in times.into_iter().chain(self.candidates.values_mut().map(|it| &mut it.since)) {
+        let times = times.into_iter().chain(&mut self.improved_at);
+        for time in times.chain(self.candidates.values_mut().map(|it| &mut it.since)) {
             *time = now.min(*time);
         }
     }
@@ -109,13 +115,23 @@ impl Group {
         self.reported(id).map_or(Level::Ok, |it| it.level)
     }
 
-    /// The candidate with this id, if no message has had it since it began to match.
+    /// The candidate with this id, if no message has had its worst level.
     pub(super) fn unreported(&self, id: &str) -> Option<&Candidate> {
         let candidate = self.candidates.get(id)?;
         let is_listed = candidate.is_listed_as(self.reported(id));
         // This member may have missed the reports that listed it.
         let is_past = candidate.due.is_some_and(|due| due.plus(MAX_ATTEMPT) <= self.reported_at);
         (!is_listed && !is_past).then_some(candidate)
+    }
+
+    /// The worse state that an alert had before its current one, if that is still to be reported.
+    pub(super) fn peak<'a>(&self, alert: &'a Candidate) -> Option<&'a Arc<Event>> {
+        alert.peak.as_ref().filter(|it| self.unreported(&it.body.id).is_some())
+    }
+
+    /// Believes this member's states at once, although the report may have later ones.
+    pub(super) fn trust_states(&mut self) {
+        self.heard_at = Time::default();
     }
 
     /// True if the report has a later state of an alert than this member, which may still arrive.
@@ -147,6 +163,10 @@ impl Group {
     ) -> Option<Time> {
         let off_duty = policy.off_duty_until(facts.now);
         self.note_due_alerts(facts, policy, off_duty, outputs);
+        let is_better =
+            |it: &Candidate| it.event.body.level < self.reported_level(&it.event.body.id);
+        let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
+        self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
         let on = self.candidates.values().map(|it| self.next_for(facts, policy, off_duty, it));
         let ended = self.gone().map(|it| self.next_for_gone(facts, policy, it));
         let mut is_due = false;
@@ -219,6 +239,13 @@ impl Group {
         self.reported_at.plus(policy.interval)
     }
 
+    /// The earliest time of a message about better levels. The hosts of a flood come back together, but not at once, and
+    /// a message about the first would delay that about the rest by a whole interval.
+    fn next_improvement(&self, policy: &Policy) -> Time {
+        let waited = self.improved_at.unwrap_or_default().plus(policy.wait.min(policy.interval));
+        waited.max(self.next_message(policy))
+    }
+
     fn next_for(
         &self,
         facts: &Facts<'_>,
@@ -226,16 +253,16 @@ impl Group {
         off_duty: Option<Time>,
         alert: &Candidate,
     ) -> Next {
-        let body = &alert.event.body;
+        let body = &self.peak(alert).unwrap_or(&alert.event).body;
         let reported = self.reported_level(&body.id);
         if body.level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
             return Next::Look(self.heard_at.plus(MAX_LAG));
         }
-        if body.level < reported || (alert.has_ended && reported != Level::Ok) {
-            return Next::Message(self.next_message(policy));
+        if body.level < reported || (alert.has_ended && body.level == reported) {
+            return Next::Message(self.next_improvement(policy));
         }
         let reminder = policy.repeat.map(|repeat| self.reported_at.plus(repeat));
-        let is_acknowledged = || facts.acknowledgements.covering(body).is_some();
+        let is_acknowledged = || facts.acknowledgements.covering(&alert.event).is_some();
         if body.level == reported && (reminder.is_none() || is_acknowledged()) {
             return Next::Nothing;
         }
@@ -259,7 +286,7 @@ impl Group {
         if self.is_ahead(facts.now, &alert.id, own) {
             return Next::Look(self.heard_at.plus(MAX_LAG));
         }
-        Next::Message(self.next_message(policy))
+        Next::Message(self.next_improvement(policy))
     }
 }
 

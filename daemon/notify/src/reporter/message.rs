@@ -50,10 +50,7 @@ pub(super) fn compose(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Opti
     lines.sort_by_key(|line| (Reverse(line.event.body.level), line.news.is_none()));
     let news: Vec<_> = lines.iter().filter_map(|line| line.news.clone()).collect();
     let listed = |line: Line| GroupedAlert {
-        acknowledged_by: facts
-            .acknowledgements
-            .covering(&line.event.body)
-            .map(|it| it.author.clone()),
+        acknowledged_by: facts.acknowledgements.covering(&line.event).map(|it| it.author.clone()),
         was_missed: line.was_missed,
         event: Arc::new(Event {
             previous: group.reported_level(&line.event.body.id),
@@ -96,7 +93,13 @@ fn lines(facts: &Facts<'_>, policy: &Policy, group: &Group) -> Vec<Line> {
         let body = &alert.event.body;
         let reported = group.reported_level(&body.id);
         let is_held = body.level > reported && alert.hold(facts, policy, off_duty).is_some();
-        if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
+        if let Some(peak) = group.peak(alert).filter(|_| !is_held) {
+            lines.push(Line {
+                event: Arc::clone(peak),
+                news: Some(Arc::clone(peak)),
+                was_missed: true,
+            });
+        } else if is_held || group.is_ahead(facts.now, &body.id, Some(body.position)) {
             lines.extend(as_reported(group, &alert.event));
         } else {
             let news = (body.level != reported).then(|| Arc::clone(&alert.cause));
@@ -155,7 +158,7 @@ fn end(state: &Arc<Event>, was_missed: bool) -> Line {
 fn unknown(now: Time, group: &Group, alert: &ReportedAlert) -> Arc<Event> {
     let mut body = Body::of_rows(&alert.id, "", now, Vec::new());
     body.level = Level::Ok;
-    body.message = Str::default();
+    body.message = format!("{} is no longer in its topic", alert.id).into();
     body.position = alert.position;
     body.data.tags = group.key.clone().unwrap_or_default();
     Arc::new(Event::new(group.handler.topic.clone(), Arc::new(body)))

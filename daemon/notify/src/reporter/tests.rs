@@ -67,7 +67,9 @@ impl World {
             ..sample::body()
         };
         body.data.tags = [("rack".into(), id[..1].into())].into_iter().collect();
-        let event = Arc::new(Event::new("t".into(), Arc::new(body)));
+        let same = self.states.get(id).filter(|it| it.body.level == level);
+        let level_since = same.map(|it| it.level_since.unwrap_or(it.body.time));
+        let event = Arc::new(Event { level_since, ..Event::new("t".into(), Arc::new(body)) });
         self.states.insert(id.into(), Arc::clone(&event));
         self.with(|reporter, facts, handlers| reporter.observe(facts, handlers, &event));
     }
@@ -93,7 +95,7 @@ impl World {
                     (ReporterOutput::Due { key, .. }, Some(due)) => due.push(key),
                     (ReporterOutput::Due { key, .. }, None) => self.send(key),
                     (ReporterOutput::Save(saved), _) => {
-                        _ = self.saved.insert(saved.id.clone(), saved)
+                        self.saved.insert(saved.id.clone(), saved);
                     }
                     (ReporterOutput::NeverDue { .. }, _) => {}
                 }
@@ -152,7 +154,7 @@ impl World {
             ["restart"] => self.restart(),
             ["receiver", "down"] => self.outage = Some(Vec::new()),
             ["receiver", "up"] => {
-                self.outage.take().into_iter().flatten().for_each(|key| self.send(key))
+                self.outage.take().into_iter().flatten().for_each(|key| self.send(key));
             }
             changes => {
                 for (id, level) in changes.iter().map(|it| it.split_once('=').expect("ID=LEVEL")) {
@@ -195,6 +197,12 @@ fn a_flood_is_one_message_for_each_group_and_the_next_waits_for_the_interval() {
 }
 
 #[test]
+fn the_end_of_a_flood_is_one_message() {
+    let steps = ["0s a1=C a2=C", "1h a1=O", "1h10s a2=O"];
+    check(BY_RACK, &steps, &["30s a1=C a2=C", "3630s a1=O a2=O"]);
+}
+
+#[test]
 fn a_rising_level_does_not_wait() {
     check(BY_RACK, &["0s a1=W", "1m a2=C"], &["30s a1=W", "1m a2=C a1=W"]);
     check(BY_RACK, &["0s a1=W", "1m a1=C"], &["30s a1=W", "1m a1=C"]);
@@ -215,6 +223,23 @@ fn an_outage_of_the_receiver_loses_nothing_even_over_a_restart() {
 }
 
 #[test]
+fn the_worst_level_during_an_outage_is_reported() {
+    for (steps, expect) in [
+        (
+            ["0s a1=W", "1m receiver down", "2m a1=C", "3m a1=O"],
+            &["0s a1=W", "1h a1=C!", "1h a1=O"][..],
+        ),
+        (
+            ["0s a1=W", "1m receiver down", "2m a1=C", "3m a1=W"],
+            &["0s a1=W", "1h a1=C!", "1h a1=W"],
+        ),
+        (["0s receiver down", "1m a1=C", "2m a1=W", "3m a1=O"], &["1h a1=C!", "1h a1=O"]),
+    ] {
+        check(r#""notify": {}"#, &[&steps[..], &["4m restart", "1h receiver up"]].concat(), expect);
+    }
+}
+
+#[test]
 fn reminders_go_on_until_the_alert_is_acknowledged_and_again_when_it_gets_worse() {
     let steps = ["0s a1=W", "150m ack a1", "5h a1=C", "390m a1=O"];
     let expect = ["0s a1=W", "1h a1=W", "2h a1=W", "5h a1=C", "6h a1=C", "390m a1=O"];
@@ -226,6 +251,8 @@ fn an_alert_escalates_unless_it_is_acknowledged_or_ends_first() {
     let after = r#""notify": {"after": "15m"}"#;
     check(after, &["0s a1=C", "1m a2=C a3=C", "5m ack a2", "6m a3=O"], &["15m a1=C"]);
     check(after, &["0s a1=C", "1m ack a1", "2m a1=O", "3m a1=C"], &["18m a1=C"]);
+    check(after, &["0s a1=W", "1m ack a1", "2m a1=C a1=W"], &["15m a1=W"]);
+    check(after, &["0s a1=C", "1m ack a1", "2m a1=C", "3m a1=W"], &[]);
     check(after, &["0s a1=W", "1m ack a1", "1h a1=C"], &["1h a1=C"]);
     check(after, &["0s a1=C", "20m ack a1", "30m a1=O"], &["15m a1=C", "30m a1=O"]);
 }
@@ -270,7 +297,7 @@ fn restarts_and_edits_reset_no_timer() {
 #[test]
 fn a_group_that_an_edit_removes_ends() {
     let edit = r#"1h define h "match": "\"rack\" == 'b'", "notify": {"group-by": ["rack"]}"#;
-    check(BY_RACK, &["0s a1=C", edit], &["30s a1=C", "1h a1=O"]);
+    check(BY_RACK, &["0s a1=C", edit], &["30s a1=C", "3630s a1=O"]);
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn summaries_come_when_they_are_due() {
 
 #[test]
 fn a_match_that_cannot_be_judged_is_told_as_a_mistake() {
-    let wrong = SLACK.replace("changed() == TRUE", "\\\"gone\\\" == 'a'");
+    let wrong = SLACK.replace("changed() == TRUE", "\\\"gone\\\" > 5");
     let mut receivers = receivers(&[&wrong]);
     assert!(receivers.raise(at(5), event("cpu", Level::Critical, false)).is_empty());
     let mistakes = receivers.take_mistakes();

@@ -43,7 +43,7 @@ impl World {
         }
     }
 
-    /// The receiver has taken or finally refused a message from host `n`.
+    /// The receiver has taken a message from host `n`.
     pub(crate) fn message_arrives(&mut self, n: usize, handler: HandlerName, message: &Event) {
         let group = message.group.as_ref().expect("a message has a group");
         let on: BTreeSet<Str> = group.firing().map(|alert| alert.event.body.id.clone()).collect();

@@ -83,7 +83,9 @@ impl World {
         let handler = attempt.handler.handler.clone();
         let (arrives, responds, outcome) = self.receiver.respond(&mut self.rng);
         if let Some(after) = arrives.filter(|_| attempt.event.group.is_some()) {
-            self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
+            if outcome == Outcome::Delivered {
+                self.schedule(after, Happening::Message(n, Box::new(attempt.clone())));
+            }
         } else if let Some(after) = arrives {
             let position = attempt.event.body.position;
             let event = self.observed.event(&name);

@@ -98,7 +98,7 @@ impl<T: Clone + Serialize + DeserializeOwned + Send + 'static> Runs<T> {
         let mut known: BTreeMap<_, _> = store.list(table)?.into_iter().collect();
         for run in known.values_mut().filter(|run| run.status == RunStatus::Running) {
             run.status = RunStatus::Failed;
-            run.error = CRASHED.to_owned();
+            CRASHED.clone_into(&mut run.error);
         }
         let (running, ended) = Default::default();
         Ok(Self { store, table, known: Mutex::new(known), running, ended })

@@ -97,8 +97,8 @@ mod tests {
                 page.push(key);
                 page.len() < page_rows
             });
-            calls = calls + 1;
-            rows = rows + page.len();
+            calls += 1;
+            rows += page.len();
             for key in page {
                 own.insert(key, theirs[&key].max(own.get(&key).copied().unwrap_or(0)));
             }
