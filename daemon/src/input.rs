@@ -1,13 +1,14 @@
 //! The ways in which points reach tasks.
 //!
-//! Each format has a file: [`line_protocol`], [`udp`], [`query_results`] and [`loopback`]. Live points then pass
-//! [`ingest`], which logs the write and puts its points into the [`feed`] of each task that wants them.
+//! Each format has a file: [`line_protocol`], [`gzip`], [`udp`], [`query_results`] and [`loopback`]. Live points
+//! then pass [`ingest`], which logs the write and puts its points into the [`feed`] of each task that wants them.
 //! [`subscriptions`] makes InfluxDB send points, [`compare`] finds those that only other members got, and
 //! [`catch_up`] reads those that all of them missed.
 
 pub(crate) mod catch_up;
 pub(crate) mod compare;
 pub(crate) mod feed;
+pub(crate) mod gzip;
 pub(crate) mod ingest;
 pub(crate) mod line_protocol;
 pub(crate) mod loopback;

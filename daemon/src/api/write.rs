@@ -17,6 +17,7 @@ use super::request::Params;
 use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::access::auth::permissions::Caller;
 use crate::access::listener::bodies::OVERLOADED;
+use crate::input::gzip::GzipError;
 use crate::input::line_protocol::{WriteError, take};
 use crate::system::clock;
 
@@ -69,7 +70,7 @@ impl From<WriteError> for ApiError {
     fn from(error: WriteError) -> Self {
         match error {
             WriteError::Overloaded => Self::unavailable(OVERLOADED),
-            WriteError::TooManyLines | WriteError::TooLarge => {
+            WriteError::TooManyLines | WriteError::Gzip(GzipError::TooLarge) => {
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.to_string())
             }
             WriteError::Gzip(_) | WriteError::Lines(_) | WriteError::NoDatabase => Self::bad(error),

@@ -1,13 +1,12 @@
 //! A body of line protocol, plain or in gzip: written to the HTTP API, or forwarded by another member.
 
-use std::io::{self, Read as _};
 use std::sync::Arc;
 
 use model::line::LineErrors;
 use rpc::{Write, WriteKind};
 
+use super::gzip::{self, GzipError};
 use super::ingest::Ingest;
-use crate::access::listener::BODY_LIMIT;
 use crate::access::listener::bodies::{Bodies, MAX_LINES, OVERLOADED};
 
 /// A write that was refused as a whole.
@@ -17,10 +16,8 @@ pub(crate) enum WriteError {
     Overloaded,
     #[error("more than {MAX_LINES} lines; send less at once")]
     TooManyLines,
-    #[error("the unpacked body is larger than {BODY_LIMIT} bytes; send less at once")]
-    TooLarge,
-    #[error("gzip: {0}")]
-    Gzip(io::Error),
+    #[error(transparent)]
+    Gzip(#[from] GzipError),
     #[error(transparent)]
     Lines(#[from] LineErrors),
     #[error("database is required")]
@@ -37,7 +34,7 @@ pub(crate) async fn take(
     let Write { database, retention_policy, precision, time, packed, mut lines } = write;
     let mut _reserved = None;
     if packed {
-        lines = decompress(&lines)?.into();
+        lines = gzip::decompress(&lines)?.into();
         _reserved = Some(bodies.reserve(lines.len()).ok_or(WriteError::Overloaded)?);
     }
     let _permit = bodies.admit_lines(&lines).await.ok_or(WriteError::TooManyLines)?;
@@ -46,15 +43,4 @@ pub(crate) async fn take(
         return Err(WriteError::NoDatabase);
     }
     Ok(ingest.write(kind, &database, &retention_policy, precision, time, lines).await?)
-}
-
-/// Decompresses gzip up to the body limit, because a small body can expand enormously.
-fn decompress(body: &[u8]) -> Result<Vec<u8>, WriteError> {
-    let mut lines = Vec::with_capacity(body.len().saturating_mul(4).min(BODY_LIMIT));
-    let mut decoder = flate2::read::MultiGzDecoder::new(body).take(BODY_LIMIT as u64 + 1);
-    decoder.read_to_end(&mut lines).map_err(WriteError::Gzip)?;
-    if lines.len() > BODY_LIMIT {
-        return Err(WriteError::TooLarge);
-    }
-    Ok(lines)
 }
