@@ -1,6 +1,6 @@
 //! The ways in which points reach tasks.
 //!
-//! Each format has a file: [`line_protocol`], [`gzip`], [`udp`], [`query_results`] and [`loopback`]. Live points
+//! Each format has a file: [`write_body`], [`gzip`], [`udp`], [`query_results`] and [`loopback`]. Live points
 //! then pass [`ingest`], which logs the write and puts its points into the [`feed`] of each task that wants them.
 //! [`subscriptions`] makes InfluxDB send points, [`compare`] finds those that only other members got, and
 //! [`catch_up`] reads those that all of them missed.
@@ -10,9 +10,9 @@ pub(crate) mod compare;
 pub(crate) mod feed;
 pub(crate) mod gzip;
 pub(crate) mod ingest;
-pub(crate) mod line_protocol;
 pub(crate) mod loopback;
 pub(crate) mod query_results;
 pub(crate) mod subscriptions;
 pub(crate) mod udp;
+pub(crate) mod write_body;
 pub(crate) mod write_log;

@@ -26,7 +26,7 @@ use crate::cluster::ask::HISTORY;
 use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::remote_log::{LOG, RemoteFollowers};
-use crate::input::line_protocol;
+use crate::input::write_body;
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
 use crate::tasks::ending::{END_ALERTS, HAS_TASK};
@@ -131,13 +131,9 @@ impl Port {
         let reply = answer?;
         match for_daemon {
             Some(Request::Write(write)) => {
-                let taken = line_protocol::take(
-                    &self.app.bodies,
-                    &self.app.ingest,
-                    WriteKind::Cluster,
-                    write,
-                )
-                .await;
+                let taken =
+                    write_body::take(&self.app.bodies, &self.app.ingest, WriteKind::Cluster, write)
+                        .await;
                 taken.map(|_| reply).map_err(|error| Refusal::NotNow(error.to_string().into()))
             }
             Some(Request::AddMe(address)) => self.add(header.from, address).await.map(|()| reply),

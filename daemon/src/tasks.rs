@@ -6,6 +6,7 @@
 pub(crate) mod apply;
 mod booting;
 mod change_lock;
+pub(crate) mod crashes;
 mod define;
 pub(crate) mod definition;
 pub(crate) mod ending;
@@ -22,7 +23,6 @@ mod put;
 mod ready;
 pub(crate) mod recordings;
 pub(crate) mod replays;
-pub(crate) mod restart;
 pub(crate) mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;
@@ -44,8 +44,8 @@ use parking_lot::Mutex;
 
 use self::booting::BootingTasks;
 use self::change_lock::ChangeLock;
+use self::crashes::TaskCrashes;
 use self::definition::{TaskDefinition, TaskStatus, TaskTemplate};
-use self::restart::TaskCrashes;
 pub(crate) use self::runner::{ClusterInfo, Runner, TaskContext};
 use self::runner::{Occasion, StopReason};
 use self::script::CheckedScript;
@@ -169,28 +169,6 @@ impl Tasks {
             booting: BootingTasks::default(),
             problems: Mutex::default(),
         })
-    }
-
-    /// Starts every enabled task. A task that fails to start shows its error.
-    pub(crate) async fn start_enabled(&self) {
-        let _changing = self.changing.lock().await;
-        // The count must not reach zero between two tasks.
-        let _starting_all = self.booting.add();
-        for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
-            let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
-            self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
-        }
-        for task in self.enabled() {
-            log_failure(
-                &task.id,
-                self.start_on(&task.id, Occasion::Boot(self.booting.add())).await,
-            );
-        }
-    }
-
-    /// True while tasks that started with the member are still waiting for their state.
-    pub(crate) fn is_taking_over(&self) -> bool {
-        !self.booting.is_empty()
     }
 
     /// Stops every task, and saves its state. No change is possible afterwards.

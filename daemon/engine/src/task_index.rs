@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
-use model::line::Wanted;
+use model::line_protocol::Wanted;
 use model::{Point, Str, Tags};
 use rustc_hash::FxBuildHasher;
 

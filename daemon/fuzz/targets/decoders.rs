@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip::{Addresses, Config, Gossip, Key, KeyRing, PACKET_LIMIT, Roster, SeededNonces};
-use model::line::{Interner, Precision};
+use model::line_protocol::{Interner, Precision};
 use model::wire::PROTOCOL;
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
 use template::{Mode, Template};
@@ -134,8 +134,15 @@ fn packet(bytes: &[u8]) -> bool {
 fn line(bytes: &[u8]) -> bool {
     let mut interner = Interner::default();
     let (database, policy): (Str, Str) = ("d".into(), "r".into());
-    model::line::parse(bytes, Time(0), Precision::default(), &mut interner, &database, &policy)
-        .is_ok()
+    model::line_protocol::parse(
+        bytes,
+        Time(0),
+        Precision::default(),
+        &mut interner,
+        &database,
+        &policy,
+    )
+    .is_ok()
 }
 
 fn script(bytes: &[u8]) -> bool {

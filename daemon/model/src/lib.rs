@@ -11,7 +11,7 @@ mod duration;
 mod fields;
 mod group;
 mod ids;
-pub mod line;
+pub mod line_protocol;
 mod name;
 mod nearest;
 mod point;

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use engine::{Answer, Effect, Index, Plan, Settings, Task, TaskKey, Token, World};
-use model::line::Wanted as _;
+use model::line_protocol::Wanted as _;
 use model::{Point, Time};
 
 /// The environment of a replayed task. It carries out the task's effects.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine::{Definition, Effect, Functions, Plan, Settings};
 use member::{Confirmation, Input, Now};
-use model::line::{self, Interner, Precision};
+use model::line_protocol::{self, Interner, Precision};
 use model::{MemberId, Time};
 use rpc::{StateReply, WriteKind};
 
@@ -112,7 +112,8 @@ impl Cluster {
         let dbrp = dbrp();
         let precision = Precision::Seconds;
         let interner = &mut Interner::new();
-        let points = line::parse(body.as_bytes(), Time(0), precision, interner, &dbrp.0, &dbrp.1);
+        let points =
+            line_protocol::parse(body.as_bytes(), Time(0), precision, interner, &dbrp.0, &dbrp.1);
         let host = &mut self.hosts[n];
         let points = points.expect("valid").into();
         if let Some(write) =

@@ -5,7 +5,7 @@ mod releases;
 use alert::{Body, Data, Details, Event, EventState, Level, Position, Series, Source};
 use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, Entry};
-use model::line::Precision;
+use model::line_protocol::Precision;
 use model::wire::PROTOCOLS;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Time, Value};
 use proptest::prelude::*;

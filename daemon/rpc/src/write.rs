@@ -1,7 +1,7 @@
 //! Points that one member forwards to the others.
 
 use bytes::Bytes;
-use model::line::Precision;
+use model::line_protocol::Precision;
 use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::line::{self, Interner, Precision};
+use model::line_protocol::{self, Interner, Precision};
 use model::{Point, Str, Time};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -84,7 +84,8 @@ impl Source {
             }
             let precision = Precision::default();
             let interner = &mut self.interner;
-            let parsed = line::parse(body.as_bytes(), time, precision, interner, &DBRP.0, &DBRP.1);
+            let parsed =
+                line_protocol::parse(body.as_bytes(), time, precision, interner, &DBRP.0, &DBRP.1);
             points.insert(task.clone(), parsed.expect("the lines are valid").into());
         }
         self.writes += 1;

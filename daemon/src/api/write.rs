@@ -7,7 +7,7 @@ use axum::body::Bytes;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::Response;
 use model::Str;
-use model::line::Precision;
+use model::line_protocol::Precision;
 use rpc::{Write, WriteKind};
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use super::response::{ApiError, ApiResult, compact, no_content};
 use crate::access::auth::permissions::Caller;
 use crate::access::listener::bodies::OVERLOADED;
 use crate::input::gzip::GzipError;
-use crate::input::line_protocol::{WriteError, take};
+use crate::input::write_body::{WriteError, take};
 use crate::system::clock;
 
 /// Responds with 204 if all lines are valid. Otherwise it accepts none, and lists the invalid ones.

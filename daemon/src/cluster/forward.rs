@@ -82,7 +82,7 @@ mod tests {
     use std::sync::Arc;
 
     use gossip::Key;
-    use model::line::Precision;
+    use model::line_protocol::Precision;
     use model::{BootGeneration, ClusterId, Time};
     use rpc::Header;
     use tokio::net::TcpListener;

@@ -7,7 +7,7 @@ use std::hash::{Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use engine::{Index, TaskKey};
-use model::line::{self, Interner, LineErrors, Precision, Selection, Wanted};
+use model::line_protocol::{self, Interner, LineErrors, Precision, Selection, Wanted};
 use model::{Point, Str, Time, Value};
 use parking_lot::{Mutex, RwLock};
 use replica::{Dbrp, Points, fingerprint};
@@ -190,7 +190,8 @@ impl Ingest {
         let pooled = self.interners.lock().pop();
         let mut interner =
             pooled.or_else(|| self.interner_bytes.map(Interner::within)).unwrap_or_default();
-        let selection = line::select(body, now, precision, &mut interner, database, policy, wanted);
+        let selection =
+            line_protocol::select(body, now, precision, &mut interner, database, policy, wanted);
         drop(routes);
         let mut kept = self.interners.lock();
         if kept.len() < INTERNERS {
@@ -247,8 +248,16 @@ impl Ingest {
         let precision = Precision::default();
         let mut interner = Interner::new();
         let no_tasks = |_: &Str| false;
-        line::select(body, clock::now(), precision, &mut interner, &nowhere, &nowhere, &no_tasks)
-            .map(|_| ())
+        line_protocol::select(
+            body,
+            clock::now(),
+            precision,
+            &mut interner,
+            &nowhere,
+            &nowhere,
+            &no_tasks,
+        )
+        .map(|_| ())
     }
 
     /// Logs a write and passes its points to the tasks that want them, unless it has come before. `bytes` is their

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use gossip::LogRateLimit;
-use model::line::Precision;
+use model::line_protocol::Precision;
 use parking_lot::{Mutex, MutexGuard};
 use socket2::SockRef;
 use tokio::net::UdpSocket;

@@ -1,8 +1,36 @@
-//! Counts the tasks that started with the member and do not have their state yet. The member is not ready before they do.
+//! Starts the enabled tasks when the member starts. The member is not ready before they have their state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::runner::Occasion;
+use super::{Tasks, log_failure};
+
+impl Tasks {
+    /// Starts every enabled task. A task that fails to start shows its error.
+    pub(crate) async fn start_enabled(&self) {
+        let _changing = self.changing.lock().await;
+        // The count must not reach zero between two tasks.
+        let _starting_all = self.booting.add();
+        for task in self.enabled().filter(|task| task.script.contains("influxDBOut")) {
+            let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
+            self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
+        }
+        for task in self.enabled() {
+            log_failure(
+                &task.id,
+                self.start_on(&task.id, Occasion::Boot(self.booting.add())).await,
+            );
+        }
+    }
+
+    /// True while tasks that started with the member are still waiting for their state.
+    pub(crate) fn is_taking_over(&self) -> bool {
+        !self.booting.is_empty()
+    }
+}
+
+/// Counts the tasks that started with the member and do not have their state yet.
 #[derive(Default)]
 pub(super) struct BootingTasks(Arc<AtomicUsize>);
 
@@ -10,12 +38,12 @@ pub(super) struct BootingTasks(Arc<AtomicUsize>);
 pub(super) struct Booting(Arc<AtomicUsize>);
 
 impl BootingTasks {
-    pub(super) fn add(&self) -> Booting {
+    fn add(&self) -> Booting {
         self.0.fetch_add(1, Ordering::SeqCst);
         Booting(Arc::clone(&self.0))
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.0.load(Ordering::SeqCst) == 0
     }
 }

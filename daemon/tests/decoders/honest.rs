@@ -7,7 +7,7 @@ use alert::{
 };
 use dedup::{Message, Offer, Progress, QueueId};
 use gossip::{Addresses, KeyRing, Output, Roster};
-use model::line::Precision;
+use model::line_protocol::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
 use rpc::{
     AnnouncedTask, Call, Frame, Header, PastWrite, Pull, PullPage, RangeDigest, Reply, Request,

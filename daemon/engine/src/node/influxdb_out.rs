@@ -8,7 +8,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use model::line::{LineParts, Precision, render_row};
+use model::line_protocol::{LineParts, Precision, render_row};
 use model::{Batch, Duration, Str, Time};
 use tick::Signature;
 

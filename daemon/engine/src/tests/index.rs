@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::line::{self, Wanted as _};
+use model::line_protocol::{self, Wanted as _};
 use model::{Point, Str, Time};
 
 use super::{plan, point};
@@ -183,15 +183,15 @@ fn a_series_is_judged_anew_for_each_database_and_whenever_tasks_change() {
                   var b = stream|from().database('b').where(lambda: \"host\" == 'y')";
     let wanted = |script| plan(script, &BTreeMap::new()).unwrap().wanted();
     let mut index = Index::default();
-    let mut interner = line::Interner::new();
+    let mut interner = line_protocol::Interner::new();
     let mut taken = |index: &Index, database: &str| {
         let (database, policy) = pair(database);
         let matches = index.matches(&database, &policy).expect("a task wants some of it");
         // The second line of a series is parsed from the cache that the first one filled.
         let body = b"cpu,host=y v=1 1\ncpu,host=y v=1 2";
         let now = Time(0);
-        let precision = line::Precision::default();
-        line::select(body, now, precision, &mut interner, &database, &policy, matches)
+        let precision = line_protocol::Precision::default();
+        line_protocol::select(body, now, precision, &mut interner, &database, &policy, matches)
             .expect("two lines")
             .points
             .len()

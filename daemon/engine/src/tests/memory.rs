@@ -1,7 +1,7 @@
 //! The memory of tasks: its estimate against the allocator's count, snapshots of shared values, and large results.
 
 use allocation_counter::measure;
-use model::line::{self, Interner, Precision};
+use model::line_protocol::{self, Interner, Precision};
 use model::{BatchPoint, Tags, Time, Value};
 use tick::TaskType;
 
@@ -29,7 +29,7 @@ fn write(bench: &mut Bench, line: Line, drain: fn(&mut Bench)) {
     let body = lines.join("\n");
     let mut interner = Interner::new();
     let (database, policy) = ("d".into(), "r".into());
-    let points = line::parse(
+    let points = line_protocol::parse(
         body.as_bytes(),
         Time(0),
         Precision::default(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use alert::EventState;
 use engine::{Definition, Effect, Functions, Plan, Settings, SnapshotOrigin, SnapshotTimes};
-use model::line::{self, Interner, Precision};
+use model::line_protocol::{self, Interner, Precision};
 use model::{Point, Time};
 use rpc::WriteKind;
 
@@ -109,8 +109,14 @@ impl Lab {
             let body = self.write();
             let dbrp = dbrp();
             let interner = &mut Interner::new();
-            let points =
-                line::parse(body.as_bytes(), Time(0), Precision::Nanos, interner, &dbrp.0, &dbrp.1);
+            let points = line_protocol::parse(
+                body.as_bytes(),
+                Time(0),
+                Precision::Nanos,
+                interner,
+                &dbrp.0,
+                &dbrp.1,
+            );
             let points: Arc<[_]> = points.expect("valid").into();
             self.stored.extend(points.iter().cloned());
             let now = at(self.now().elapsed + Duration::from_millis(100));

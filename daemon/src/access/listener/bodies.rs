@@ -74,7 +74,7 @@ impl Bodies {
 
     /// Waits until the lines of a write may be parsed. Returns `None` if it has too many.
     pub(crate) async fn admit_lines(&self, body: &[u8]) -> Option<SemaphorePermit<'_>> {
-        let lines = model::line::most_lines(body);
+        let lines = model::line_protocol::most_lines(body);
         if lines > MAX_LINES {
             self.refused.fetch_add(1, Ordering::Relaxed);
             return None;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::line::Measurement;
+use model::line_protocol::Measurement;
 use model::{Str, Time};
 use parking_lot::Mutex;
 use replica::Dbrp;

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use alert::Body;
 use engine::{Destination, Write};
-use model::line::{LineParts, Precision, render_row};
+use model::line_protocol::{LineParts, Precision, render_row};
 use model::{Str, Value};
 use notify::AlertRecord;
 

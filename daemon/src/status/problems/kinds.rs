@@ -11,9 +11,9 @@ use replica::{Cause, Gap};
 
 use super::REMEMBERED;
 use super::observer::Observation;
+use crate::tasks::crashes::TaskCrashes;
 use crate::tasks::findings::FindingKind;
 use crate::tasks::load::LoadError;
-use crate::tasks::restart::TaskCrashes;
 
 /// Long enough to ignore a failure that the next attempt fixes.
 const RETRY: Duration = Duration::from_secs(5);

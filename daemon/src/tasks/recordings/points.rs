@@ -9,7 +9,7 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use model::line::{self, Interner, Precision};
+use model::line_protocol::{self, Interner, Precision};
 use model::{Point, Str, Time};
 
 use super::disk::RecordingFile;
@@ -29,7 +29,7 @@ impl PointWriter {
     pub(super) fn write(&mut self, point: &Point) -> io::Result<()> {
         self.line.clear();
         // A point that cannot be written as a line has no fields that a task could use.
-        if line::render(point, Precision::Nanos, &mut self.line) {
+        if line_protocol::render(point, Precision::Nanos, &mut self.line) {
             write!(self.file, "{}\n{}\n{}", point.database, point.retention_policy, self.line)?;
         }
         Ok(())
@@ -67,8 +67,8 @@ impl PointReader {
         while let (Some(database), Some(policy)) = (self.read_name()?, self.read_name()?) {
             let mut text = Vec::new();
             // A string field may contain line breaks.
-            while self.read_line(&mut text)? && !line::is_whole(&text) {}
-            let points = line::parse(
+            while self.read_line(&mut text)? && !line_protocol::is_whole(&text) {}
+            let points = line_protocol::parse(
                 &text,
                 Time(0),
                 Precision::Nanos,
@@ -111,8 +111,15 @@ mod tests {
     fn points(policy: &str, lines: &str) -> Vec<Arc<Point>> {
         let (database, policy) = ("d".into(), policy.into());
         let precision = Precision::Nanos;
-        line::parse(lines.as_bytes(), Time(0), precision, &mut Interner::new(), &database, &policy)
-            .expect("valid")
+        line_protocol::parse(
+            lines.as_bytes(),
+            Time(0),
+            precision,
+            &mut Interner::new(),
+            &database,
+            &policy,
+        )
+        .expect("valid")
     }
 
     #[test]

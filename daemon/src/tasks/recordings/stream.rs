@@ -78,7 +78,7 @@ pub(super) fn record(
 mod tests {
     use std::sync::mpsc::channel;
 
-    use model::line::{self, Interner, Precision};
+    use model::line_protocol::{self, Interner, Precision};
     use replica::Logged;
 
     use super::super::points::PointReader;
@@ -88,9 +88,15 @@ mod tests {
     fn points(lines: &str) -> Points {
         let name = "x".into();
         let precision = Precision::Nanos;
-        let points =
-            line::parse(lines.as_bytes(), Time(0), precision, &mut Interner::new(), &name, &name)
-                .expect("valid");
+        let points = line_protocol::parse(
+            lines.as_bytes(),
+            Time(0),
+            precision,
+            &mut Interner::new(),
+            &name,
+            &name,
+        )
+        .expect("valid");
         Points { write: Logged::default(), points: points.into(), bytes: 0 }
     }
 

@@ -125,7 +125,7 @@ impl GroupBy {
 
 #[cfg(test)]
 mod tests {
-    use model::line::Interner;
+    use model::line_protocol::Interner;
 
     use super::super::line::parse_lines;
     use super::*;

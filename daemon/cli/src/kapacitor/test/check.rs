@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use alert::HandlerSpec;
-use model::line::Interner;
+use model::line_protocol::Interner;
 use model::{Duration, Point, Str, Time, nearest};
 
 use super::answers::Answers;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use flate2::read::MultiGzDecoder;
-use model::line::{Interner, LineErrors, Precision, is_whole, parse};
+use model::line_protocol::{Interner, LineErrors, Precision, is_whole, parse};
 use model::{Duration, Point, Str, Time};
 
 use super::line::parse_lines;

@@ -4,7 +4,7 @@
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
-use model::line::{Interner, Precision, parse};
+use model::line_protocol::{Interner, Precision, parse};
 use model::{Point, Str, Time};
 use serde::{Deserialize, Deserializer, de};
 
@@ -175,7 +175,7 @@ mod tests {
         let points = line.points(Time(0), &mut Interner::default(), &place).expect(sentence);
         let show = |point: &Arc<Point>| {
             let mut text = String::new();
-            model::line::render(point, Precision::Seconds, &mut text);
+            model::line_protocol::render(point, Precision::Seconds, &mut text);
             text.trim_end().to_owned()
         };
         points.iter().map(show).collect()

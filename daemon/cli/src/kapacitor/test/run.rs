@@ -8,7 +8,7 @@ use engine::{
     Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, TaskStats, Token, World,
     Write,
 };
-use model::line::{Interner, Precision, parse};
+use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
 use replay::{Host, Notification, Player, Receiver, Receivers};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::line::{Interner, Precision, render};
+use model::line_protocol::{Interner, Precision, render};
 use model::{Duration, Point, Str, Tags, Time, Value};
 use serde_json::Value as Json;
 

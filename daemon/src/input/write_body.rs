@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::line::LineErrors;
+use model::line_protocol::LineErrors;
 use rpc::{Write, WriteKind};
 
 use super::gzip::{self, GzipError};

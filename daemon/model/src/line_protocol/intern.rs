@@ -28,7 +28,7 @@ const NAME_BYTES: usize = size_of::<Str>() + size_of::<u32>();
 /// Longer names and series keys are not cached.
 pub(super) const MAX_KEY_BYTES: usize = 1_024;
 
-/// Shares names and series among points. One per writer thread; see [`crate::line::parse`].
+/// Shares names and series among points. One per writer thread; see [`crate::line_protocol::parse`].
 #[derive(Default)]
 pub struct Interner {
     pub(super) names: Generations<Str>,
@@ -274,7 +274,7 @@ pub(super) fn after_name<'a>(text: &'a [u8], name: &str) -> Option<&'a [u8]> {
 mod tests {
     use super::*;
     use crate::Time;
-    use crate::line::{Precision, parse};
+    use crate::line_protocol::{Precision, parse};
 
     fn len<V>(cache: &Generations<V>) -> usize {
         cache.young.entries.len() + cache.old.entries.len()

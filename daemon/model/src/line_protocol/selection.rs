@@ -131,7 +131,7 @@ mod tests {
 
     use super::*;
     use crate::Value;
-    use crate::line::{Interner, Precision, select};
+    use crate::line_protocol::{Interner, Precision, select};
 
     const DEFAULT: Time = Time(7);
 
