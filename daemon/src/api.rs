@@ -11,6 +11,7 @@ mod frame;
 pub(crate) mod handler_tests;
 pub(crate) mod history;
 mod json;
+mod list_filters;
 mod login;
 mod logs;
 mod managed;

@@ -1,15 +1,15 @@
 //! InfluxDB's line protocol: parses the body of a write into points, and renders points as lines.
 //!
 //! A body is accepted or rejected as a whole, and the error lists each invalid line with its reason.
-//! [`parse`] uses two readers: the quick one handles plain lines of known series, and the strict one
+//! [`parse`] reads plain lines of known series on a fast path, and the full parser
 //! handles everything else. A test checks that they agree.
 
+mod fast_path;
 mod intern;
 mod number;
-mod quick;
+mod parser;
 mod render;
 mod selection;
-mod strict;
 #[cfg(test)]
 mod tests;
 
@@ -136,7 +136,7 @@ pub fn most_lines(body: &[u8]) -> usize {
 pub fn is_whole(text: &[u8]) -> bool {
     let mut at = 0;
     while at < text.len() {
-        let end = strict::line_end(text, at);
+        let end = parser::line_end(text, at);
         if end == text.len() {
             return false;
         }
@@ -195,18 +195,18 @@ pub fn select(
     let mut at = 0;
     while at < body.len() {
         if let Some(rest) =
-            quick::read(&body[at..], &context, &mut recent, interner, &mut selection)
+            fast_path::read(&body[at..], &context, &mut recent, interner, &mut selection)
         {
             at = body.len() - rest.len();
             continue;
         }
-        let end = strict::line_end(body, at);
-        let line = strict::trim(&body[at..end]);
+        let end = parser::line_end(body, at);
+        let line = parser::trim(&body[at..end]);
         at = end + 1;
         if line.is_empty() || line[0] == b'#' {
             continue;
         }
-        match strict::read(line, &context, interner) {
+        match parser::read(line, &context, interner) {
             Ok(point) => selection.add(point, &context),
             Err(_) if error_bytes > MAX_ERROR_BYTES => errors.more += 1,
             Err(reason) => {

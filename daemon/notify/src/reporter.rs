@@ -1,14 +1,15 @@
 //! Handlers with `notify`: each compares the alerts that it should report with what it has reported, and sends the
 //! difference. `REPORTS.md` explains it.
 //!
-//! This file keeps the alerts of a topic in their groups. [`group`] decides when a message is due, and [`message`] what
-//! it says.
+//! This file keeps the alerts of a topic in their groups. [`waits_and_reminders`] decides when a message is due, and
+//! [`message`] what it says.
 
 mod candidate;
 mod group;
 mod message;
 #[cfg(test)]
 mod tests;
+mod waits_and_reminders;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -15,8 +15,8 @@ const EXACT_DIGITS: usize = 15;
 const INT_DIGITS: usize = 18;
 
 /// Reads the plain number (sign, digits, fraction, exponent, `i`) that `text` starts with. Returns the
-/// value and the rest, or `None` if the strict reader must decide.
-pub(super) fn quick(text: &[u8]) -> Option<(Value, &[u8])> {
+/// value and the rest, or `None` if the parser must decide.
+pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     let unsigned = text.strip_prefix(b"-");
     let negative = unsigned.is_some();
     let unsigned = unsigned.unwrap_or(text);
@@ -90,7 +90,7 @@ fn ends_value(rest: &[u8]) -> bool {
 }
 
 /// Parses all of `text`, which starts with a digit, `.`, `-`, `N` or `n`.
-pub(super) fn strict(text: &str) -> Result<Value, String> {
+pub(super) fn any(text: &str) -> Result<Value, String> {
     let all_digits = |text: &str| text.bytes().all(|c| c.is_ascii_digit());
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     if unsigned.strip_suffix('i').is_some_and(|digits| !digits.is_empty() && all_digits(digits)) {

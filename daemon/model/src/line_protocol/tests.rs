@@ -1,4 +1,4 @@
-//! Tables of good and bad lines; compares the two readers.
+//! Tables of good and bad lines; compares the fast path with the parser.
 
 use proptest::prelude::*;
 
@@ -15,7 +15,7 @@ fn read(body: &[u8], precision: Precision) -> Result<Vec<Arc<Point>>, LineErrors
 /// Measurement, tags, fields and time of a point.
 type Expected<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a [(&'a str, Value)], i64);
 
-/// Parses the body twice, so that the second pass uses the quick reader.
+/// Parses the body twice, so that the second pass uses the fast path.
 fn check(body: &str, expect: &[Expected<'_>]) {
     let mut interner = Interner::new();
     for round in 0..2 {
@@ -299,7 +299,7 @@ proptest! {
     }
 
     #[test]
-    fn the_quick_reader_agrees_with_the_strict_one(lines in prop::collection::vec(lines(), 1..6)) {
+    fn the_fast_path_agrees_with_the_parser(lines in prop::collection::vec(lines(), 1..6)) {
         let body = lines.join("\n");
         let cold = read(body.as_bytes(), Precision::Nanos);
         let mut warm = Interner::new();

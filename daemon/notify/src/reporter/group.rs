@@ -1,14 +1,12 @@
-//! One group of one handler: its alerts, its last report, and when the next message is due.
+//! One group of one handler: its alerts, and how they differ from its last report.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use alert::{Event, GroupKey, HandlerName, Level, Position, Report, ReportedAlert};
 use model::{Duration, Str, Tags, Time};
 
-use super::candidate::{Candidate, SavedAlert, WaitReason};
-use super::{Facts, ReporterOutput};
-use crate::Policy;
+use super::candidate::Candidate;
 
 /// A report may be ahead of this member's states. They are believed once they have had this long to arrive.
 pub(super) const MAX_LAG: Duration = Duration::from_secs(5 * 60);
@@ -29,26 +27,16 @@ pub(super) struct Group {
     /// The level of the report.
     pub(super) level: Level,
     /// The time of the report, but not later than its arrival: the sender's clock may be wrong.
-    reported_at: Time,
+    pub(super) reported_at: Time,
     /// When this member got the report.
-    heard_at: Time,
+    pub(super) heard_at: Time,
     /// When this member first found that a reported alert has ended or dropped to a lower level.
-    improved_at: Option<Time>,
-    /// True from [`ReporterOutput::Due`] until the next report. A message stays due even if the difference vanishes,
+    pub(super) improved_at: Option<Time>,
+    /// True from [`super::ReporterOutput::Due`] until the next report. A message stays due even if the difference vanishes,
     /// because an attempt that seemed to fail may have told the receiver of it.
     pub(super) is_due: bool,
     pub(super) not_before: Time,
     pub(super) timer: Option<Time>,
-}
-
-/// The result of looking at one alert of a group.
-#[derive(Clone, Copy)]
-enum Next {
-    /// A message is due at this time.
-    Message(Time),
-    /// Look again at this time.
-    Look(Time),
-    Nothing,
 }
 
 impl Group {
@@ -151,142 +139,6 @@ impl Group {
             |(id, it): &(&Str, &Candidate)| it.event.body.level != self.reported_level(id);
         let changed = self.candidates.iter().filter(differs).map(|(id, _)| id);
         changed.chain(self.gone().map(|it| &it.id)).cloned().collect()
-    }
-
-    /// Reports a message that is due. Returns the time at which to look again.
-    pub(super) fn check(
-        &mut self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        key: GroupKey,
-        outputs: &mut VecDeque<ReporterOutput>,
-    ) -> Option<Time> {
-        let off_duty = policy.off_duty_until(facts.now);
-        self.note_due_alerts(facts, policy, off_duty, outputs);
-        let is_better =
-            |it: &Candidate| it.event.body.level < self.reported_level(&it.event.body.id);
-        let has_improved = self.gone().next().is_some() || self.candidates.values().any(is_better);
-        self.improved_at = self.improved_at.or(Some(facts.now)).filter(|_| has_improved);
-        let on = self.candidates.values().map(|it| self.next_for(facts, policy, off_duty, it));
-        let ended = self.gone().map(|it| self.next_for_gone(facts, policy, it));
-        let mut is_due = false;
-        let mut look_at = Vec::new();
-        for next in on.chain(ended) {
-            match next {
-                Next::Message(at) if at.max(self.not_before) <= facts.now => is_due = true,
-                Next::Message(at) => look_at.push(at.max(self.not_before)),
-                Next::Look(at) => look_at.push(at),
-                Next::Nothing => {}
-            }
-        }
-        if is_due && !std::mem::replace(&mut self.is_due, true) {
-            outputs.push_back(ReporterOutput::Due {
-                key,
-                handler: self.handler.clone(),
-                group: self.id.clone(),
-            });
-        }
-        // Each new alert must be seen when it has outlasted `wait`, but a flood needs no look for each.
-        let waiting = self.candidates.values().filter(|it| it.due.is_none());
-        let waited =
-            waiting.map(|it| it.eligible(policy).plus(policy.wait)).filter(|at| *at > facts.now);
-        let waited = waited.min().map(|at| at.max(facts.now.plus(super::pause(self))));
-        look_at.into_iter().chain(waited).min()
-    }
-
-    pub(super) fn wait_reason(
-        &self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        id: &str,
-    ) -> Option<WaitReason> {
-        let candidate = self.candidates.get(id)?;
-        let off_duty = policy.off_duty_until(facts.now);
-        let level = candidate.event.body.level;
-        if level == self.reported_level(id) && !candidate.has_ended {
-            return None;
-        }
-        let hold =
-            candidate.hold(facts, policy, off_duty).filter(|_| level > self.reported_level(id));
-        Some(hold.unwrap_or_else(|| match self.next_for(facts, policy, off_duty, candidate) {
-            Next::Message(at) if at > facts.now && at == self.next_message(policy) => {
-                WaitReason::Interval(at)
-            }
-            Next::Message(at) if at > facts.now => WaitReason::Wait(at),
-            _ => WaitReason::Delivery,
-        }))
-    }
-
-    fn note_due_alerts(
-        &mut self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
-        outputs: &mut VecDeque<ReporterOutput>,
-    ) {
-        for (id, candidate) in &mut self.candidates {
-            let reported = self.report.as_ref().and_then(|report| report.alert(id));
-            if !candidate.is_listed_as(reported) && candidate.note_if_due(facts, policy, off_duty) {
-                let candidate = Some(candidate.clone());
-                let saved = SavedAlert { candidate, ..SavedAlert::none(&self.handler, id.clone()) };
-                outputs.push_back(ReporterOutput::Save(saved));
-            }
-        }
-    }
-
-    /// The earliest time of a message that does not raise the group's level.
-    fn next_message(&self, policy: &Policy) -> Time {
-        self.reported_at.plus(policy.interval)
-    }
-
-    /// The earliest time of a message about better levels. The hosts of a flood come back together, but not at once, and
-    /// a message about the first would delay that about the rest by a whole interval.
-    fn next_improvement(&self, policy: &Policy) -> Time {
-        let waited = self.improved_at.unwrap_or_default().plus(policy.wait.min(policy.interval));
-        waited.max(self.next_message(policy))
-    }
-
-    fn next_for(
-        &self,
-        facts: &Facts<'_>,
-        policy: &Policy,
-        off_duty: Option<Time>,
-        alert: &Candidate,
-    ) -> Next {
-        let body = &self.peak(alert).unwrap_or(&alert.event).body;
-        let reported = self.reported_level(&body.id);
-        if body.level != reported && self.is_ahead(facts.now, &body.id, Some(body.position)) {
-            return Next::Look(self.heard_at.plus(MAX_LAG));
-        }
-        if body.level < reported || (alert.has_ended && body.level == reported) {
-            return Next::Message(self.next_improvement(policy));
-        }
-        let reminder = policy.repeat.map(|repeat| self.reported_at.plus(repeat));
-        let is_acknowledged = || facts.acknowledgements.covering(&alert.event).is_some();
-        if body.level == reported && (reminder.is_none() || is_acknowledged()) {
-            return Next::Nothing;
-        }
-        if let Some(at) = reminder.filter(|at| body.level == reported && *at > facts.now) {
-            return Next::Look(at);
-        }
-        if let Some(hold) = alert.hold(facts, policy, off_duty) {
-            return hold.until().map_or(Next::Nothing, Next::Look);
-        }
-        let is_new = reported == Level::Ok;
-        let waited = if is_new { alert.eligible(policy).plus(policy.wait) } else { facts.now };
-        Next::Message(match self.level {
-            Level::Ok => waited,
-            level if body.level > level => facts.now,
-            _ => waited.max(self.next_message(policy)),
-        })
-    }
-
-    fn next_for_gone(&self, facts: &Facts<'_>, policy: &Policy, alert: &ReportedAlert) -> Next {
-        let own = (facts.state)(&self.handler.topic, &alert.id).map(|event| event.body.position);
-        if self.is_ahead(facts.now, &alert.id, own) {
-            return Next::Look(self.heard_at.plus(MAX_LAG));
-        }
-        Next::Message(self.next_improvement(policy))
     }
 }
 

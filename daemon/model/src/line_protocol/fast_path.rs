@@ -1,6 +1,6 @@
 //! Reads a plain line of a known series in one pass. Does not handle escapes.
 //!
-//! Returns `None` for anything else, without adding a point; the strict reader then reads the line.
+//! Returns `None` for anything else, without adding a point; the parser then reads the line.
 
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ fn field_name(text: &[u8]) -> Option<(&str, &[u8])> {
 /// Returns the value that `text` starts with, and the rest. An unwanted string is checked but not copied.
 fn field_value(text: &[u8], is_wanted: bool) -> Option<(Value, &[u8])> {
     match text {
-        [b'0'..=b'9' | b'-', ..] => number::quick(text),
+        [b'0'..=b'9' | b'-', ..] => number::common(text),
         [b'"', quoted @ ..] => {
             let length = memchr::memchr2(b'"', b'\\', quoted)?;
             if quoted[length] != b'"' {
@@ -116,7 +116,7 @@ fn field_value(text: &[u8], is_wanted: bool) -> Option<(Value, &[u8])> {
         [b't' | b'T' | b'f' | b'F', ..] => {
             let letters = text.iter().take_while(|c| c.is_ascii_alphabetic()).count();
             let (word, rest) = text.split_at(letters);
-            Some((Value::Bool(super::strict::boolean(word)?), rest))
+            Some((Value::Bool(super::parser::boolean(word)?), rest))
         }
         _ => None,
     }

@@ -171,7 +171,7 @@ fn value(text: &str, at: usize) -> Result<(Value, usize), String> {
         None | Some(b',' | b' ') => Err("missing field value".to_owned()),
         Some(b'"') => string(text, at + 1),
         Some(b'0'..=b'9' | b'.' | b'-' | b'N' | b'n') => {
-            number::strict(&text[at..end]).map(|value| (value, end))
+            number::any(&text[at..end]).map(|value| (value, end))
         }
         Some(_) => match boolean(&bytes[at..end]) {
             Some(value) => Ok((Value::Bool(value), end)),
