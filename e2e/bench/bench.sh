@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the tables of docs/benchmarks.md: instructions per point (repeatable), rates and memory (machine-dependent), alerts
-# through a cluster, misbehaving handlers, takeovers, throughput, a real influxd, new tasks that read their history, simulated
-# clusters, and a comparison with Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager.
+# through a cluster, floods, misbehaving handlers, takeovers, throughput, a real influxd, new tasks that read their history,
+# simulated clusters, and a comparison with Alertmanager. Takes forty minutes; QUICK=1 skips valgrind and Alertmanager.
 # Fails if a target is missed.
 #
 # e2e/bench/bench.sh PROGRAMS [WORK,WORK...]
@@ -43,6 +43,8 @@ echo
 echo
 # In memory: the target is for the members, not for the disk of a shared machine.
 "$here/latency.py" --programs "$programs" --members 1,3 --seconds "$seconds" --data /dev/shm || missed=1
+echo
+"$here/flood.py" --programs "$programs" --data /dev/shm || missed=1
 echo
 "$here/isolation.py" --programs "$programs" --data "$data" || missed=1
 echo
