@@ -146,7 +146,7 @@ resources() {
         resource team Task nosy '{template: limit, vars: {limit: 5}, dbrps: [{db: private}]}' &&
         resource team Task writer '{script: "stream|from()|influxDBOut()", dbrps: [{db: smoke}]}' &&
         resource $ns Handler thief '{topic: none, kind: post, options: {url: {secretKeyRef: {name: demo-cluster-keys, key: keys}}}}' &&
-        resource team Handler hook '{topic: load, kind: post, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
+        resource team Handler hook '{topic: load, kind: post, notify: {group-by: [], wait: 1s}, options: {url: {secretKeyRef: {name: hook, key: url}}}}' &&
         resource $ns Task load '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
         resource $ns Task hot '{template: limit, vars: {limit: 50}, dbrps: [{db: smoke}]}' &&
         resource $ns Template limit '{script: "var limit float\nstream|from().measurement('"'l'"')|alert().crit(lambda: \"v\" > limit).topic('"'load'"')"}' &&
@@ -157,7 +157,7 @@ select_team() {
 }
 team_alert() {
     curl -sSf -m 5 -d 'l v=10' "http://$(k get pod demo-0 -o jsonpath='{.status.podIP}'):9092/cluster/write?db=smoke&rp=autogen" &&
-        sleep 1 && [ -s "$work/team" ]
+        sleep 1 && grep team.load/team.hook "$work/team"
 }
 secret_hidden() {
     { k exec demo-1 -- kapacitor show-topic-handler team.load team.hook; k exec demo-1 -- kapacitor history; kubectl get kapacitor,events -A -o yaml
@@ -241,7 +241,7 @@ check "no handler gets the cluster's keys" 5 shows $ns kh/thief 'False +Forbidde
 check "the team's handler is ready" 10 shows team kh/hook 'True +InSync +3/3'
 check "the task is disabled by hand" 5 k exec demo-1 -- kapacitor disable team.load
 check "the Secret is corrected" 1 team_secret 18997
-check "both take effect: the team gets its alert" 30 team_alert
+check "both take effect: the team gets the message of its group" 30 team_alert
 check "the resource shows the alert" 10 shows team kt/load '3/3 +1 '
 check "the secret is shown nowhere" 1 secret_hidden
 check "exported definitions are valid resources" 1 exported
