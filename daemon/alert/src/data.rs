@@ -35,6 +35,10 @@ impl Event {
         let previous = self.previous;
         let recoverable = body.data.recoverable;
         let _ = write!(out, r#","previousLevel":"{previous}","recoverable":{recoverable}"#);
+        if !body.data.annotations.is_empty() {
+            out.push_str(",\"annotations\":");
+            body.data.annotations.write_json(out);
+        }
         if let Some(group) = &self.group {
             out.push_str(",\"alerts\":[");
             for (i, alert) in group.alerts.iter().take(MAX_LISTED).enumerate() {

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use model::{Duration, Fields, Str, Tags, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{AlertGroup, Details, EventState, Level, Position, Series, SeriesRow, Source};
+use crate::{
+    AlertGroup, Annotations, Details, EventState, Level, Position, Series, SeriesRow, Source,
+};
 pub(crate) use cut::pair;
 pub use cut::{MAX_EVENT_BYTES, head, text_of};
 
@@ -89,6 +91,8 @@ pub struct Data {
     pub recoverable: bool,
     /// The rows that handlers receive.
     pub series: Series,
+    #[serde(default)]
+    pub annotations: Annotations,
 }
 
 /// The node and the data that an event came from.
@@ -104,6 +108,8 @@ pub struct EventOrigin {
     pub tags: Tags,
     /// True if the node does not send recoveries.
     pub no_recoveries: bool,
+    #[serde(default)]
+    pub annotations: Annotations,
 }
 
 impl Event {
@@ -128,7 +134,8 @@ impl Event {
     /// The event that a state came from, without the fields of its point.
     pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
         let EventState { time, level, message, details, duration, origin, level_since } = state;
-        let EventOrigin { source, task, version, name, group, tags, no_recoveries } = origin;
+        let EventOrigin { source, task, version, name, group, tags, no_recoveries, annotations } =
+            origin;
         let data = Data {
             name,
             task,
@@ -138,6 +145,7 @@ impl Event {
             fields: Fields::default(),
             recoverable: !no_recoveries,
             series: Series::Point,
+            annotations,
         };
         let details = Details::of_text(details);
         let body = Body {
@@ -189,6 +197,7 @@ impl Event {
             + body.details.weight()
             + body.data.fields.iter().map(|(name, value)| pair(name, text_of(value))).sum::<usize>()
             + body.data.tags.iter().map(|(key, value)| pair(key, value)).sum::<usize>()
+            + body.data.annotations.weight()
             + rows
     }
 }
@@ -215,7 +224,7 @@ impl Body {
 
     /// A body does not know the version of its task, so that is 0.
     pub fn origin(&self) -> EventOrigin {
-        let Data { task, name, group, tags, recoverable, .. } = &self.data;
+        let Data { task, name, group, tags, recoverable, annotations, .. } = &self.data;
         EventOrigin {
             source: self.source.clone(),
             task: task.clone(),
@@ -224,6 +233,7 @@ impl Body {
             group: group.clone(),
             tags: tags.clone(),
             no_recoveries: !recoverable,
+            annotations: annotations.clone(),
         }
     }
 

@@ -7,6 +7,7 @@
 //! [`json`] and [`SeriesRow`] write JSON as Go does, for all parts that show data.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod annotations;
 mod event;
 mod level;
 mod position;
@@ -28,6 +29,7 @@ pub mod sample;
 #[cfg(test)]
 mod tests;
 
+pub use annotations::{Annotations, MAX_ANNOTATIONS};
 pub use data::{AlertData, template_tags, template_value};
 pub use details::{Details, ServerInfo};
 pub use event::{

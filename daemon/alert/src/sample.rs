@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::{Duration, Fields, Tags, Time};
 
-use crate::{Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
+use crate::{Annotations, Body, Data, Details, Event, Level, Position, Series, SeriesRow, Source};
 
 impl Event {
     /// One sample event per level, to validate templates.
@@ -41,6 +41,7 @@ impl Body {
                 tags: Tags::empty(),
                 fields: Fields::empty(),
                 recoverable: true,
+                annotations: Annotations::default(),
                 series: Series::Point,
             },
             quiet: false,
@@ -67,6 +68,7 @@ pub fn body() -> Body {
             tags: [("bay".into(), "a".into())].into_iter().collect(),
             fields: [("t".into(), 35.0.into())].into_iter().collect(),
             recoverable: true,
+            annotations: Annotations::default(),
             series: Series::Point,
         },
         quiet: false,

@@ -8,22 +8,23 @@ use crate::{Context, fit};
 /// The number of alerts that a message of a group lists.
 const LISTED: usize = 10;
 
-/// Maximum characters of one text, and maximum number of tags. Together they keep a message within the limits of all chats.
+/// Maximum characters of one text, and maximum numbers of tags and annotations. Together they keep a message within the limits of all chats.
 const MAX_TEXT: usize = 200;
 const MAX_TAGS: usize = 8;
+const MAX_NOTES: usize = 4;
 
 pub(crate) struct Layout {
     /// Such as `CRITICAL: 40 alerts for switch=a`.
     pub(crate) title: String,
     /// The whole text, if the title does not say it.
     pub(crate) text: Option<String>,
-    /// Names and values: since when, the tags, who has acknowledged it.
+    /// Names and values: since when, the tags, the annotations, who has acknowledged it.
     pub(crate) facts: Vec<(String, String)>,
     /// The first alerts of a group.
     pub(crate) alerts: Vec<Link>,
     /// The number of alerts that are not listed.
     pub(crate) more: usize,
-    /// Empty without `[http] external-url`.
+    /// The links of the annotations, and with `[http] external-url` those to the status page.
     pub(crate) actions: Vec<Link>,
 }
 
@@ -163,6 +164,10 @@ fn facts(body: &Body, group: &AlertGroup) -> Vec<(String, String)> {
     facts.extend(
         tags.map(|(name, value)| (fit(name, 50).into_owned(), fit(value, 50).into_owned())),
     );
+    let notes = body.data.annotations.notes().take(MAX_NOTES);
+    facts.extend(
+        notes.map(|(name, text)| (fit(name, 50).into_owned(), fit(text, MAX_TEXT).into_owned())),
+    );
     if let (None, [alert]) = (&group.key, &group.alerts[..]) {
         let taken = alert.acknowledged_by.as_ref();
         facts.extend(taken.map(|name| ("Taken by".to_owned(), fit(name, 50).into_owned())));
@@ -205,7 +210,9 @@ impl Page<'_> {
             }
         };
         let silence = ("Silence", self.url("new-silence", &selection).filter(|_| is_on));
-        let all = [open, silence].into_iter().filter(|(_, url)| url.is_some());
+        let annotated = body.data.annotations.links().map(|(title, url)| (title, Some(url)));
+        let all =
+            [open].into_iter().chain(annotated).chain([silence]).filter(|(_, url)| url.is_some());
         all.map(|(text, url)| Link { text: text.to_owned(), url }).collect()
     }
 }
@@ -238,7 +245,11 @@ mod tests {
         let key = Some(sample::body().data.tags);
         let group =
             AlertGroup { key, alerts: (0..count).map(alert).collect(), ..AlertGroup::default() };
-        Event { group: Some(Arc::new(group)), ..Event::new("t".into(), Arc::new(sample::body())) }
+        let mut body = sample::body();
+        let annotations = [("runbook", "https://wiki/ping"), ("owner", "the network team")];
+        body.data.annotations =
+            annotations.map(|(name, text)| (name.into(), text.into())).into_iter().collect();
+        Event { group: Some(Arc::new(group)), ..Event::new("t".into(), Arc::new(body)) }
     }
 
     fn sent(kind: &str, event: Event) -> String {
@@ -271,6 +282,8 @@ mod tests {
                 "Thu 1 Jan 00:00 UTC",
                 "/ui/new-silence?topic=t",
                 "tag=bay%3Da",
+                "https://wiki/ping",
+                "the network team",
             ] {
                 assert!(request.contains(part), "{kind} lacks {part}: {request}");
             }

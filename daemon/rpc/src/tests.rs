@@ -94,6 +94,7 @@ fn event() -> Event {
             tags: [("host".into(), "a".into())].into_iter().collect(),
             fields: [("usage".into(), Value::Int(91))].into_iter().collect(),
             recoverable: true,
+            annotations: alert::Annotations::default(),
             series: Series::Point,
         },
         quiet: false,

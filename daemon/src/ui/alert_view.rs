@@ -169,7 +169,9 @@ fn changes(alert: &CurrentAlert, records: &[AlertRecord]) -> Vec<(Time, Level)> 
 fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
     let AlertFacts { alert, silences, acknowledgement, .. } = facts;
     let silence = silences.iter().filter(|it| it.matcher()(alert)).max_by_key(|it| it.end);
-    let link = app.config.http.alert_link.as_ref().map(|link| link.render(alert));
+    let annotations = &alert.origin.annotations;
+    let configured = || app.config.http.alert_link.as_ref().map(|link| link.render(alert));
+    let link = annotations.link("dashboard").map(Ok).or_else(configured);
     let age = period(now.since(alert.since));
     html! {
         div #heading .heading {
@@ -188,6 +190,9 @@ fn heading(app: &App, facts: &AlertFacts, now: Time, token: &Markup) -> Markup {
                 h1 { (headline(alert)) }
             }
             div .buttons {
+                @if let Some(runbook) = annotations.link("runbook") {
+                    a #runbook .button href=(runbook) rel="noreferrer" { "Runbook" }
+                }
                 @if let Some(Ok(link)) = &link {
                     a #dashboard .button href=(cut(link, 4 * PARAGRAPH)) rel="noreferrer" { "Dashboard" }
                 }
@@ -311,6 +316,7 @@ fn about(AlertFacts { alert, details, .. }: &AlertFacts, last: Option<&AlertReco
         dl {
             @if alert.message.chars().nth(LINE).is_some() { dt { "Message" } dd .text { (cut(&alert.message, PARAGRAPH)) } }
             @if !details.is_empty() { dt { "Details" } dd .text { (details) } }
+            @for (name, text) in origin.annotations.notes() { dt { (cut(name, NAME)) } dd .text { (text) } }
             @if !origin.tags.is_empty() {
                 dt { "Tags" }
                 dd .tags {

@@ -218,6 +218,7 @@ fn body() -> Body {
             tags: [("h".into(), "a".into())].into_iter().collect(),
             fields: [("f".into(), Value::Int(1))].into_iter().collect(),
             recoverable: true,
+            annotations: alert::Annotations::default(),
             series: Series::Point,
         },
         quiet: false,

@@ -9,6 +9,7 @@ use e2e::{Behaviour, Member, Receiver, holds, until};
 use serde_json::{Value as Json, json};
 
 use crate::problems::{ROUTES, problems, reported};
+use crate::state::all_warm;
 
 const SOON: Duration = Duration::from_mins(1);
 
@@ -77,6 +78,30 @@ fn a_flood_is_one_message_for_each_switch() {
     });
     assert_eq!(hosts.len(), 2_000);
     prints(&members[2], &["history", "-alert", "h21"], "in the message alerts/pager:switch=s1");
+}
+
+#[test]
+fn a_task_on_two_of_three_members_is_reported_once_with_its_runbook() {
+    let spread = |member: &mut Member| _ = member.set("[cluster]", "task-members", "2");
+    let Some(members) = cluster(3, spread) else { return };
+    let receiver = Receiver::start();
+    let notify = json!({"notify": {"group-by": [], "wait": "1s", "interval": "1s"}});
+    define_handler(&members[0], "alerts", "pager", &receiver, notify);
+    members[0].define("ping", &format!("{PING}.annotation('runbook', 'https://wiki/ping')"));
+    all_warm(&members, 1, 2);
+    write(&members, "ping,host=a loss=100");
+    receiver.wait_for(1, SOON);
+    for member in &members {
+        until(SOON, "the page links to the runbook", || {
+            let page = member.get("/ui/alert?topic=alerts&id=a")?.text();
+            if page.contains(r#"href="https://wiki/ping""#) { Ok(()) } else { Err(page) }
+        });
+    }
+    write(&members, "ping,host=a loss=0");
+    receiver.wait_for(2, SOON);
+    let levels: Vec<_> = all_received(&receiver, &members).into_iter().map(|it| it.level).collect();
+    assert_eq!(levels, ["CRITICAL", "OK"]);
+    receiver.each(|message| assert_eq!(message["annotations"]["runbook"], "https://wiki/ping"));
 }
 
 #[test]

@@ -16,6 +16,9 @@ mod run;
 mod states;
 mod text;
 
+use std::collections::BTreeMap;
+
+use alert::MAX_ANNOTATIONS;
 use model::{Duration, Str};
 use tick::ast::ExprKind;
 use tick::{ArgType, Lambda, Shape, Signature};
@@ -43,6 +46,9 @@ const PROPERTIES: &[Property<Alert>] = &[
     Property::Text("id", |node| node.id.get_or_insert_default()),
     Property::Text("message", |node| node.message.get_or_insert_default()),
     Property::Text("details", |node| node.details.get_or_insert_default()),
+    Property::Custom(Signature::method("annotation", &[ArgType::String; 2]), |node, args| {
+        node.annotations.insert(args.str(0), args.str(1));
+    }),
     Property::Text("topic", |node| &mut node.topic),
     Property::Text("category", |node| &mut node.category),
     Property::Custom(
@@ -110,6 +116,8 @@ pub(crate) struct Alert {
     pub(crate) id: Option<Str>,
     message: Option<Str>,
     details: Option<Str>,
+    /// Templates, by name.
+    annotations: BTreeMap<Str, Str>,
     /// The named topic; may be empty.
     pub(crate) topic: Str,
     category: Str,
@@ -241,6 +249,12 @@ impl NodeDefinition for Alert {
             // Handlers can be defined only for topics with such a name.
             model::check_name("topic ID", &self.topic, "-.:_")?;
         }
+        if self.annotations.len() > MAX_ANNOTATIONS {
+            return Err(format!("an alert may have at most {MAX_ANNOTATIONS} annotations"));
+        }
+        self.annotations
+            .keys()
+            .try_for_each(|name| model::check_name("annotation", name, "-._"))?;
         self.handlers.iter().try_for_each(InlineHandler::validate)
     }
 

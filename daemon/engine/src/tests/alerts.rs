@@ -89,6 +89,22 @@ fn the_group_id_of_ungrouped_data_is_nil_and_a_replay_has_its_own_topic() {
 }
 
 #[test]
+fn annotations_are_rendered_and_an_empty_or_failing_one_is_left_out() {
+    let script = "stream|from()|alert().crit(lambda: TRUE).topic('x')\
+                  .annotation('runbook', 'https://w/{{ index .Tags \"k\" }}').annotation('owner', 'db')\
+                  .annotation('empty', '{{ index .Tags \"none\" }}').annotation('broken', '{{ index .Level 99 }}')";
+    let mut bench = Bench::start(script, &settings()).expect("starts");
+    bench.task.handle_points(Time(0), &[point("m,k=a v=30 1000000000")], &super::Nowhere);
+    let mut effects = std::iter::from_fn(|| bench.task.poll_effect());
+    let event = effects.find_map(|effect| match effect {
+        Effect::Raise { topic, body } => Some(Event::new(topic, body)),
+        _ => None,
+    });
+    let data = event.expect("an event").alert_data();
+    assert!(data.contains(r#""annotations":{"owner":"db","runbook":"https://w/a"}"#), "{data}");
+}
+
+#[test]
 fn an_event_carries_data_source_and_position() {
     let script = "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20.0).topic('x')\
                   .category('c').noRecoveries()";

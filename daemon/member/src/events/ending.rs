@@ -64,7 +64,7 @@ impl Events {
     }
 
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
-        let EventOrigin { source, task, name, group, tags, no_recoveries, .. } =
+        let EventOrigin { source, task, name, group, tags, no_recoveries, annotations, .. } =
             alert.origin.clone();
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
@@ -80,7 +80,17 @@ impl Events {
             time,
             duration: time.since(alert.since),
             level: Level::Ok,
-            data: Data { name, task, category, group, tags, fields, recoverable, series },
+            data: Data {
+                name,
+                task,
+                category,
+                group,
+                tags,
+                fields,
+                recoverable,
+                series,
+                annotations,
+            },
             quiet: no_recoveries,
             source,
             position: last.next(last.time),

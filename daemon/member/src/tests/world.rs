@@ -77,6 +77,7 @@ enum Back {
 }
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most happenings are inputs")]
 pub(super) enum Happening {
     Input(usize, u64, Input),
     Commit(usize, u64, WriteNumber),

@@ -213,6 +213,8 @@ fn summary(now: Time, id: &Str, key: &Tags, content: &AlertGroup) -> Body {
     body.data.group = AlertGroup::describe_key(key).into();
     let tags = first.data.tags.iter().filter(is_common);
     body.data.tags = tags.map(|(name, value)| (name.clone(), value.clone())).collect();
+    body.data.annotations =
+        first.data.annotations.shared_with(bodies().map(|it| &it.data.annotations));
     body
 }
 

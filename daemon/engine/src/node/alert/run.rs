@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{
-    Body, Data, EventOrigin, EventState, HandlerSpec, Level, Position, Positions, Series,
-    SeriesRow, ServerInfo, Source,
+    Annotations, Body, Data, EventOrigin, EventState, HandlerSpec, Level, Position, Positions,
+    Series, SeriesRow, ServerInfo, Source,
 };
 use model::{Batch, Duration, Group, Str, Tags};
 
@@ -334,6 +334,7 @@ impl Evaluator {
                 group: GroupTexts::new(point.group).group,
                 tags: point.tags.clone(),
                 no_recoveries: self.alert.no_recoveries,
+                annotations: Annotations::default(),
             };
             out.effect(Effect::Restore {
                 topic: topic.clone(),
@@ -539,6 +540,7 @@ impl Evaluator {
         let message = self.templates.message(&data, event, &mut errors);
         data.message = Some(&message);
         let details = self.templates.details(&data, &mut errors);
+        let annotations = self.templates.annotations(&data, &mut errors);
         for error in errors {
             out.error(error);
         }
@@ -553,6 +555,7 @@ impl Evaluator {
             series: of
                 .batch
                 .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
+            annotations,
         };
         let source = self.source.clone();
         let position = Position::default();

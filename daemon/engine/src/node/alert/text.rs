@@ -1,11 +1,11 @@
-//! Renders the id, message and details of an event. Default and constant templates take a fast path.
+//! Renders the id, message, details and annotations of an event. Default and constant templates take a fast path.
 //!
 //! If a template fails, the event is sent with the default text, and the error is added to it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{Details, Level, ServerInfo, template_value};
+use alert::{Annotations, Details, Level, ServerInfo, template_value};
 use jiff::tz::TimeZone;
 use model::{Duration, Group, Str};
 use template::{Mode, Object, Template, Value};
@@ -25,9 +25,9 @@ pub(super) struct TemplateData<'a> {
     /// The group id; empty if ungrouped.
     pub(super) group: &'a str,
     pub(super) server: &'a Arc<ServerInfo>,
-    /// Set for the message and the details.
+    /// Set for all but the id.
     pub(super) event: Option<EventData<'a>>,
-    /// Set for the details.
+    /// Set for the details and the annotations.
     pub(super) message: Option<&'a Str>,
 }
 
@@ -46,6 +46,7 @@ pub(super) struct Templates {
     id_tags: Vec<String>,
     message: Text,
     details: Text,
+    annotations: Vec<(Str, Text)>,
 }
 
 enum Text {
@@ -96,7 +97,7 @@ fn same(a: &Str, b: &Str) -> bool {
 impl Templates {
     /// Errors have Go's wording. `zone` is the zone of `.Time.Local`.
     pub(super) fn parse(alert: &Alert, zone: &TimeZone) -> Result<Self, String> {
-        let parse = |name, text: &Option<Str>, default: &str, mode| -> Result<Text, String> {
+        let parse = |name: &str, text: &Option<Str>, default: &str, mode| -> Result<Text, String> {
             Ok(match text.as_ref().filter(|text| ***text != *default) {
                 None => Text::Default,
                 Some(text) if !text.contains("{{") => Text::Constant(text.clone()),
@@ -111,12 +112,16 @@ impl Templates {
             Text::Template(template) => template.reads(),
             Text::Default => vec![("Name".to_owned(), String::new())],
         };
+        let annotations = alert.annotations.iter().map(|(name, text)| {
+            Ok((name.clone(), parse(name, &Some(text.clone()), "", Mode::Text)?))
+        });
         Ok(Self {
             id,
             id_has_name: reads.iter().any(|(field, _)| field == "Name"),
             id_tags: reads.into_iter().filter(|it| it.0 == "Tags").map(|(_, key)| key).collect(),
             message: parse("message", &alert.message, DEFAULT_MESSAGE, Mode::Text)?,
             details: parse("details", &alert.details, DEFAULT_DETAILS, Mode::Html)?,
+            annotations: annotations.collect::<Result<_, String>>()?,
         })
     }
 
@@ -151,6 +156,16 @@ impl Templates {
         let text = self.message.render(data, errors);
         let text = text.unwrap_or_else(|| format!("{} is {}", event.id, event.level).into());
         if errors.is_empty() { text } else { format!("{text} ({})", errors.join("; ")).into() }
+    }
+
+    /// An annotation whose template fails is left out.
+    pub(super) fn annotations(
+        &self,
+        data: &TemplateData<'_>,
+        errors: &mut Vec<String>,
+    ) -> Annotations {
+        let render = |(name, text): &(Str, Text)| Some((name.clone(), text.render(data, errors)?));
+        self.annotations.iter().filter_map(render).collect()
     }
 
     pub(super) fn details(&self, data: &TemplateData<'_>, errors: &mut Vec<String>) -> Details {
