@@ -19,6 +19,13 @@ tests:
   - CRITICAL alerts/db-night:switch=a at 30s
   - OK alerts/db-chat:switch=a at 20m30s
   - OK alerts/db-night:switch=a at 20m30s
+- name: maintenance holds an alert back, and it is sent when that is over
+  points:
+  - ping,host=web1,switch=a,team=web percent_packet_loss=100 at 10m
+  silences:
+  - {tags: {switch: a}, from: 5m, for: 1h}
+  alerts:
+  - CRITICAL alerts/web-chat:switch=a at 1h5m
 - name: a host without a team goes to the fallback
   points:
   - ping,host=new,switch=a percent_packet_loss=100

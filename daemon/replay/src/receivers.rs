@@ -1,8 +1,10 @@
 //! Works out which receivers an event reaches, without delivering it.
 //!
 //! Inputs: [`Receivers::raise`] and [`Receivers::advance`]. Levels, matches, `publish`,
-//! `aggregate` and `notify` are evaluated by the same code as in a member. The events that a member would send
-//! are returned instead.
+//! `aggregate`, `notify` and silences are evaluated by the same code as in a member. The events that a member would
+//! send are returned instead.
+
+mod held;
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,9 +13,11 @@ use alert::{Event, EventState, HandlerName, HandlerSpec, Position, Topics};
 use model::{Str, Time, nearest};
 use notify::{
     Acknowledgement, Acknowledgements, Facts, Handler, HandlerError, Handlers, Publisher, Reporter,
-    ReporterOutput, Route, Silences, Unpublished, Verdict,
+    ReporterOutput, Route, Silence, Silences, Unpublished, Verdict,
 };
 use receiver::{HandlerKind, KINDS, Work};
+
+use self::held::HeldEvents;
 
 /// Topics with their states and handlers.
 pub struct Receivers {
@@ -22,6 +26,8 @@ pub struct Receivers {
     publisher: Publisher,
     reporter: Reporter,
     acknowledgements: Acknowledgements,
+    silences: Silences,
+    held: HeldEvents,
     mistakes: Vec<String>,
 }
 
@@ -57,6 +63,8 @@ impl Receivers {
             publisher: Publisher::default(),
             reporter,
             acknowledgements: Acknowledgements::default(),
+            silences: Silences::default(),
+            held: HeldEvents::default(),
             mistakes: Vec::new(),
         })
     }
@@ -80,15 +88,20 @@ impl Receivers {
         sent
     }
 
-    /// Advances the time. Returns the notifications that are due: summaries of `aggregate`, and messages of `notify`.
+    /// Advances the time. Returns the notifications that are due: summaries of `aggregate`, messages of `notify`,
+    /// and events whose silence has ended.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
         let mut sent = Vec::new();
         loop {
-            let timeouts =
-                [Publisher::poll_timeout(&self.handlers), self.reporter.poll_timeout(now)];
+            let timeouts = [
+                Publisher::poll_timeout(&self.handlers),
+                self.reporter.poll_timeout(now),
+                self.held.poll_timeout(),
+            ];
             let Some(due) = timeouts.into_iter().flatten().min().filter(|due| *due <= now) else {
                 return sent;
             };
+            self.held.handle_timeout(due, &self.silences, &mut sent);
             self.publisher.handle_timeout(&mut self.handlers, due);
             self.collect_published(due, &mut sent);
             self.send_due_messages(due, &mut sent);
@@ -105,6 +118,11 @@ impl Receivers {
         true
     }
 
+    /// Adds a silence. Call it before the first event.
+    pub fn add_silence(&mut self, silence: Silence) {
+        self.silences.put(&silence.id.as_str().into(), silence);
+    }
+
     /// Returns the errors of `match` expressions since the last call.
     pub fn take_mistakes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.mistakes)
@@ -118,7 +136,7 @@ impl Receivers {
     ) -> T {
         let facts = Facts {
             now,
-            silences: &Silences::default(),
+            silences: &self.silences,
             acknowledgements: &self.acknowledgements,
             state: &|topic, id| self.topics.last_event(topic, id, Position::FIRST),
         };
@@ -152,19 +170,20 @@ impl Receivers {
         if event.body.quiet {
             return;
         }
-        let notification = |receiver| Notification { at: now, event: Arc::clone(&event), receiver };
         if self.handlers.of_topic(&event.topic).next().is_none() {
-            sent.push(notification(Receiver::Topic(event.topic.clone())));
+            let receiver = Receiver::Topic(event.topic.clone());
+            sent.push(Notification { at: now, event: Arc::clone(&event), receiver });
         }
         for Route { handler, verdict, .. } in notify::route(&self.handlers, &event) {
             match verdict {
                 Verdict::Matched if handler.policy().is_some() => {}
-                Verdict::Matched => sent.push(notification(Receiver::Handler(handler))),
+                Verdict::Matched => self.held.pass(now, &self.silences, handler, &event, sent),
                 Verdict::Filtered => {}
                 Verdict::MatchFailed(why) => self.note_mistake(&handler.name(), &why),
             }
         }
-        for reason in self.publisher.publish(&mut self.handlers, now, &event, false) {
+        let is_silenced = self.silences.active_until(&event, now).is_some();
+        for reason in self.publisher.publish(&mut self.handlers, now, &event, is_silenced) {
             if let Unpublished::MatchFailed(handler, why) = reason {
                 self.note_mistake(&handler, &why);
             }

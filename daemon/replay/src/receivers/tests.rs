@@ -50,6 +50,36 @@ fn a_quiet_event_changes_the_state_and_nobody_is_told() {
 }
 
 #[test]
+fn a_silence_holds_alerts_back_until_it_ends_but_not_the_end_of_one_that_was_sent() {
+    use Level::{Critical, Ok, Warning};
+    for handler in
+        [SLACK.to_owned(), SLACK.replace("\"match\":\"changed() == TRUE\"", "\"notify\":{}")]
+    {
+        for (events, expect) in [
+            (&[(20, Warning), (30, Critical)][..], &["100 CRITICAL slack:#ops"][..]),
+            (&[(20, Critical), (30, Ok)], &[]),
+            (&[(5, Critical), (30, Ok)], &["5 CRITICAL slack:#ops", "30 OK slack:#ops"]),
+        ] {
+            let mut receivers = receivers(&[&handler]);
+            let topic = "cpu".to_owned();
+            receivers.add_silence(Silence {
+                topic,
+                begin: at(10),
+                end: at(100),
+                ..Silence::default()
+            });
+            let mut sent = Vec::new();
+            for &(second, level) in events {
+                let body = Body { level, ..Body::sample("x", at(second)) };
+                sent.extend(receivers.raise(at(second), Event::new("cpu".into(), Arc::new(body))));
+            }
+            sent.extend(receivers.advance(at(200)));
+            assert_eq!(shown(&sent), expect, "{handler} {events:?}");
+        }
+    }
+}
+
+#[test]
 fn summaries_come_when_they_are_due() {
     let mut receivers = receivers(&[AGGREGATE, LOG]);
     assert!(receivers.raise(at(5), event("cpu", Level::Critical, false)).is_empty());

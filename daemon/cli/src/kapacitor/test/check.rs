@@ -79,6 +79,9 @@ pub(super) fn check(
     let checks = checks(test, script, start, &mut length)?;
 
     let mut simulation = Simulation::start(script, handlers, start, Some(answers))?;
+    for (number, planned) in (1..).zip(&test.silences) {
+        simulation.add_silence(planned.to_silence(number, start)?);
+    }
     let mut rows = Vec::new();
     let mut points = points.iter().peekable();
     let acknowledgements = test.acknowledge.iter().map(|it| (it.at, Step::Acknowledge(&it.id)));

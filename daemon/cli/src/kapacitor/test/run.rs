@@ -10,6 +10,7 @@ use engine::{
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
+use notify::Silence;
 use replay::{Host, Notification, Player, Receiver, Receivers};
 
 use super::answers::Answers;
@@ -75,6 +76,10 @@ impl Simulation {
             is_over: false,
         };
         Ok(Self { player, host, looped: 0 })
+    }
+
+    pub(super) fn add_silence(&mut self, silence: Silence) {
+        self.host.receivers.add_silence(silence);
     }
 
     /// Advances the time to `to`, or until a query needs a result.

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use alert::Level;
 use client::task::DbRp;
 use model::{Duration, Time, nearest};
+use notify::Silence;
 use replay::Receiver;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
@@ -60,6 +61,8 @@ pub(super) struct Test {
     /// Alerts that someone acknowledges.
     #[serde(default)]
     pub(super) acknowledge: Vec<Acknowledge>,
+    #[serde(default)]
+    pub(super) silences: Vec<PlannedSilence>,
     /// All expected alerts.
     #[serde(default)]
     pub(super) alerts: Vec<Alert>,
@@ -121,6 +124,42 @@ impl<'de> Deserialize<'de> for Acknowledge {
             }
         };
         deserializer.deserialize_any(Word(read))
+    }
+}
+
+/// A silence, as for `kapacitor silence add`. Its times count from the start of the test.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "keys such as `tags:` and `for:`")]
+pub(super) struct PlannedSilence {
+    topic: String,
+    task: String,
+    alert: String,
+    tags: BTreeMap<String, String>,
+    #[serde(deserialize_with = "read_duration")]
+    from: Option<Duration>,
+    #[serde(rename = "for", deserialize_with = "read_duration")]
+    length: Option<Duration>,
+    during: Vec<String>,
+}
+
+impl PlannedSilence {
+    pub(super) fn to_silence(&self, number: usize, start: Time) -> Result<Silence, String> {
+        let length =
+            self.length.ok_or(format!("silence {number} needs a length, such as `for: 2h`"))?;
+        let begin = start.plus(self.from.unwrap_or_default());
+        let silence = Silence {
+            id: number.to_string(),
+            topic: self.topic.clone(),
+            task: self.task.clone(),
+            alert: self.alert.clone(),
+            tags: self.tags.clone(),
+            begin,
+            end: begin.plus(length),
+            during: self.during.clone(),
+            ..Silence::default()
+        };
+        silence.validate().map_err(|error| format!("silence {number}: {error}"))?;
+        Ok(silence)
     }
 }
 

@@ -410,7 +410,7 @@ fn the_examples_of_notifications_are_those_of_their_page_and_pass() {
     }
     assert_eq!(count, 9);
     let outcome = run(&folder, &["test", &folder.to_string_lossy()]);
-    assert!(outcome.out.ends_with("\n4 passed in 0.00 s\n"), "{}{}", outcome.out, outcome.err);
+    assert!(outcome.out.ends_with("\n5 passed in 0.00 s\n"), "{}{}", outcome.out, outcome.err);
 }
 
 #[test]
