@@ -141,7 +141,7 @@ fn check_levels(observed: &Observed, now: Duration, checks: &mut Checks) {
 }
 
 /// True if a host lost its disk before the others had to learn what it had sent at that time.
-fn is_forgotten(observed: &Observed, (at, by): (Duration, usize)) -> bool {
+pub(super) fn is_forgotten(observed: &Observed, (at, by): (Duration, usize)) -> bool {
     observed.lost_disks.iter().any(|(lost, n)| *n == by && (at..at + CATCH_UP).contains(lost))
 }
 

@@ -9,6 +9,7 @@ use member::Command;
 use model::Str;
 use serde_json::json;
 
+use super::alerts::is_forgotten;
 use crate::world::World;
 
 /// The id of these handlers. No other one has `notify`.
@@ -21,8 +22,16 @@ const HANDLERS: [(&str, &str); 3] = [
     ("web", r#"{"group-by": ["host"], "after": "6s", "wait": "0s", "interval": "10s"}"#),
 ];
 
-/// For each group of each handler: the alerts that were on in its last message.
-pub(crate) type Told = BTreeMap<(HandlerName, Str), BTreeSet<Str>>;
+/// The last message of each group of each handler.
+pub(crate) type Told = BTreeMap<(HandlerName, Str), LastMessage>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct LastMessage {
+    /// The ids of the alerts that were on.
+    on: BTreeSet<Str>,
+    /// When it arrived, and from which host.
+    arrival: (Duration, usize),
+}
 
 impl World {
     pub(crate) fn define_reporting_handlers(&mut self) {
@@ -50,7 +59,8 @@ impl World {
         let id = message.body.id.clone();
         self.say(|| format!("receiver gets the message {id} of {handler} from m{n}, on: {on:?}"));
         let has_ended_alert = on.len() < group.alerts.len();
-        let before = self.observed.told.insert((handler, id.clone()), on.clone());
+        let last = LastMessage { on: on.clone(), arrival: (self.now, n) };
+        let before = self.observed.told.insert((handler, id.clone()), last).map(|it| it.on);
         let is_repeat = before == Some(on)
             && (!has_ended_alert || !group.alerts.iter().any(|it| it.was_missed));
         if self.observed.faults.is_empty() {
@@ -74,8 +84,10 @@ impl World {
             let on: BTreeSet<&Str> = on.iter().map(|(id, _)| id).collect();
             let groups =
                 self.observed.told.iter().filter(|((handler, _), _)| *handler.topic == **topic);
-            let told: BTreeSet<&Str> = groups.flat_map(|(_, ids)| ids).collect();
-            (on != told)
+            let may_differ =
+                groups.clone().any(|(_, last)| is_forgotten(&self.observed, last.arrival));
+            let told: BTreeSet<&Str> = groups.flat_map(|(_, last)| &last.on).collect();
+            (on != told && !may_differ)
                 .then(|| format!("in {topic}, {on:?} are on, but the receiver has {told:?}"))
         })
     }

@@ -121,6 +121,7 @@ pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
     ChaosPlan {
         members,
         minutes: 3,
+        notify: true,
         redundancy,
         task_members,
         delay: 10,
