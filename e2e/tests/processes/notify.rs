@@ -181,8 +181,12 @@ fn a_broken_receiver_of_problems_causes_no_loop_but_stops_the_heartbeat() {
         if failing == 2 { Ok(()) } else { Err(json!(all).to_string()) }
     });
     let beats = switch.count();
-    holds(Duration::from_secs(65), "nothing more is sent", || {
-        let counts = [broken.count(), switch.count()];
-        if counts == [2, beats] { Ok(()) } else { Err(format!("{counts:?}")) }
+    holds(Duration::from_secs(65), "only the two refused messages are sent", || {
+        let mut ids = BTreeSet::new();
+        broken.each(|message| _ = ids.insert(message["id"].to_string()));
+        let counts = [ids.len(), switch.count()];
+        if counts == [2, beats] { Ok(()) } else { Err(format!("{counts:?} {ids:?}")) }
     });
+    // Each of the two members tries each message once a minute, and this has taken less than three.
+    assert!(broken.count() <= 2 * 2 * 3, "{} requests", broken.count());
 }
