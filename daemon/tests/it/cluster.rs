@@ -65,6 +65,19 @@ pub(crate) async fn all_see(members: &[&Daemon], n: usize) {
     }
 }
 
+/// Waits until each member knows that the only task is ready on all of them. Until then, they may disagree on who comes
+/// first.
+pub(crate) async fn all_run_the_task(members: &[Daemon]) {
+    for member in members {
+        until("the task is ready on all members", async || {
+            let runs = member.get("/cluster").await["tasks"][0]["runs"].clone();
+            let ready = runs.as_array().into_iter().flatten().filter(|run| run["warm"] == true);
+            if ready.count() == members.len() { Ok(()) } else { Err(runs.to_string()) }
+        })
+        .await;
+    }
+}
+
 fn ids(cluster: &Json) -> Vec<String> {
     let members = cluster["members"].as_array().into_iter().flatten();
     members.map(|m| m["id"].as_str().unwrap_or("?").to_owned()).collect()
@@ -325,7 +338,14 @@ async fn a_connectivity_check_reports_unreachable_addresses() {
     assert!(ports.iter().all(|port| port["problem"].is_null()), "{check}");
     assert_eq!(check["keys"], json!(1));
     let other = members[1].handle().member().to_string();
+    let of_other = format!("/cluster/check?member={other}");
+    assert_eq!(members[0].get(&of_other).await["member-id"], other.as_str());
+    assert_eq!(members[0].ask("GET", "/cluster/check?member=nobody", "").await.status, 404);
     members[1].stop().await;
+    until("the other member cannot be asked", async || {
+        same(&members[0].ask("GET", &of_other, "").await.status, &502)
+    })
+    .await;
     until("the ports are dead", async || {
         let check = members[0].get("/cluster/check").await;
         let ports = check["ports"].as_array().expect("a list");

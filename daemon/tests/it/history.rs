@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::cluster_with;
+use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, same, until};
 
 const SCRIPT: &str = "stream|from().groupBy('host')|alert().id('{{ index .Tags \"host\" }}').crit(lambda: \"v\" > 9).topic('hosts')";
@@ -41,9 +41,8 @@ async fn each_member_reports_the_outcome_at_every_handler() {
     members[0].define("hosts", SCRIPT).await;
     let silence = json!({"tags": {"host": "a"}, "end": "2100-01-01T00:00:00Z"});
     members[0].send("POST", "/silences", &silence).await;
-    until("both run the task and know the silence", async || {
-        let cluster = members[1].get("/cluster").await;
-        same(&cluster["tasks"][0]["runs"].as_array().map(Vec::len), &Some(2))?;
+    all_run_the_task(&members).await;
+    until("both know the silence", async || {
         same(&members[1].get("/silences").await["silences"].as_array().map(Vec::len), &Some(1))
     })
     .await;

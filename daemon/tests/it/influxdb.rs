@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use serde_json::{Value as Json, json};
 
-use crate::cluster::cluster_with;
+use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, alerts_in, same, task, until};
 
 /// An InfluxDB that accepts everything and has one measurement.
@@ -80,13 +80,7 @@ async fn one_member_writes_the_points_of_a_task_and_another_goes_on() {
     for member in &members {
         member.define("out", script).await;
     }
-    for member in &members {
-        until("it knows that the task runs on all", async || {
-            let runs = member.get("/cluster").await["tasks"][0]["runs"].clone();
-            same(&runs.as_array().map(Vec::len), &Some(3))
-        })
-        .await;
-    }
+    all_run_the_task(&members).await;
     for member in &members {
         member.write("cpu,host=a value=1 1").await;
     }

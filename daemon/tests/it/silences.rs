@@ -5,7 +5,7 @@ use std::path::Path;
 use model::{Duration, Time};
 use serde_json::json;
 
-use crate::cluster::cluster_with;
+use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, alerts_in, same, until};
 use crate::http::request;
 
@@ -34,11 +34,7 @@ async fn a_silenced_alert_is_shown_and_sent_once_when_the_silence_ends() {
     let file = members[0].path("alerts");
     members[0].define_log_handler("hosts", "file", &file).await;
     members[0].define("hosts", BY_HOST).await;
-    until("both run the task", async || {
-        let seen = members[1].get("/cluster").await;
-        same(&seen["tasks"][0]["runs"].as_array().map(Vec::len), &Some(2))
-    })
-    .await;
+    all_run_the_task(&members).await;
     let end = "2100-01-01T00:00:00Z";
     let silence = json!({"tags": {"host": "a*"}, "end": end, "comment": "new disks"});
     let mut made = members[0].send("POST", "/silences", &silence).await.json();
