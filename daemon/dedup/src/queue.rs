@@ -1,6 +1,6 @@
 //! A queue holds the events of one alert id that wait for one handler, oldest first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,6 +42,8 @@ pub(crate) struct Queue {
     pub(crate) sending: Option<Sending>,
     /// Events up to here were offered to other members.
     pub(crate) offered: Position,
+    /// The members that were offered an event. They may be unable to hear the one that sends it.
+    pub(crate) offered_to: BTreeSet<MemberId>,
     /// Events up to here were handed over, because this member is leaving.
     pub(crate) handed_over: Position,
     pub(crate) timer: Option<Duration>,
@@ -90,6 +92,7 @@ impl Queue {
             worker: None,
             sending: None,
             offered: Position::FIRST,
+            offered_to: BTreeSet::new(),
             handed_over: Position::FIRST,
             timer: None,
         }

@@ -75,6 +75,8 @@ struct World {
     receiver: fn(usize) -> (Duration, bool),
     /// Members that do nothing, although the others see them as up.
     paused: BTreeSet<usize>,
+    /// Messages from the first member do not reach the second.
+    cut: Option<(usize, usize)>,
     /// Deliveries that were asked to stop.
     stopped: BTreeSet<(usize, QueueId)>,
     /// The received events: id, time, sender.
@@ -93,6 +95,7 @@ impl World {
             number: 0,
             receiver: |_| (Duration::from_millis(5), true),
             paused: BTreeSet::new(),
+            cut: None,
             stopped: BTreeSet::new(),
             arrived: Vec::new(),
             messages: 0,
@@ -127,7 +130,9 @@ impl World {
                 Output::Send(to, message) => {
                     self.messages += 1;
                     let to = (0..9).find(|n| member(*n) == to).expect("a member");
-                    self.schedule(LATENCY, Happening::Message(to, message));
+                    if self.cut != Some((n, to)) {
+                        self.schedule(LATENCY, Happening::Message(to, message));
+                    }
                 }
                 Output::Start { queue, event, .. } => {
                     let (took, taken) = (self.receiver)(n);
@@ -237,6 +242,18 @@ fn the_first_member_is_offered_an_event_that_it_missed_and_sends_it() {
     assert_eq!(world.senders(), [0]);
     world.run(2 * DELAY);
     assert!(world.is_calm() && world.arrived.len() == 1);
+}
+
+#[test]
+fn a_member_that_cannot_hear_the_sender_learns_from_the_one_that_made_the_offer() {
+    let mut world = World::new(3);
+    world.cut = Some((0, 2));
+    world.raise(&[1], "a", 1);
+    world.run(Duration::from_secs(1));
+    world.raise(&[0, 1], "a", 2);
+    world.run(3 * DELAY);
+    assert_eq!(world.times(), [1, 2]);
+    assert!(world.is_calm());
 }
 
 #[test]

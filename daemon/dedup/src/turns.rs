@@ -175,8 +175,13 @@ impl Dedup {
         let me = self.config.me;
         let Progress { queue: id, position, worker } = progress;
         self.now = now;
+        let is_news = self.done.position(id) < position;
         self.advance(id, position);
         let Some(queue) = self.queues.get_mut(&id) else { return };
+        if is_news {
+            let pass_on = |to: &MemberId| Output::Send(*to, Message::Progress(progress));
+            self.outputs.extend(queue.offered_to.iter().map(pass_on));
+        }
         queue.last_activity = now;
         if let Some(sending) = queue.sending {
             let is_done = sending.position <= position;
@@ -473,8 +478,10 @@ impl Dedup {
             if waiting.since + OFFER_AFTER > self.now {
                 return Some(waiting.since + OFFER_AFTER);
             }
-            let others = order.iter().filter(|member| **member != me).take(limit);
-            self.outputs.extend(others.map(|to| Output::Send(*to, queue.offer(waiting))));
+            for to in order.iter().filter(|member| **member != me).take(limit) {
+                self.outputs.push_back(Output::Send(*to, queue.offer(waiting)));
+                queue.offered_to.insert(*to);
+            }
             queue.offered = *position;
         }
         None
