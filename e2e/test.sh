@@ -38,7 +38,7 @@ simulated() {
         twice=()
     done
     tier "$1 simulated clusters of 5, each task on 2" "$programs/simulate" chaos --members 5 --task-members 2 --seeds "0..$1" --minutes 10
-    tier "$1 simulated clusters of 3, with notify" "$programs/simulate" chaos --members 3 --notify --seeds "0..$1" --minutes 10
+    tier "$1 simulated clusters of 4 in 2 zones" "$programs/simulate" chaos --members 4 --task-members 2 --zones 2 --seeds "0..$1" --minutes 10
 }
 
 python_tiers() {

@@ -45,9 +45,10 @@ pub(crate) struct ChaosPlan {
     /// `[cluster] task-members`; 0 means every member.
     #[arg(long, default_value_t = 0)]
     pub(crate) task_members: usize,
-    /// Also define handlers with `notify`, and check what their receiver knows at the end.
-    #[arg(long)]
-    pub(crate) notify: bool,
+    /// Number of zones, which the hosts are in by turns. A power cut hits one zone.
+    #[arg(long, default_value_t = 1)]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1000))]
+    pub(crate) zones: usize,
     /// `[alert] delay-per-member`, in seconds.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) delay: u64,
@@ -121,9 +122,7 @@ impl<'a> ChaosRun<'a> {
             let defined = world.define(0, topic, id, None);
             assert!(matches!(defined, Some(Ok(_))), "failed to define a handler: {defined:?}");
         }
-        if plan.notify {
-            world.define_reporting_handlers();
-        }
+        world.define_reporting_handlers();
         world.run(Duration::from_secs(12));
         world.define_tasks(if plan.task_members > 0 { SPREAD_TASKS } else { 1 });
         Self {
@@ -249,9 +248,7 @@ impl<'a> ChaosRun<'a> {
             world.run(MEMORY);
             world.calm(&main, limit);
         }
-        if self.plan.notify {
-            world.check_reports(&main, limit);
-        }
+        world.check_reports(&main, limit);
         world.check_limits();
         world.check_specs();
         world.check_resurrection(&main, &self.forgiven);

@@ -70,6 +70,8 @@ pub struct EventHistory {
     /// Its position at the first raise, and the highest one with which it was sent.
     pub(crate) position: Position,
     pub(crate) sent_at: Option<Position>,
+    /// It was sent with different positions, because members got the writes in different orders.
+    pub(crate) has_moved: bool,
     /// The member that raised it first could not compare its writes with one that had all points, then or when it sent it.
     pub(crate) is_apart: bool,
     /// The first durable write at a member of the cluster. From then on the event must not be lost.

@@ -142,7 +142,6 @@ impl ChaosOptions {
         let mut summary = self.run_seeds();
         if self.faults.is_empty() && self.plan.members > 1 && summary.seeds >= CAMPAIGN_SEEDS {
             summary.find_unused(self.plan.members);
-            summary.unused.retain(|name| self.plan.notify || name != "reported");
         }
         let text = if self.json { to_json(&summary) } else { summary.text(&self) };
         Ok((text, summary.passed()))
@@ -181,13 +180,13 @@ impl ChaosOptions {
                 None => ("the same seed gave a different trace".to_owned(), "--twice"),
             },
         };
-        let ChaosPlan { members, minutes, every, delay, task_members, .. } = self.plan;
+        let ChaosPlan { members, minutes, every, delay, task_members, zones, .. } = self.plan;
         let faults: String = self.faults.iter().map(|name| format!(" --faults {name}")).collect();
         let host = self.plan.host.map(|n| format!(" --host {n}")).unwrap_or_default();
-        let notify = if self.plan.notify { " --notify" } else { "" };
         Some(format!(
             "{reason}\n  simulate chaos --members {members} --seeds {seed} --minutes {minutes} \
-             --every {every} --redundancy {} --delay {delay} --task-members {task_members}{faults}{host}{notify} {flag}",
+             --every {every} --redundancy {} --delay {delay} --task-members {task_members} \
+             --zones {zones}{faults}{host} {flag}",
             self.plan.redundancy(seed)
         ))
     }

@@ -1,7 +1,10 @@
 //! Checks the delivery of each event, once all events have had time to arrive.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
+
+use model::Str;
 
 use super::Checks;
 use super::alerts::excuse;
@@ -27,7 +30,7 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
     let mut previous = BTreeMap::new();
     // The events are sorted by topic, id and time.
     for (name, event) in &observed.events {
-        if event.arrivals.values().any(|arrivals| arrivals.len() > 1) {
+        if is_repeated(observed, name, event) {
             let apart = event.revived || event.raised.is_some_and(|(at, _)| is_apart(observed, at));
             checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);
         }
@@ -51,6 +54,21 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
         }
         check_lost(observed, name, event, now, checks);
     }
+}
+
+/// True if a handler got the event again. A member with reordered writes can raise an event of the same name after
+/// one with another level. That is a change of level, which the receiver needs.
+fn is_repeated(observed: &Observed, name: &EventName, event: &EventHistory) -> bool {
+    let has_changed = |handler: &Str, between: Range<Duration>| {
+        let events = observed.events.iter();
+        let others = events.filter(|(other, _)| other.has_id_of(name) && other.level != name.level);
+        let mut arrivals = others.filter_map(|(_, it)| it.arrivals.get(handler)).flatten();
+        arrivals.any(|(at, _)| between.contains(at))
+    };
+    event.arrivals.iter().any(|(handler, arrivals)| {
+        let mut gaps = arrivals.windows(2).map(|pair| pair[0].0..pair[1].0);
+        gaps.any(|gap| !(event.has_moved && has_changed(handler, gap)))
+    })
 }
 
 /// True if members were cut off from each other, or a disk was replaced, around this time.

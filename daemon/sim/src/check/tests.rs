@@ -74,6 +74,22 @@ fn duplicates_under_faults_are_counted_and_those_of_partitions_separately() {
 }
 
 #[test]
+fn a_level_that_returns_at_a_later_position_is_no_duplicate() {
+    for (has_moved, level, wanted) in
+        [(true, Level::Ok, ""), (false, Level::Ok, "twice 1"), (true, Level::Critical, "twice 1")]
+    {
+        let reordered = |observed: &mut Observed| {
+            arrive(observed, "a", 2, &[2, 4]);
+            observed.event(&name("a", 2)).has_moved = has_moved;
+            let between = observed.event(&EventName { level, ..name("a", 3) });
+            between.arrivals.insert("h".into(), vec![(3 * SECOND, 0)]);
+            observed.begin(FaultKind::ReorderedData, SECOND);
+        };
+        assert_eq!(judged(reordered), (vec![], wanted.into()), "{has_moved} {level}");
+    }
+}
+
+#[test]
 fn members_that_differ_after_the_calm_period_are_reported() {
     let mut world = World::formed(1, 2, Settings::default());
     world.calm(&[0, 1], 60 * SECOND);
@@ -121,9 +137,9 @@ pub(crate) fn plan(members: usize, kinds: Vec<FaultKind>) -> ChaosPlan {
     ChaosPlan {
         members,
         minutes: 3,
-        notify: true,
         redundancy,
         task_members,
+        zones: 1,
         delay: 10,
         every: 500,
         host: None,
