@@ -93,6 +93,9 @@ pub struct Data {
     pub series: Series,
     #[serde(default)]
     pub annotations: Annotations,
+    /// The tags that all points of its window share, but that `groupBy` has left out. Only silences see them.
+    #[serde(default)]
+    pub window_tags: Tags,
 }
 
 /// The node and the data that an event came from.
@@ -110,6 +113,9 @@ pub struct EventOrigin {
     pub no_recoveries: bool,
     #[serde(default)]
     pub annotations: Annotations,
+    /// See [`Data::window_tags`].
+    #[serde(default)]
+    pub window_tags: Tags,
 }
 
 impl Event {
@@ -134,8 +140,17 @@ impl Event {
     /// The event that a state came from, without the fields of its point.
     pub fn of_state(topic: Str, id: Str, position: Position, state: EventState) -> Self {
         let EventState { time, level, message, details, duration, origin, level_since } = state;
-        let EventOrigin { source, task, version, name, group, tags, no_recoveries, annotations } =
-            origin;
+        let EventOrigin {
+            source,
+            task,
+            version,
+            name,
+            group,
+            tags,
+            no_recoveries,
+            annotations,
+            window_tags,
+        } = origin;
         let data = Data {
             name,
             task,
@@ -146,6 +161,7 @@ impl Event {
             recoverable: !no_recoveries,
             series: Series::Point,
             annotations,
+            window_tags,
         };
         let details = Details::of_text(details);
         let body = Body {
@@ -193,10 +209,11 @@ impl Event {
             Series::Rows(rows) => rows.iter().map(SeriesRow::weight).sum(),
         };
         let texts = [&body.id, &body.message, &body.data.group, &body.data.name];
+        let tags = body.data.tags.iter().chain(&body.data.window_tags);
         512 + texts.iter().map(|text| text.len()).sum::<usize>()
             + body.details.weight()
             + body.data.fields.iter().map(|(name, value)| pair(name, text_of(value))).sum::<usize>()
-            + body.data.tags.iter().map(|(key, value)| pair(key, value)).sum::<usize>()
+            + tags.map(|(key, value)| pair(key, value)).sum::<usize>()
             + body.data.annotations.weight()
             + rows
     }
@@ -224,7 +241,8 @@ impl Body {
 
     /// A body does not know the version of its task, so that is 0.
     pub fn origin(&self) -> EventOrigin {
-        let Data { task, name, group, tags, recoverable, annotations, .. } = &self.data;
+        let Data { task, name, group, tags, recoverable, annotations, window_tags, .. } =
+            &self.data;
         EventOrigin {
             source: self.source.clone(),
             task: task.clone(),
@@ -234,6 +252,7 @@ impl Body {
             tags: tags.clone(),
             no_recoveries: !recoverable,
             annotations: annotations.clone(),
+            window_tags: window_tags.clone(),
         }
     }
 

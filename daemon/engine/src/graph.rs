@@ -11,7 +11,7 @@ use std::time::Duration as Elapsed;
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
 use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
-use crate::message::{GroupedPoint, Message, MessageRef};
+use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
 use crate::plan::{Link, PlannedNode};
 use crate::size::{self, Allowance};
@@ -67,6 +67,8 @@ pub(crate) struct Context {
     last_token: u64,
     /// A window is emitting a batch that does not cover its whole period.
     partial: bool,
+    /// The batches that windows are emitting, from the first window to the last.
+    windows: Vec<Batch>,
     /// The current message derives from rows that a query filled in.
     filled: bool,
     /// The input on which the current message arrives.
@@ -266,9 +268,24 @@ impl Out<'_> {
         let is_doubtful = partial && (has_run || self.sending() == Sending::Nothing);
         let partial = self.context.partial || partial;
         let filled = self.context.filled;
+        self.context.windows.push(batch.clone());
         self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, |out| {
             out.emit_as(MessageRef::Batch(batch), partial, filled);
         });
+        self.context.windows.pop();
+    }
+
+    /// The tags that a point lacks, and that all points have in the window from which it derives.
+    pub(crate) fn window_tags(&self, point: PointView<'_>) -> Tags {
+        let window = self.context.windows.iter().find(|batch| batch.group == *point.group);
+        let Some((first, others)) = window.and_then(|it| it.points.split_first()) else {
+            return Tags::empty();
+        };
+        let is_shared = |(key, value): &&(Str, Str)| {
+            let has = |tags: &Tags| tags.is_same(&first.tags) || tags.get(key) == Some(value);
+            point.tags.get(key).is_none() && others.iter().all(|it| has(&it.tags))
+        };
+        first.tags.iter().filter(is_shared).cloned().collect()
     }
 
     /// True if nothing depends on the batches of a window that is filling. They would be most of the work of a history.

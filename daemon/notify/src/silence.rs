@@ -91,7 +91,7 @@ impl Silence {
     pub fn matcher(&self) -> impl FnMut(&CurrentAlert) -> bool {
         let mut steps = 16 * MAX_STEPS;
         move |CurrentAlert { topic, id, origin, .. }| {
-            self.matches(topic, &origin.task, id, &origin.tags, &mut steps)
+            self.matches(topic, &origin.task, id, [&origin.tags, &origin.window_tags], &mut steps)
         }
     }
 
@@ -120,12 +120,20 @@ impl Silence {
         (range.start <= now && !range.is_empty()).then_some(range)
     }
 
-    fn matches(&self, topic: &str, task: &str, id: &str, tags: &Tags, steps: &mut usize) -> bool {
+    fn matches(
+        &self,
+        topic: &str,
+        task: &str,
+        id: &str,
+        tags: [&Tags; 2],
+        steps: &mut usize,
+    ) -> bool {
         fits(&self.topic, topic, steps)
             && fits(&self.task, task, steps)
             && fits(&self.alert, id, steps)
             && self.tags.iter().all(|(name, pattern)| {
-                tags.get(name).is_some_and(|text| fits(pattern, text, steps))
+                let text = tags.iter().find_map(|tags| tags.get(name));
+                text.is_some_and(|text| fits(pattern, text, steps))
             })
     }
 }
@@ -195,7 +203,13 @@ impl Silences {
         let mut steps = MAX_STEPS;
         let Body { id, data, .. } = &*event.body;
         let matching = self.0.values().filter(move |(silence, _)| {
-            silence.matches(&event.topic, &data.task, id, &data.tags, &mut steps)
+            silence.matches(
+                &event.topic,
+                &data.task,
+                id,
+                [&data.tags, &data.window_tags],
+                &mut steps,
+            )
         });
         matching.filter_map(move |(silence, calendar)| silence.latest(calendar, now))
     }
@@ -252,11 +266,14 @@ mod tests {
     #[test]
     fn an_alert_is_silenced_when_all_patterns_match() {
         // A CRITICAL event of task `al` over `kiln,bay=a`.
-        let event = event("cpu", "x:/dev/disk[2]", Level::Critical, 5);
+        let mut event = event("cpu", "x:/dev/disk[2]", Level::Critical, 5);
+        let window_tags = [("dc".into(), "north".into())].into_iter().collect();
+        std::sync::Arc::make_mut(&mut event.body).data.window_tags = window_tags;
         for (json, expect) in [
             (r#""topic": "cpu""#, true),
             (r#""topic": "c*", "task": "al", "alert": "?:/*[2]""#, true),
             (r#""topic": "cpu", "task": "other""#, false),
+            (r#""tags": {"bay": "a", "dc": "n*"}"#, true),
             (r#""tags": {"bay": "[ab]"}"#, false),
             (r#""tags": {"bay": "a", "host": "*"}"#, false),
         ] {

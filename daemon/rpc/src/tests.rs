@@ -95,6 +95,7 @@ fn event() -> Event {
             fields: [("usage".into(), Value::Int(91))].into_iter().collect(),
             recoverable: true,
             annotations: alert::Annotations::default(),
+            window_tags: model::Tags::empty(),
             series: Series::Point,
         },
         quiet: false,

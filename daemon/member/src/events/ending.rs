@@ -64,8 +64,17 @@ impl Events {
     }
 
     fn recovery(&self, alert: &CurrentAlert, reason: &str) -> Body {
-        let EventOrigin { source, task, name, group, tags, no_recoveries, annotations, .. } =
-            alert.origin.clone();
+        let EventOrigin {
+            source,
+            task,
+            name,
+            group,
+            tags,
+            no_recoveries,
+            annotations,
+            window_tags,
+            ..
+        } = alert.origin.clone();
         let last = self.states.position(&alert.topic, &alert.id);
         let time = self.now.wall;
         let message = format!("{} has ended: {reason}", alert.id);
@@ -90,6 +99,7 @@ impl Events {
                 recoverable,
                 series,
                 annotations,
+                window_tags,
             },
             quiet: no_recoveries,
             source,

@@ -335,6 +335,7 @@ impl Evaluator {
                 tags: point.tags.clone(),
                 no_recoveries: self.alert.no_recoveries,
                 annotations: Annotations::default(),
+                window_tags: out.window_tags(point),
             };
             out.effect(Effect::Restore {
                 topic: topic.clone(),
@@ -556,6 +557,7 @@ impl Evaluator {
                 .batch
                 .map_or(Series::Point, |it| Series::Rows(Arc::new([SeriesRow::of_batch(it)]))),
             annotations,
+            window_tags: out.window_tags(of.point),
         };
         let source = self.source.clone();
         let position = Position::default();
