@@ -28,6 +28,9 @@ pub struct Progress {
     pub position: Position,
     /// The member that is sending the remaining events, if the sender knows of one.
     pub worker: Option<MemberId>,
+    /// The sender only passes on a position that it has heard, and says nothing about the worker.
+    #[serde(default)]
+    pub is_passed_on: bool,
 }
 
 /// Passes on an event that others may lack. Sent if no other member is known to be sending it, or on leaving.

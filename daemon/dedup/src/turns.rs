@@ -173,12 +173,19 @@ impl Dedup {
     /// Handles another member's progress report.
     pub fn handle_progress(&mut self, now: Duration, progress: Progress, cluster: &impl Cluster) {
         let me = self.config.me;
-        let Progress { queue: id, position, worker } = progress;
+        let Progress { queue: id, position, worker, is_passed_on } = progress;
         self.now = now;
         let is_news = self.done.position(id) < position;
+        if is_passed_on {
+            if is_news {
+                self.merge(now, id, position, cluster);
+            }
+            return;
+        }
         self.advance(id, position);
         let Some(queue) = self.queues.get_mut(&id) else { return };
         if is_news {
+            let progress = Progress { worker: None, is_passed_on: true, ..progress };
             let pass_on = |to: &MemberId| Output::Send(*to, Message::Progress(progress));
             self.outputs.extend(queue.offered_to.iter().map(pass_on));
         }
@@ -202,11 +209,15 @@ impl Dedup {
         self.decide(id, cluster);
     }
 
-    /// Merges a position from a sync, which says nothing about the worker.
+    /// Merges a position that says nothing about the worker.
     pub fn merge(&mut self, now: Duration, queue: QueueId, to: Position, cluster: &impl Cluster) {
         let worker = self.queues.get(&queue).and_then(|queue| queue.worker);
         let worker = worker.filter(|worker| *worker != self.config.me);
-        self.handle_progress(now, Progress { queue, position: to, worker }, cluster);
+        self.handle_progress(
+            now,
+            Progress { queue, position: to, worker, is_passed_on: false },
+            cluster,
+        );
     }
 
     /// Ends the delivery begun by [`Output::Start`]. `is_final` is true if the event was delivered, refused or given up,
@@ -510,7 +521,8 @@ impl Dedup {
         for member in to.iter().filter(|member| **member != self.config.me) {
             let worker =
                 self.queues.get(&id).and_then(|q| q.worker.filter(|_| !q.events.is_empty()));
-            let progress = Progress { queue: id, position: self.done.position(id), worker };
+            let position = self.done.position(id);
+            let progress = Progress { queue: id, position, worker, is_passed_on: false };
             self.outputs.push_back(Output::Send(*member, Message::Progress(progress)));
         }
     }

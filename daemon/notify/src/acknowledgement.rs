@@ -42,13 +42,16 @@ impl Acknowledgement {
 
     /// True if the alert has neither ended nor got worse since.
     pub fn covers(&self, alert: &CurrentAlert) -> bool {
-        self.covers_level(alert.level, alert.since, alert.level_since)
+        self.covers_level(alert.level, alert.time, alert.since, alert.level_since)
     }
 
     /// An alert that has come back to the acknowledged level was worse meanwhile, or has got worse again.
-    fn covers_level(&self, level: Level, since: Time, level_since: Time) -> bool {
+    fn covers_level(&self, level: Level, time: Time, since: Time, level_since: Time) -> bool {
         let is_unchanged = level == self.level && level_since <= self.event_time;
-        level != Level::Ok && since <= self.event_time && (level < self.level || is_unchanged)
+        // If the acknowledged event came from a clock that was ahead, the next alert may begin before its time.
+        let is_same_alert =
+            since <= self.event_time && (since <= self.at || time >= self.event_time);
+        level != Level::Ok && is_same_alert && (level < self.level || is_unchanged)
     }
 }
 
@@ -73,11 +76,44 @@ impl Acknowledgements {
     pub fn covering(&self, event: &Event) -> Option<&Acknowledgement> {
         let Body { id, level, time, duration, .. } = &*event.body;
         self.get(id).filter(|it| {
-            it.covers_level(*level, time.minus(*duration), event.level_since.unwrap_or(*time))
+            it.covers_level(
+                *level,
+                *time,
+                time.minus(*duration),
+                event.level_since.unwrap_or(*time),
+            )
         })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Acknowledgement> {
         self.0.values()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_acknowledgement_of_an_event_from_the_future_does_not_cover_the_next_alert() {
+        let acknowledgement = Acknowledgement {
+            alert: "a".into(),
+            level: Level::Critical,
+            event_time: Time(70),
+            at: Time(10),
+            author: Str::default(),
+            comment: Str::default(),
+        };
+        for (case, time, since, expect) in [
+            ("the same event", 70, 70, true),
+            ("a later one by the same clock", 80, 70, true),
+            ("the clock was corrected", 20, 5, true),
+            ("the next alert, by the corrected clock", 25, 20, false),
+            ("the next alert, by the same clock", 90, 90, false),
+        ] {
+            let covers =
+                acknowledgement.covers_level(Level::Critical, Time(time), Time(since), Time(since));
+            assert_eq!(covers, expect, "{case}");
+        }
     }
 }

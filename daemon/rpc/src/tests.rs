@@ -107,7 +107,12 @@ fn event() -> Event {
 
 /// One message of each kind.
 fn frame() -> Frame {
-    let progress = Progress { queue: QueueId(7), position: position(), worker: Some(member(1)) };
+    let progress = Progress {
+        queue: QueueId(7),
+        position: position(),
+        worker: Some(member(1)),
+        is_passed_on: false,
+    };
     let offer = Offer { event: event().into(), handler: "h".into(), is_sending: true };
     let messages = vec![Message::Progress(progress), Message::Offer(offer)];
     Frame { messages, is_handover: false }

@@ -64,7 +64,12 @@ fn names(count: usize) -> Vec<Str> {
 
 /// The messages in frames.
 fn messages() -> Vec<Vec<Message>> {
-    let progress = |n| Progress { queue: QueueId(hash(n)), position: POSITION, worker: None };
+    let progress = |n| Progress {
+        queue: QueueId(hash(n)),
+        position: POSITION,
+        worker: None,
+        is_passed_on: false,
+    };
     let offer =
         |event: Event| Offer { event: event.into(), handler: "h".into(), is_sending: false };
     vec![

@@ -140,7 +140,7 @@ impl Events {
         let is_void = |it: &&Acknowledgement| {
             let states: Vec<_> =
                 topics.names().filter_map(|topic| topics.alert(topic, &it.alert)).collect();
-            let has_moved_on = states.iter().any(|state| state.time > it.event_time);
+            let has_moved_on = states.iter().any(|state| state.time > it.event_time.min(it.at));
             let is_covered = states.iter().any(|state| it.covers(state));
             !is_covered && (has_moved_on || self.now.wall.since(it.at) > ORPHAN_AGE)
         };
@@ -255,6 +255,11 @@ impl Events {
         if self.reporter.merge(self.now.wall, report.clone()) {
             self.effects.push_back(Effect::Write(Record::Report(report)));
             self.due_messages.refused.remove(&queue);
+            // The sender's progress may come later. It must not be taken for that of the next message.
+            let sent = self.dedup.waiting_in(queue).last().map(|it| it.event.body.position);
+            if let Some(sent) = sent.filter(|_| self.due_messages.queued.contains_key(&queue)) {
+                self.dedup.merge(self.now.elapsed, queue, sent, &self.order);
+            }
             self.withdraw_message(queue);
         }
     }

@@ -116,7 +116,12 @@ mod tests {
 
     fn progress(n: usize) -> Message {
         let queue = QueueId(n as u128);
-        Message::Progress(Progress { queue, position: Position::FIRST, worker: None })
+        Message::Progress(Progress {
+            queue,
+            position: Position::FIRST,
+            worker: None,
+            is_passed_on: false,
+        })
     }
 
     fn offer(bytes: usize) -> Message {

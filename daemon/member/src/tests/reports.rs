@@ -132,6 +132,25 @@ fn an_alert_that_ends_during_a_long_outage_of_the_receiver_is_still_reported() {
 }
 
 #[test]
+fn after_an_outage_the_next_message_follows_at_once_whichever_member_has_the_turn() {
+    for outage in [5, 15, 25] {
+        let mut world = cluster("{}");
+        world.outcome = Outcome::Failed { retryable: true, text: "503".into() };
+        raise(&mut world, &ALL, "a1", Level::Critical);
+        world.run(SECOND);
+        raise(&mut world, &ALL, "a1", Level::Warning);
+        world.run(outage * SECOND);
+        world.attempts.clear();
+        world.outcome = Outcome::Delivered;
+        world.run_until(MINUTE, |world| !world.attempts.is_empty());
+        world.run(SECOND);
+        assert_eq!(messages(&mut world), [(Level::Critical, 1), (Level::Warning, 1)], "{outage}");
+        world.run(MINUTE);
+        assert_eq!(messages(&mut world), []);
+    }
+}
+
+#[test]
 fn an_aggregate_keeps_its_window_over_an_edit_and_a_kill_and_sends_it_once() {
     let mut world = World::new(1);
     world.put_handler(0, "out", "h", "post");
