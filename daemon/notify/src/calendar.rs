@@ -1,12 +1,12 @@
 //! Times that recur every week, such as `Mon-Fri 09:00-18:00 Europe/Berlin`.
 //!
 //! The hours are those of the clocks in the time zone, so they follow daylight saving time. A time that a day skips
-//! moves forward by the length of the gap, and one that it has twice means the first.
+//! means the moment of the change, and one that it has twice means the first.
 
 use std::ops::Range;
 
 use jiff::civil::{Date, Weekday};
-use jiff::tz::TimeZone;
+use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Span};
 use model::Time;
 
@@ -107,8 +107,12 @@ impl Period {
         }
         let at = |minutes| {
             let local = date.at(0, 0, 0, 0).checked_add(SignedDuration::from_mins(minutes)).ok()?;
-            let nanos = self.zone.to_timestamp(local).ok()?.as_nanosecond();
-            i64::try_from(nanos).ok().map(Time)
+            let candidates = self.zone.to_ambiguous_timestamp(local);
+            let mut at = candidates.earlier().ok()?;
+            if let AmbiguousOffset::Gap { .. } = candidates.offset() {
+                at = self.zone.following(at).next()?.timestamp();
+            }
+            i64::try_from(at.as_nanosecond()).ok().map(Time)
         };
         Some(at(self.minutes.start)?..at(self.minutes.end)?)
     }
@@ -164,7 +168,9 @@ mod tests {
             (office, "10-23T16:00", false, "10-26T08:00"),
             (night, "03-28T21:00", true, "03-29T04:00"),
             (night, "10-24T20:00", true, "10-25T05:00"),
-            (backup, "03-29T00:00", false, "03-29T01:30"),
+            (backup, "03-29T00:00", false, "03-29T01:00"),
+            (backup, "03-29T01:10", true, "03-29T01:30"),
+            ("01:00-02:30 Europe/Berlin", "03-29T00:30", true, "03-29T01:00"),
             (backup, "10-25T00:30", true, "10-25T02:30"),
             ("Fri 22:00-06:00 UTC", "03-28T05:00", true, "03-28T06:00"),
             ("Fri 22:00-06:00 UTC", "03-27T05:00", false, "03-27T22:00"),
