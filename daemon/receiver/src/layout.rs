@@ -181,6 +181,10 @@ fn utc(time: Time) -> String {
     time.to_timestamp().strftime("%a %-d %b %H:%M UTC").to_string()
 }
 
+/// The number of shared tags that the link to a silence has besides those of the group, and their length in bytes.
+const MAX_LINKED_TAGS: usize = 5;
+const MAX_LINKED_TAG: usize = 64;
+
 /// Makes the addresses of the status page.
 struct Page<'a> {
     base: &'a str,
@@ -202,8 +206,16 @@ impl Page<'_> {
         let mut selection = vec![("topic", self.topic)];
         selection.extend(tags.iter().map(|tag| ("tag", tag.as_str())));
         let is_on = body.level != Level::Ok;
+        let shared = given_tags(&body.data.tags)
+            .filter(|tag| tag.len() <= MAX_LINKED_TAG && !tags.contains(tag));
+        let shared: Vec<String> = shared.take(MAX_LINKED_TAGS).collect();
         let open = match group.key {
-            Some(_) => ("Show all", self.url("alerts", &selection)),
+            Some(_) => {
+                let all = self.url("alerts", &selection);
+                // The key alone would also silence the alerts of other handlers.
+                selection.extend(shared.iter().map(|tag| ("tag", tag.as_str())));
+                ("Show all", all)
+            }
             None => {
                 selection.push(("alert", &body.id));
                 (if is_on { "Open or acknowledge" } else { "Open" }, self.alert(&body.id))
@@ -255,6 +267,18 @@ mod tests {
     fn sent(kind: &str, event: Event) -> String {
         let section = json!({"enabled": true, "default": true, "url": "http://r/", "channel-url": "http://r/", "to": ["a@b"]});
         sent_event(kind, json!({}), &section, event)
+    }
+
+    #[test]
+    fn the_silence_for_a_group_has_the_tags_that_its_alerts_share() {
+        let page = Page { base: "http://k", topic: "t" };
+        let group = AlertGroup { key: Some(Tags::empty()), ..AlertGroup::default() };
+        let urls: Vec<_> =
+            page.actions(&sample::body(), &group).into_iter().filter_map(|it| it.url).collect();
+        assert_eq!(
+            urls,
+            ["http://k/ui/alerts?topic=t", "http://k/ui/new-silence?topic=t&tag=bay%3Da"]
+        );
     }
 
     #[test]
