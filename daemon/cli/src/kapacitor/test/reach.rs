@@ -76,7 +76,11 @@ pub(super) fn causes(
         return vec![cause];
     }
     let errors = errors(given, &observed.log, stats);
-    if errors.is_empty() && is_silent && (given.has_points || given.has_answers) {
+    if errors.is_empty()
+        && is_silent
+        && !observed.has_raised
+        && (given.has_points || given.has_answers)
+    {
         let without_handler = without_handler(stats);
         return if without_handler.is_empty() {
             never_evaluated(stats).into_iter().collect()

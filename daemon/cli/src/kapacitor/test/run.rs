@@ -30,6 +30,8 @@ pub(super) struct Observations {
     pub(super) unread: Vec<Arc<Point>>,
     /// True if any query returned data.
     pub(super) has_answered: bool,
+    /// True if any event has reached a topic, whether or not a handler sent it.
+    pub(super) has_raised: bool,
 }
 
 /// An alert and the receivers that it was sent to.
@@ -196,6 +198,7 @@ impl Host for TestHost {
             Effect::Request { token, request } => return self.request(at, token, request),
             _ if self.is_over => {}
             Effect::Raise { topic, body } => {
+                self.observed.has_raised = true;
                 let told = self.receivers.raise(now, Event::new(topic, body));
                 self.record_deliveries(told);
             }

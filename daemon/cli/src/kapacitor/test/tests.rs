@@ -178,6 +178,21 @@ fn a_test_without_alerts_fails_if_the_alert_has_no_handler() {
     );
 }
 
+#[test]
+fn a_test_without_alerts_passes_if_they_are_held_back() {
+    check(
+        "
+- name: silenced
+  points: ['m,host=a v=9']
+  silences: [{topic: '*', for: 1h}]",
+        expect![[r#"
+            ok      m.test.yaml:4: silenced
+            1 passed in 0.00 s
+            exit 0
+        "#]],
+    );
+}
+
 /// Otherwise a test that expects no alerts would always pass.
 #[test]
 fn a_test_fails_if_no_data_reach_the_alert() {
