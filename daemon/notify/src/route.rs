@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use alert::{Event, Level};
+use alert::{Body, Event, Level};
 use model::Str;
 
 use crate::handlers::carried_by;
@@ -48,11 +48,15 @@ pub(crate) fn takes(handlers: &Handlers, handler: &Handler, event: &Event) -> bo
     handler.takes(event) && !yields(handlers, handler, event)
 }
 
-/// True if the alert is on and its topic has handlers, but none of them matches it.
+/// True if the alert is on, and no handler of its topic matches it. A topic may lack handlers if its alerts have
+/// inline ones, or are the member's own problems.
 pub fn is_unrouted(handlers: &Handlers, event: &Event) -> bool {
     let mut all = handlers.of_topic(&event.topic).peekable();
-    event.body.level != Level::Ok
-        && all.peek().is_some()
+    let Body { level, source, data, .. } = &*event.body;
+    let needs_handler =
+        || !data.task.is_empty() && handlers.external(source.name()).next().is_none();
+    *level != Level::Ok
+        && (all.peek().is_some() || needs_handler())
         && !all.any(|handler| handler.takes(event))
 }
 

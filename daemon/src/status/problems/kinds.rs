@@ -89,7 +89,7 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check its options and the receiver; this clears with the next delivered alert";
     let found = seen.member.failing_handlers.iter().map(|(handler, counters)| {
         let lost = counters.lost;
-        let given_up = if lost > 0 { format!(" ({lost} given up)") } else { String::new() };
+        let given_up = if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
         let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
         Symptom { count: lost.max(1), ..symptom(handler, text, remedy) }
     });
@@ -97,7 +97,7 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
 }
 
 fn unrouted_alerts(seen: &Observation<'_>) -> Vec<Symptom> {
-    let remedy = "check the match of its handlers, or add one with `notify: {fallback: true}`";
+    let remedy = "check the name of the topic and the match of its handlers, or add one with `notify: {fallback: true}`";
     let found = seen.member.unrouted.iter().map(|(topic, (example, count))| {
         let others = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
         let text = format!("no handler of topic {topic} matches the alert {example}{others}");
