@@ -8,6 +8,7 @@ spec:
   names:
     categories:
     - all
+    - kapacitor
     kind: KapacitorCluster
     plural: kapacitorclusters
     shortNames:
@@ -289,6 +290,14 @@ spec:
                     - message: 'external.addressTemplate must differ between members: use {ordinal} or {name}'
                       rule: self.contains('{ordinal}') || self.contains('{name}')
                 type: object
+              externalUrl:
+                description: |-
+                  The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and
+                  acknowledgements work under that name, and messages link to it.
+                maxLength: 512
+                nullable: true
+                pattern: ^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[-._~a-zA-Z0-9/]*)?$
+                type: string
               extraConfig:
                 description: |-
                   Additional options of kapacitor.conf, as TOML. Options that the operator sets (host name, data directory,
@@ -418,8 +427,8 @@ spec:
                         policy:
                           default: BestEffort
                           description: |-
-                            Applies if the resource is deleted and the InfluxDB does not respond. BestEffort: delete the resource after
-                            `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
+                            Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
+                            BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
                             drop subscriptions in this InfluxDB.
                           enum:
                           - BestEffort
@@ -478,7 +487,10 @@ spec:
                       maxItems: 1000
                       type: array
                     subscriptionProtocol:
-                      description: How an InfluxDB sends points.
+                      description: |-
+                        Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
+                        udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
+                        reach the pods on any port.
                       enum:
                       - http
                       - https
@@ -667,8 +679,8 @@ spec:
                 type: integer
               namespaceSelector:
                 description: |-
-                  Selects other namespaces whose tasks, templates and handlers run here. Empty selects only the cluster's own
-                  namespace. That namespace must be in `sharedClusterNamespaces` of the operator's chart.
+                  Selects other namespaces whose tasks, templates and handlers run here. Empty selects all. The cluster's own
+                  namespace must be in `sharedClusterNamespaces` of the operator's chart.
                 nullable: true
                 properties:
                   matchExpressions:
@@ -872,6 +884,65 @@ spec:
                     maxProperties: 16
                     type: object
                 type: object
+              service:
+                default:
+                  type: ClusterIP
+                description: The Service for clients, which leads to any member.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations to add, such as those that configure a load balancer.
+                    maxProperties: 100
+                    type: object
+                  externalTrafficPolicy:
+                    description: |-
+                      The pods to which a node passes traffic from outside. `Local` keeps the addresses of clients, so that
+                      `networkPolicy.peers` can name them.
+                    enum:
+                    - Cluster
+                    - Local
+                    nullable: true
+                    type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels to add. The operator's own labels take precedence.
+                    maxProperties: 100
+                    type: object
+                  loadBalancerClass:
+                    description: The implementation of the load balancer; by default that of the Kubernetes cluster.
+                    maxLength: 317
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  loadBalancerSourceRanges:
+                    description: 'The networks that may use the load balancer, such as `192.0.2.0/24`. Empty: all.'
+                    items:
+                      type: string
+                    maxItems: 100
+                    type: array
+                  nodePort:
+                    description: The port on the nodes; by default Kubernetes chooses one.
+                    format: int32
+                    maximum: 65535.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  type:
+                    default: ClusterIP
+                    description: Its type. All but `ClusterIP` open the HTTP API to clients outside of the Kubernetes cluster.
+                    enum:
+                    - ClusterIP
+                    - NodePort
+                    - LoadBalancer
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: nodePort and externalTrafficPolicy need the type NodePort or LoadBalancer
+                  rule: self.type != 'ClusterIP' || !(has(self.nodePort) || has(self.externalTrafficPolicy))
+                - message: loadBalancerClass and loadBalancerSourceRanges need the type LoadBalancer
+                  rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
               stopped:
                 default: false
                 description: 'Stops all members without removing any, like `replicas: 0`, but keeps the number.'
@@ -885,7 +956,9 @@ spec:
                 properties:
                   size:
                     default: 8Gi
-                    description: Size of each member's volume. It can grow if the storage class has allowVolumeExpansion, but never shrink.
+                    description: |-
+                      Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a
+                      smaller size applies only to new ones.
                     maxLength: 20
                     pattern: ^[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                     type: string
@@ -916,8 +989,6 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: storage.size may only grow
-                  rule: quantity(self.size).compareTo(quantity(oldSelf.size)) >= 0
                 - message: storage.storageClassName is immutable
                   rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
               taskSelector:
@@ -1088,6 +1159,106 @@ spec:
                 description: The image that all pods last agreed on.
                 nullable: true
                 type: string
+              influxdb:
+                description: The InfluxDBs in which subscriptions are to be dropped, including those that have just left the spec.
+                items:
+                  description: An InfluxDB, with what the operator needs to drop subscriptions in it.
+                  properties:
+                    cleanup:
+                      default:
+                        policy: BestEffort
+                        deadline: 5m
+                      description: How long the operator tries.
+                      properties:
+                        deadline:
+                          default: 5m
+                          description: How long BestEffort tries. More than 0s, at most 24h.
+                          maxLength: 20
+                          pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: cleanup.deadline must be more than 0s, at most 24h
+                            rule: duration(self) > duration('0s') && duration(self) <= duration('24h')
+                        policy:
+                          default: BestEffort
+                          description: |-
+                            Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
+                            BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
+                            drop subscriptions in this InfluxDB.
+                          enum:
+                          - BestEffort
+                          - Required
+                          - Skip
+                          type: string
+                      type: object
+                    credentialsSecretRef:
+                      description: The Secret with its login.
+                      nullable: true
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    failingSince:
+                      description: It has left the spec, and the operator has failed to drop its subscriptions since this time.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    name:
+                      description: Its name.
+                      type: string
+                    tls:
+                      default:
+                        insecureSkipVerify: false
+                      description: CA and client certificate for https.
+                      properties:
+                        caSecretRef:
+                          description: Secret with the CA to trust, in `ca.crt`. The default image contains no CAs.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Its name.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        clientSecretRef:
+                          description: Secret with a client certificate, in `tls.crt` and `tls.key`.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Its name.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        insecureSkipVerify:
+                          default: false
+                          description: Skips verification of the server's certificate. Anyone on the path can then read and change the traffic.
+                          type: boolean
+                      type: object
+                    urls:
+                      description: Its URLs.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - name
+                  - urls
+                  type: object
+                maxItems: 100
+                type: array
               members:
                 description: The members, including removed ones whose subscriptions have not been dropped yet.
                 items:

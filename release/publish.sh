@@ -21,6 +21,7 @@ rm "$files/SHA256SUMS"
 mkdir "$work/charts"
 for chart in "$release"/*.tgz; do tar -xzf "$chart" -C "$work/charts"; done
 find "$work/charts" -type f -exec sed -i -E "s#(^|[ \"])kapacitor/(kapacitord|kapacitor-operator)\b#\1$registry/\2#g" {} +
+[ -z "${GITHUB_REPOSITORY-}" ] || release/link_charts.sh "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "v$version" "$work"/charts/*
 package_charts
 
 if [ -z "${COSIGN_KEY-}" ] && [ -n "${ACTIONS_ID_TOKEN_REQUEST_URL-}" ]; then

@@ -95,6 +95,11 @@ dashboard:
   labels:
     grafana_dashboard: "1"
 
+# More variables of the operator, such as [{name: NO_PROXY, value: .svc}].
+env: []
+
+# Labels to add to the pod.
+podLabels: {}
 # Annotations of the pod.
 podAnnotations: {}
 # Node selector of the pod.
@@ -103,3 +108,18 @@ nodeSelector: {}
 tolerations: []
 # Affinity of the pod.
 affinity: {}
+# Spread constraints of the pod. Empty: the operators run on different nodes, if there are several.
+topologySpreadConstraints: []
+# Priority class of the pod.
+priorityClassName: ""
+# Security context of the pod. It names no user, so the image's 65532 applies, or the one that OpenShift assigns.
+podSecurityContext:
+  runAsNonRoot: true
+  seccompProfile:
+    type: RuntimeDefault
+# Security context of the container.
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]

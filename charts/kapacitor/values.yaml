@@ -2,8 +2,8 @@
 # characters of a-z, 0-9 and -, starting with a letter.
 nameOverride: ""
 
-# Number of members; 0 stops the cluster and keeps its data.
-replicas: 3
+# Number of members; 0 stops the cluster and keeps its data. null: 3 at first, and then what `kubectl scale` sets.
+replicas: null
 
 # Stop all members without losing the number.
 stopped: false
@@ -76,13 +76,59 @@ envFrom: []
 resources: {}
 
 persistence:
-  # Size of each member's volume; it may only grow.
+  # Size of each member's volume. Volumes can grow; a smaller size applies only to new ones.
   size: 8Gi
   # Storage class; empty: the cluster's default.
   storageClass: ""
 
-# Labels and annotations to add to the pods, and a PodSpec to merge into theirs.
+# Labels to add to the pods.
+podLabels: {}
+# Annotations to add to the pods.
+podAnnotations: {}
+# Node selector of the pods.
+nodeSelector: {}
+# Tolerations of the pods.
+tolerations: []
+# Affinity of the pods.
+affinity: {}
+# Spread constraints of the pods. Empty: over zones and nodes, where possible.
+topologySpreadConstraints: []
+# Priority class of the pods.
+priorityClassName: ""
+# Changes to the security context of the pods. They run as 65532, or as the user that OpenShift assigns.
+podSecurityContext: {}
+# Any other change to the pods, as metadata and spec to merge into theirs; overrides the values above.
 podTemplate: {}
+
+# Address at which people open the status page, such as https://kapacitor.example.com. Silences and acknowledgements
+# work under that name, and messages link to it.
+externalUrl: ""
+
+# The Service for clients: type, labels, annotations, nodePort, externalTrafficPolicy, loadBalancerClass,
+# loadBalancerSourceRanges.
+service: {}
+
+ingress:
+  # Create an Ingress for the host of externalUrl. It leads to the status page and the whole HTTP API.
+  enabled: false
+  # Ingress class; empty: the default one.
+  className: ""
+  # Secret with the certificate, if externalUrl begins with https; empty: the default of the ingress controller.
+  tlsSecretName: ""
+  # Labels to add.
+  labels: {}
+  # Annotations, such as {cert-manager.io/cluster-issuer: letsencrypt}.
+  annotations: {}
+
+httpRoute:
+  # Create an HTTPRoute for the host and path of externalUrl; needs the Gateway API.
+  enabled: false
+  # The Gateways to attach it to, such as [{name: public, namespace: gateways}].
+  parentRefs: []
+  # Labels to add.
+  labels: {}
+  # Annotations.
+  annotations: {}
 
 podDisruptionBudget:
   # Evict one member at a time.
@@ -91,7 +137,7 @@ podDisruptionBudget:
 networkPolicy:
   # Let only members reach each other's ports.
   enabled: true
-  # Further clients that may reach the HTTP API; empty: all.
+  # Further clients that may reach the HTTP API, such as InfluxDB and the ingress controller; empty: all.
   peers: []
 
 # Any other field of the KapacitorCluster's spec; overrides the values above.
@@ -125,6 +171,5 @@ dashboard:
     grafana_dashboard: "1"
 
 test:
-  # Image with kapacitorctl, for `helm test`; empty: kapacitor/kapacitord and the chart's appVersion,
-  # or the image above.
+  # Image with kapacitorctl, for `helm test`; empty: the image that the members run.
   image: ""

@@ -10,6 +10,7 @@ use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::sync::OnceCell;
 
 use crate::crd::KapacitorCluster;
 use crate::metrics::Metrics;
@@ -19,6 +20,9 @@ pub const MANAGER: &str = "kapacitor-operator";
 
 /// Maximum bytes in the note of an event; Kubernetes rejects more than 1024.
 const MAX_NOTE: usize = 1000;
+
+/// The API group of OpenShift's security context constraints.
+const OPENSHIFT_GROUP: &str = "security.openshift.io";
 
 /// A namespaced kind of Kubernetes object.
 pub trait Object:
@@ -60,6 +64,7 @@ pub struct Context {
     /// Caches of the watched clusters, one for each scope. Set when the controller of clusters starts.
     pub(crate) cluster_stores: OnceLock<Vec<Store<KapacitorCluster>>>,
     recorder: Recorder,
+    is_openshift: OnceCell<bool>,
 }
 
 impl Context {
@@ -69,7 +74,16 @@ impl Context {
         let recorder = Recorder::new(client.clone(), reporter);
         let metrics = Metrics::default();
         let cluster_stores = OnceLock::new();
-        Self { client, options, metrics, cluster_stores, recorder }
+        Self { client, options, metrics, cluster_stores, recorder, is_openshift: OnceCell::new() }
+    }
+
+    /// True if this Kubernetes is OpenShift. Only the first successful call asks it.
+    pub async fn is_openshift(&self) -> kube::Result<bool> {
+        let ask = async || {
+            let groups = self.client.list_api_groups().await?.groups;
+            Ok(groups.iter().any(|group| group.name == OPENSHIFT_GROUP))
+        };
+        self.is_openshift.get_or_try_init(ask).await.copied()
     }
 
     /// The namespaces to watch, or a single `None` for all.

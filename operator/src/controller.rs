@@ -9,6 +9,7 @@
 
 pub mod build;
 pub mod desired;
+mod helm_test;
 mod membership;
 mod objects;
 mod owner;
@@ -146,6 +147,7 @@ impl Reconciler<'_> {
             }
         }
         self.write_status(&snapshot, &outcome, members, &failures).await?;
+        self.start_helm_test().await?;
         Ok(Some(outcome))
     }
 
@@ -154,6 +156,9 @@ impl Reconciler<'_> {
         let options = &self.context.options;
         let desired = Desired::of(&self.cluster, &options.image, options.allow_unsafe_pods)
             .map_err(|invalid| Reason::InvalidSpec.because(invalid.to_string()))?;
+        let is_on_openshift =
+            self.context.is_openshift().await.map_err(failed_to("list the API groups"))?;
+        let desired = Desired { is_on_openshift, ..desired };
         let objects = self.apply_objects(&desired, snapshot).await?;
         self.restart_stuck_pods(snapshot).await?;
         self.change_membership(snapshot).await?;

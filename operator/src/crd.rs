@@ -14,12 +14,15 @@ mod duration;
 #[cfg(test)]
 mod examples;
 mod influxdb;
+#[cfg(test)]
+mod manual;
 mod monitoring;
 mod network;
 mod pod;
 mod reference;
 #[cfg(test)]
 mod rules;
+mod service;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -53,6 +56,7 @@ pub use pod::{
     UpdateStrategy,
 };
 pub use reference::{ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
+pub use service::{Service, ServiceType, TrafficPolicy};
 pub use status::{KapacitorClusterStatus, MemberState, MemberStatus};
 pub use tls::{CertManager, IssuerRef, Tls, TlsSecrets};
 
@@ -168,6 +172,21 @@ pub struct KapacitorClusterSpec {
     #[serde(default)]
     pub external: External,
 
+    /// The address at which people open the status page, such as `https://kapacitor.example.com`. Silences and
+    /// acknowledgements work under that name, and messages link to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = 512),
+        regex(
+            pattern = r"^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[-._~a-zA-Z0-9/]*)?$"
+        )
+    )]
+    pub external_url: Option<String>,
+
+    /// The Service for clients, which leads to any member.
+    #[serde(default)]
+    pub service: Service,
+
     /// ConfigMaps with tasks, templates and handlers for all members.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 50))]
@@ -261,6 +280,12 @@ impl KapacitorClusterSpec {
     /// `replicas`, or 0 if `stopped` is set.
     pub fn desired_replicas(&self) -> i32 {
         if self.stopped { 0 } else { self.replicas }
+    }
+
+    /// The host in `externalUrl`.
+    pub fn external_host(&self) -> Option<&str> {
+        let (_, rest) = self.external_url.as_ref()?.split_once("://")?;
+        rest.split([':', '/']).next()
     }
 }
 

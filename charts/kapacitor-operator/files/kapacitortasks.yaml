@@ -96,7 +96,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: Accepted, Ready and Stalled.
+                description: Accepted, Ready, Reconciling and Stalled.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -142,7 +142,7 @@ spec:
                 type: string
               members:
                 default: ''
-                description: Members that run this generation, and members that respond, such as 3/3.
+                description: Members that run this generation, and responding members that should, such as 3/3.
                 type: string
               observedGeneration:
                 default: 0

@@ -32,10 +32,10 @@
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, create, patch, delete]
-# Pods are deleted to replace a member, or to restart one that is stuck.
+# Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is patched with the members' image.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [list, watch, delete]
+  verbs: [get, list, watch, patch, delete]
 # Claims are expanded, and deleted when their member is removed.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]

@@ -41,11 +41,33 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- printf "%s-0.%s-members.%s.svc.%s" $name $name .Release.Namespace $domain }}
 {{- end }}
 
+{{- /* The parts of externalUrl, as a map: scheme, hostname, and path without a slash at its end. */}}
+{{- define "kapacitor.externalUrl" -}}
+{{- $url := (include "kapacitor.spec" . | fromYaml).externalUrl }}
+{{- $url = required "ingress and httpRoute take their host from externalUrl: set it" $url }}
+{{- trimSuffix "/" $url | urlParse | toYaml }}
+{{- end }}
+
+{{- /* The values for the pods, overridden by `podTemplate`. */}}
+{{- define "kapacitor.podTemplate" -}}
+{{- $v := .Values }}
+{{- $template := deepCopy $v.podTemplate }}
+{{- range $field, $value := dict "labels" $v.podLabels "annotations" $v.podAnnotations }}
+{{- with $value }}{{ $_ := merge $template (dict "metadata" (dict $field .)) }}{{ end }}
+{{- end }}
+{{- $fields := pick $v "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" }}
+{{- range $field, $value := set $fields "securityContext" $v.podSecurityContext }}
+{{- with $value }}{{ $_ := merge $template (dict "spec" (dict $field .)) }}{{ end }}
+{{- end }}
+{{- toYaml $template }}
+{{- end }}
+
 {{- /* The spec, as a map: the values, overridden by `spec`. Empty values are left to the operator. */}}
 {{- define "kapacitor.spec" -}}
 {{- $v := .Values }}
 {{- $name := include "kapacitor.name" . }}
-{{- $spec := dict "replicas" (int $v.replicas) }}
+{{- $spec := dict }}
+{{- if not (kindIs "invalid" $v.replicas) }}{{ $_ := set $spec "replicas" (int $v.replicas) }}{{ end }}
 {{- if $v.stopped }}{{ $_ := set $spec "stopped" true }}{{ end }}
 {{- $image := dict }}
 {{- with $v.image.repository }}{{ $_ := set $image "repository" . }}{{ end }}
@@ -70,16 +92,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- $load = append $load (dict "configMapRef" (dict "name" .name) "kind" .kind) }}
 {{- end }}
 {{- with $load }}{{ $_ := set $spec "load" . }}{{ end }}
-{{- range $field := list "imagePullSecrets" "alert" "cluster" "tls" "http" "extraConfig" "env" "envFrom" "resources" "podTemplate" }}
+{{- range $field := list "imagePullSecrets" "alert" "cluster" "tls" "http" "extraConfig" "env" "envFrom" "resources" "externalUrl" "service" }}
 {{- with get $v $field }}{{ $_ := set $spec $field . }}{{ end }}
 {{- end }}
+{{- with include "kapacitor.podTemplate" . | fromYaml }}{{ $_ := set $spec "podTemplate" . }}{{ end }}
 {{- $storage := dict "size" $v.persistence.size }}
 {{- with $v.persistence.storageClass }}{{ $_ := set $storage "storageClassName" . }}{{ end }}
 {{- $_ := set $spec "storage" $storage }}
 {{- $_ := set $spec "podDisruptionBudget" (dict "enabled" $v.podDisruptionBudget.enabled) }}
 {{- $policy := dict "enabled" $v.networkPolicy.enabled }}
 {{- with $v.networkPolicy.peers }}
-{{- $test := dict "app.kubernetes.io/name" "kapacitor-cluster" "app.kubernetes.io/instance" $.Release.Name }}
+{{- $test := dict "app.kubernetes.io/name" "kapacitor-test" "app.kubernetes.io/instance" $name }}
 {{- $_ := set $policy "peers" (append . (dict "podSelector" (dict "matchLabels" $test))) }}
 {{- end }}
 {{- $_ := set $spec "networkPolicy" $policy }}

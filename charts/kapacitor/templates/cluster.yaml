@@ -2,6 +2,15 @@
 {{- if or (gt (len $name) 40) (not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $name)) }}
 {{- fail (printf "%q is no name for a cluster: at most 40 characters of a-z, 0-9 and -, starting with a letter; set nameOverride" $name) }}
 {{- end }}
+{{- $spec := include "kapacitor.spec" . | fromYaml }}
+{{- $replicas := ternary (toString $spec.replicas) "" (hasKey $spec "replicas") }}
+{{- /* As long as the value stays the same, keep what `kubectl scale` has set: Helm 4 refuses to overwrite it. */}}
+{{- if and $replicas .Release.IsUpgrade }}
+{{- $live := lookup "kapacitor.dev/v1alpha1" "KapacitorCluster" .Release.Namespace $name }}
+{{- if eq $replicas (dig "metadata" "annotations" "kapacitor.dev/chart-replicas" "" $live) }}
+{{- $_ := set $spec "replicas" $live.spec.replicas }}
+{{- end }}
+{{- end }}
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorCluster
 metadata:
@@ -9,5 +18,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "kapacitor.labels" . | nindent 4 }}
+  {{- with $replicas }}
+  annotations:
+    kapacitor.dev/chart-replicas: {{ quote . }}
+  {{- end }}
 spec:
-  {{- include "kapacitor.spec" . | nindent 2 }}
+  {{- toYaml $spec | nindent 2 }}

@@ -95,8 +95,9 @@ fn build_http(v: &Element<'_>, auth: &Auth) -> Http {
         v.invalid("auth-enabled", "requires [auth] enabled = true, or any password would be valid");
     }
     let external_url = v.parse("external-url", parse_url);
-    let own_origin =
-        external_url.as_deref().and_then(|url| parse_origin(receiver::origin(url)).ok());
+    // As browsers send it: without the default port, for example.
+    let own_origin = external_url.as_deref().and_then(|url| reqwest::Url::parse(url).ok());
+    let own_origin = own_origin.map(|url| url.origin().ascii_serialization());
     Http {
         bind: v.parse("bind-address", Listen::parse),
         advertise: v.parse("advertise-address", Advertise::parse),

@@ -12,7 +12,7 @@ use super::tool::{output, root};
 const VERSIONS: [&str; 8] = ["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
 /// Accepted findings of checkov: check, kind, reason.
-const EXPLAINED: [(&str, &str, &str); 13] = [
+const EXPLAINED: [(&str, &str, &str); 15] = [
     ("CKV_K8S_8", "Pod", "a test that ends is not probed"),
     ("CKV_K8S_9", "Pod", "a test that ends is not probed"),
     (
@@ -30,6 +30,8 @@ const EXPLAINED: [(&str, &str, &str); 13] = [
     ),
     ("CKV_K8S_38", "Deployment", "the operator talks to Kubernetes: that is what it is for"),
     ("CKV_K8S_38", "Pod", "helm test asks Kubernetes whether an operator leads"),
+    ("CKV_K8S_40", "Deployment", "the image names user 65532, and OpenShift refuses a fixed one"),
+    ("CKV_K8S_40", "Pod", "the image names user 65532, and OpenShift refuses a fixed one"),
     ("CKV_K8S_43", "Deployment", "image.digest is a value; a release's chart names its tag"),
     ("CKV_K8S_43", "Pod", "image.digest is a value; a release's chart names its tag"),
     ("CKV_K8S_155", "ClusterRole", "the operator writes its certificate into its own webhook only"),

@@ -3,6 +3,7 @@
 //! (Debian's prometheus) and `e2e/checkers.sh`.
 
 mod alerts;
+mod artifact_hub;
 mod checkers;
 mod readme;
 mod release;

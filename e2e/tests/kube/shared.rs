@@ -12,5 +12,6 @@ mod load;
 mod logins;
 mod scale;
 mod spread;
+mod status_page;
 pub(crate) mod tls;
 mod volumes;

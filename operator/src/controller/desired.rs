@@ -61,6 +61,8 @@ pub struct Desired {
     pub image: String,
     /// `extraConfig`, parsed.
     pub extra: Table,
+    /// True if this Kubernetes is OpenShift. The resource does not say that, so the controller sets it.
+    pub is_on_openshift: bool,
 }
 
 /// A mistake in a resource.
@@ -122,6 +124,7 @@ impl Desired {
             spec,
             image: image_of(&resource.spec, image),
             extra,
+            is_on_openshift: false,
         };
         if let Some(why) = build::pod_problem(&desired) {
             return Err(Invalid::PodTemplate(why));

@@ -13,6 +13,21 @@ use crate::definitions::DefinitionSpec;
 /// Folders with resources, from the root of the project.
 const FOLDERS: [&str; 2] = ["examples", "e2e/tests/charts/renders/kapacitor"];
 
+/// The metadata of the operator's chart.
+const OPERATOR_CHART: &str = "charts/kapacitor-operator/Chart.yaml";
+
+fn documents(file: &Path) -> Vec<Value> {
+    let text = std::fs::read_to_string(file).expect("readable");
+    let parse = |it| Value::deserialize(it).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
+    serde_yaml::Deserializer::from_str(&text).map(parse).collect()
+}
+
+/// The list in an annotation of a chart.
+fn annotation(name: &str, chart: &Path) -> Vec<Value> {
+    let text = &documents(chart)[0]["annotations"][name];
+    serde_yaml::from_str(text.as_str().expect(name)).expect("a list")
+}
+
 fn files() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the project");
     let entries = FOLDERS.iter().flat_map(|folder| {
@@ -35,12 +50,11 @@ fn examples_and_renders_of_the_chart_are_followed() {
     let crd = serde_json::to_value(KapacitorCluster::crd()).expect("JSON");
     let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut clusters = 0;
-    for file in files() {
+    let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(OPERATOR_CHART);
+    let on_artifact_hub = annotation("artifacthub.io/crdsExamples", &chart);
+    let in_files = files().into_iter().map(|file| (documents(&file), file));
+    for (documents, file) in in_files.chain([(on_artifact_hub, chart)]) {
         let shown = file.display();
-        let text = std::fs::read_to_string(&file).expect("readable");
-        let documents: Vec<Value> = serde_yaml::Deserializer::from_str(&text)
-            .map(|document| Value::deserialize(document).unwrap_or_else(|e| panic!("{shown}: {e}")))
-            .collect();
         let kinds = ["KapacitorTask", "KapacitorTemplate", "KapacitorHandler"];
         for definition in documents.iter().filter(|d| kinds.iter().any(|kind| d["kind"] == *kind)) {
             let spec = DefinitionSpec::deserialize(definition).expect("a valid resource");

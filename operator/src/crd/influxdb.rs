@@ -41,9 +41,7 @@ pub struct Influxdb {
     /// CA and client certificate for https.
     #[serde(default)]
     pub tls: InfluxdbTls,
-    /// Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
-    /// udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
-    /// reach the pods on any port.
+    /// Protocol of the subscriptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription_protocol: Option<SubscriptionProtocol>,
     /// Databases to subscribe to, each with its retention policies. Empty: all.
@@ -96,7 +94,9 @@ pub struct InfluxdbTls {
     pub insecure_skip_verify: bool,
 }
 
-/// How an InfluxDB sends points.
+/// Protocol of the subscriptions: http, https or udp. The default is https if the HTTP API uses TLS, else http.
+/// udp is cheapest for InfluxDB, but silently loses points while a member is busy or down, and InfluxDB must
+/// reach the pods on any port.
 #[derive(JsonSchema, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SubscriptionProtocol {

@@ -89,13 +89,12 @@ impl LoadKind {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    validation = Rule::new("quantity(self.size).compareTo(quantity(oldSelf.size)) >= 0")
-        .message("storage.size may only grow"),
     validation = Rule::new("has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)")
         .message("storage.storageClassName is immutable")
 )]
 pub struct Storage {
-    /// Size of each member's volume. It can grow if the storage class has allowVolumeExpansion, but never shrink.
+    /// Size of each member's volume. Volumes grow if the storage class has allowVolumeExpansion. They never shrink, so a
+    /// smaller size applies only to new ones.
     #[serde(default = "eight_gibibytes")]
     #[schemars(
         length(max = 20),

@@ -125,15 +125,11 @@ fn rule_2_durations_are_those_of_the_daemon() {
 }
 
 #[test]
-fn rule_3_volumes_only_grow_and_keep_their_class() {
+fn rule_3_volumes_keep_their_class() {
     let size = |size: &str| json!({"storage": {"size": size}});
-    change(size("8Gi"), size("8Gi"), None);
-    change(size("8Gi"), size("8192Mi"), None);
     change(size("8Gi"), size("9Gi"), None);
-    change(size("8Gi"), size("8193Mi"), None);
-    change(size("8Gi"), size("8G"), Some("storage.size may only grow"));
-    change(json!({}), size("1Gi"), Some("storage.size may only grow"));
-    change(json!({}), size("9Gi"), None);
+    // A rollback asks for the old size again.
+    change(size("9Gi"), size("8Gi"), None);
     let class = |class: &str| json!({"storage": {"storageClassName": class}});
     change(class("fast"), class("fast"), None);
     change(class("fast"), class("slow"), Some("storageClassName is immutable"));
@@ -265,4 +261,36 @@ fn an_external_address_differs_between_members() {
     check(address("kap-{ordinal}.example.com:{name}"), Some("pattern"));
     check(address("http://kap-{ordinal}"), Some("pattern"));
     check(address("kap-{number}"), Some("pattern"));
+}
+
+#[test]
+fn the_external_url_is_one_that_a_browser_can_open() {
+    for (url, expect) in [
+        ("https://kapacitor.example.com", None),
+        ("http://192.0.2.1:9092/", None),
+        ("https://tools.example.com/kapacitor/", None),
+        ("kapacitor.example.com", Some("pattern")),
+        ("https://", Some("pattern")),
+        ("https://ann:sesame@example.com", Some("pattern")),
+        ("https://example.com/?a=b", Some("pattern")),
+    ] {
+        check(json!({"externalUrl": url}), expect);
+    }
+}
+
+#[test]
+fn options_of_the_service_fit_its_type() {
+    let ranges = ["192.0.2.0/24"];
+    for (service, expect) in [
+        (json!({"labels": {"a": "b"}}), None),
+        (json!({"type": "NodePort", "nodePort": 30092, "externalTrafficPolicy": "Local"}), None),
+        (json!({"type": "LoadBalancer", "loadBalancerSourceRanges": ranges}), None),
+        (json!({"type": "ExternalName"}), Some("enum")),
+        (json!({"nodePort": 30092}), Some("need the type NodePort")),
+        (json!({"externalTrafficPolicy": "Local"}), Some("need the type NodePort")),
+        (json!({"type": "NodePort", "loadBalancerClass": "a"}), Some("type LoadBalancer")),
+        (json!({"loadBalancerSourceRanges": ranges}), Some("type LoadBalancer")),
+    ] {
+        check(json!({"service": service}), expect);
+    }
 }

@@ -7,11 +7,21 @@ metadata:
   name: {{ include "kapacitor.name" . }}-test
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "kapacitor.labels" . | nindent 4 }}
+    app.kubernetes.io/name: kapacitor-test
+    app.kubernetes.io/instance: {{ include "kapacitor.name" . }}
+    app.kubernetes.io/managed-by: kapacitor-operator
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
+  {{- if not .Values.test.image }}
+  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and opens this gate.
+  schedulingGates:
+    - name: kapacitor.dev/member-image
+  {{- end }}
+  {{- with pick (dig "podTemplate" "spec" dict (include "kapacitor.spec" . | fromYaml)) "nodeSelector" "tolerations" }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   restartPolicy: Never
   automountServiceAccountToken: false
   enableServiceLinks: false
@@ -21,8 +31,6 @@ spec:
   {{- end }}
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:

@@ -1,20 +1,35 @@
 //! F: the chart of a cluster: Helm writes the resource, changes it, tests it, and takes it away.
 
+use std::collections::BTreeSet;
+
 use e2e::until;
+use serde_json::json;
 
 use super::day_two::{await_roll, uids};
 use super::influx::await_subscriptions;
 use super::logins::users;
 use super::tls::certificate;
+use super::volumes::{CLASS, growing_class, requested};
 use crate::cluster::{Cluster, LONG, SOON, text};
 use crate::kubectl::helm_with;
 use crate::space::{Space, must};
+
+/// Runs `helm` in a space; it must succeed.
+fn helm(space: &Space, arguments: &[&str], input: &str) {
+    must(helm_with(&[arguments, &["-n", &space.name]].concat(), input));
+}
+
+/// Installs or upgrades the release `demo` with these values.
+pub(super) fn upgrade<'a>(space: &'a Space, values: &str) -> Cluster<'a> {
+    let chart = e2e::program::root().join("charts/kapacitor");
+    helm(space, &["upgrade", "--install", "demo", &chart.to_string_lossy(), "-f", "-"], values);
+    Cluster { space, name: "demo" }
+}
 
 /// Values of a small cluster.
 fn values(replicas: usize) -> String {
     format!(
         "replicas: {replicas}
-image: {{repository: localhost/kapacitord, tag: e2e}}
 influxdb: {{urls: ['http://influxdb:8086']}}
 persistence: {{size: 64Mi}}
 load:
@@ -41,16 +56,10 @@ fn f47_the_chart_of_a_cluster() {
         "CREATE SUBSCRIPTION \"kapacitor-foreign\" ON \"smoke\".\"autogen\" DESTINATIONS ALL \
          'http://elsewhere.example:9092'",
     );
-    let chart = e2e::program::root().join("charts/kapacitor").to_string_lossy().into_owned();
-    let helm = |arguments: &[&str], input: &str| {
-        must(helm_with(&[arguments, &["-n", &space.name]].concat(), input))
-    };
-    let upgrade = ["upgrade", "--install", "demo", &chart, "-f", "-"];
-    helm(&upgrade, &values(2));
-    let cluster = Cluster { space: &space, name: "demo" };
+    let cluster = upgrade(&space, &values(2));
     cluster.await_sync(2, SOON);
-    helm(&["test", "demo", "--timeout", "60s"], "");
-    helm(&upgrade, &values(3));
+    helm(&space, &["test", "demo", "--timeout", "60s"], "");
+    upgrade(&space, &values(3));
     cluster.await_sync(3, SOON);
     until(SOON, "what the values say is on every member", || {
         (0..3).try_for_each(|ordinal| {
@@ -75,14 +84,63 @@ fn f47_the_chart_of_a_cluster() {
     let http = "http: {authEnabled: true, usersSecretRef: {name: people}}\nloginSecret: login\n";
     for values in [tls.clone(), format!("{tls}{http}")] {
         let before = uids(&cluster);
-        helm(&upgrade, &values);
+        upgrade(&space, &values);
         await_roll(&cluster, &before);
         cluster.await_condition("Ready", "True", "InSync", SOON);
-        helm(&["test", "demo", "--timeout", "60s"], "");
+        helm(&space, &["test", "demo", "--timeout", "60s"], "");
     }
-    helm(&["uninstall", "demo"], "");
+    helm(&space, &["uninstall", "demo"], "");
     until(LONG, "the resource goes with its chart", || {
         if cluster.resource().is_null() { Ok(()) } else { Err(cluster.condition("Ready").1) }
     });
     await_subscriptions(&cluster, &influx, 0);
+}
+
+#[test]
+fn an_upgrade_keeps_what_kubectl_scale_has_set() {
+    let Some(space) = Space::new("chart-scale") else { return };
+    let members_after_upgrade = |replicas: &str| {
+        let cluster = upgrade(&space, &format!("{{stopped: true, replicas: {replicas}}}"));
+        cluster.resource()["spec"]["replicas"].clone()
+    };
+    for (value, expect) in [("null", 3), ("0", 0), ("2", 2)] {
+        assert_eq!(members_after_upgrade(value), expect);
+    }
+    Cluster { space: &space, name: "demo" }.scale(5);
+    for value in ["2", "2", "null"] {
+        assert_eq!(members_after_upgrade(value), 5, "replicas: {value}");
+    }
+}
+
+#[test]
+fn a_rollback_keeps_volumes_that_have_grown() {
+    let Some(space) = Space::new("chart-rollback") else { return };
+    growing_class();
+    let values =
+        |size| format!("{{replicas: 1, persistence: {{size: {size}, storageClass: {CLASS}}}}}");
+    let cluster = upgrade(&space, &values("64Mi"));
+    cluster.await_sync(1, SOON);
+    let pods = uids(&cluster);
+    upgrade(&space, &values("96Mi"));
+    cluster.await_message("Ready", "False", "expanding volume claim");
+    // What a storage driver would do.
+    let grown = json!({"status": {"capacity": {"storage": "96Mi"}}}).to_string();
+    space.kubectl(&["patch", "pvc", "data-demo-0", "--subresource=status", "-p", &grown]);
+    cluster.await_sync(1, SOON);
+
+    helm(&space, &["rollback", "demo", "1"], "");
+    cluster.await_sync(1, SOON);
+    assert_eq!(cluster.resource()["spec"]["storage"]["size"], "64Mi");
+    assert_eq!(requested(&cluster), BTreeSet::from(["96Mi".to_owned()]));
+    assert_eq!(uids(&cluster), pods);
+}
+
+#[test]
+fn helm_test_runs_the_image_that_the_operator_chose() {
+    let Some(space) = Space::new("chart-test") else { return };
+    // Any user can run a member, as on OpenShift.
+    let values = "{replicas: 1, persistence: {size: 64Mi}, \
+                  podSecurityContext: {runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000}}";
+    upgrade(&space, values).await_sync(1, SOON);
+    helm(&space, &["test", "demo", "--timeout", "60s"], "");
 }

@@ -79,7 +79,7 @@ fn a05_mistakes_are_refused_with_what_to_change() {
 
     cluster.apply_spec("{replicas: 0, storage: {size: 64Mi}}").expect("a good one is taken");
     for (spec, says) in [
-        ("{replicas: 0, storage: {size: 32Mi}}", "storage.size may only grow"),
+        ("{replicas: 0, service: {nodePort: 30092}}", "need the type NodePort"),
         (
             "{replicas: 0, storage: {size: 64Mi, storageClassName: other}}",
             "storageClassName is immutable",

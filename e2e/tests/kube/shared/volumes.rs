@@ -10,13 +10,13 @@ use serde_json::json;
 use super::day_two::uids;
 use super::lifecycle::THREE;
 use crate::cluster::{Cluster, SOON, text};
-use crate::kubectl::{kubectl, kubectl_with, list};
+use crate::kubectl::{kubectl_with, list};
 use crate::space::{Space, must};
 
 /// A class like the default one whose volumes may grow.
-const CLASS: &str = "e2e-growing";
+pub(super) const CLASS: &str = "e2e-growing";
 
-fn growing_class() {
+pub(super) fn growing_class() {
     let default = "storageclass.kubernetes.io/is-default-class";
     let mut classes = list(&["storageclass"]).into_iter();
     let mut class = classes
@@ -28,7 +28,7 @@ fn growing_class() {
 }
 
 /// The sizes that the claims request.
-fn requested(cluster: &Cluster<'_>) -> BTreeSet<String> {
+pub(super) fn requested(cluster: &Cluster<'_>) -> BTreeSet<String> {
     let claims = cluster.space.list("pvc");
     claims.iter().map(|it| text(&it["spec"]["resources"]["requests"]["storage"])).collect()
 }
@@ -81,11 +81,6 @@ fn e36_volumes_grow_and_no_pod_notices() {
     assert_eq!(requested(&cluster), BTreeSet::from(["96Mi".to_owned()]));
     cluster.scale(3);
     cluster.await_pods(3, SOON);
-
-    let smaller = json!({"spec": {"storage": {"size": "64Mi"}}}).to_string();
-    let patch = ["patch", "kc", "demo", "-n", &space.name, "--type=merge", "-p", &smaller];
-    let refused = kubectl(&patch).expect_err("volumes do not shrink");
-    assert!(refused.contains("storage.size may only grow"), "{refused}");
 }
 
 #[test]
@@ -97,5 +92,7 @@ fn e36_where_volumes_cannot_grow_the_status_says_so() {
     cluster.patch(&json!({"storage": {"size": "96Mi"}}));
     cluster.await_message("Stalled", "True", "allowVolumeExpansion");
     assert_eq!(requested(&cluster), BTreeSet::from(["64Mi".to_owned()]));
+    cluster.patch(&json!({"storage": {"size": "64Mi"}}));
+    cluster.await_sync(3, SOON);
     assert_eq!(uids(&cluster), pods);
 }

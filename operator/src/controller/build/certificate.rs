@@ -22,7 +22,7 @@ pub(super) fn certificate(desired: &Desired) -> Option<Certificate> {
     let env = (0..desired.spec.replicas).filter_map(|ordinal| {
         desired.spec.external.address(&ordinal.to_string(), &names.pod(ordinal))
     });
-    let env = env.map(|(host, _)| host);
+    let env = env.map(|(host, _)| host).chain(desired.spec.external_host().map(str::to_owned));
     let (addresses, env): (Vec<String>, Vec<String>) =
         env.partition(|host| host.parse::<IpAddr>().is_ok());
     hosts.extend(env);

@@ -99,6 +99,9 @@ fn http(desired: &Desired) -> Table {
     if desired.spec.http.auth_enabled {
         http.insert("auth-enabled".to_owned(), true.into());
     }
+    if let Some(url) = &desired.spec.external_url {
+        http.insert("external-url".to_owned(), url.as_str().into());
+    }
     http
 }
 

@@ -65,9 +65,6 @@ fn pod(desired: &Desired) -> Value {
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "securityContext": {
             "runAsNonRoot": true,
-            "runAsUser": USER,
-            "runAsGroup": USER,
-            "fsGroup": USER,
             "fsGroupChangePolicy": "OnRootMismatch",
             "seccompProfile": {"type": "RuntimeDefault"},
         },
@@ -80,6 +77,12 @@ fn pod(desired: &Desired) -> Value {
         "containers": [container(desired)],
         "volumes": mounts::volumes(desired),
     });
+    // OpenShift assigns these from a range for each namespace, and refuses others.
+    if !desired.is_on_openshift {
+        for id in ["runAsUser", "runAsGroup", "fsGroup"] {
+            pod["securityContext"][id] = json!(USER);
+        }
+    }
     if !desired.spec.image_pull_secrets.is_empty() {
         pod["imagePullSecrets"] = json!(desired.spec.image_pull_secrets);
     }

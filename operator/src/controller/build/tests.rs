@@ -90,3 +90,15 @@ fn a_cluster_without_influxdb_looks_for_none() {
     let config = children(&desired, "a", 3, "system").config.data.expect("a file");
     assert!(config["kapacitor.conf"].contains("[[influxdb]]\nenabled = false"));
 }
+
+#[test]
+fn openshift_chooses_the_user_and_the_groups() {
+    for (is_on_openshift, id) in [(false, Some(65532)), (true, None)] {
+        let desired = Desired { is_on_openshift, ..desired() };
+        let template = pod::template(&desired, "");
+        let context = &template["spec"]["securityContext"];
+        let ids = ["runAsUser", "runAsGroup", "fsGroup"].map(|name| context[name].as_i64());
+        assert_eq!(ids, [id; 3]);
+        assert_eq!(context["runAsNonRoot"], true);
+    }
+}

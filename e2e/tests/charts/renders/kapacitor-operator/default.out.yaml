@@ -112,10 +112,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck.
+  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   # Claims are expanded, and deleted when their member is removed.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
@@ -367,10 +367,10 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kapacitor-operator
         app.kubernetes.io/instance: demo
-        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: kapacitor-operator
+        app.kubernetes.io/version: 0.1.0
         helm.sh/chart: kapacitor-operator-0.1.0
     spec:
       serviceAccountName: demo-kapacitor-operator
@@ -378,8 +378,6 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -428,9 +426,20 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kapacitor-operator
+              app.kubernetes.io/instance: demo
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
 # The operator creates the certificate, and fills in caBundle.
@@ -482,8 +491,6 @@ spec:
   enableServiceLinks: false
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -502,6 +509,7 @@ spec:
           memory: 64Mi
       securityContext:
         allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true

@@ -135,10 +135,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck.
+  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   # Claims are expanded, and deleted when their member is removed.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
@@ -390,11 +390,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kapacitor-operator
         app.kubernetes.io/instance: demo
-        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: kapacitor-operator
+        app.kubernetes.io/version: 0.1.0
         helm.sh/chart: kapacitor-operator-0.1.0
+        team: ops
       annotations:
         a: b
     spec:
@@ -405,8 +406,7 @@ spec:
         - name: login
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
+        runAsUser: 20000
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -429,6 +429,8 @@ spec:
                   fieldPath: metadata.name
             - name: RUST_LOG
               value: "debug,kube_runtime=warn"
+            - name: NO_PROXY
+              value: .svc
           ports:
             - name: health
               containerPort: 8080
@@ -456,14 +458,21 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+            runAsGroup: 20000
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
         - key: control
           operator: Exists
+      priorityClassName: "high"
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
 # The operator creates the certificate, and fills in caBundle.
@@ -517,8 +526,7 @@ spec:
     - name: login
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
+    runAsUser: 20000
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -537,9 +545,11 @@ spec:
           memory: 64Mi
       securityContext:
         allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
+        runAsGroup: 20000
   nodeSelector:
     kubernetes.io/os: linux
   tolerations:

@@ -8,3 +8,9 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: control, operator: Exists}]
 networkPolicy: {enabled: true, peers: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]}
 sharedClusterNamespaces: [monitoring]
+env: [{name: NO_PROXY, value: .svc}]
+podLabels: {team: ops, app.kubernetes.io/name: ignored}
+priorityClassName: high
+topologySpreadConstraints: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}]
+podSecurityContext: {runAsUser: 20000}
+securityContext: {runAsGroup: 20000}

@@ -356,10 +356,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, create, patch, delete]
-  # Pods are deleted to replace a member, or to restart one that is stuck.
+  # Pods are deleted to replace a member, or to restart one that is stuck. The pod of `helm test` is patched with the members' image.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, delete]
+    verbs: [get, list, watch, patch, delete]
   # Claims are expanded, and deleted when their member is removed.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
@@ -640,10 +640,10 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kapacitor-operator
         app.kubernetes.io/instance: demo
-        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: kapacitor-operator
+        app.kubernetes.io/version: 0.1.0
         helm.sh/chart: kapacitor-operator-0.1.0
     spec:
       serviceAccountName: demo-kapacitor-operator
@@ -651,8 +651,6 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -701,9 +699,20 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kapacitor-operator
+              app.kubernetes.io/instance: demo
 ---
 # Source: kapacitor-operator/templates/webhook.yaml
 # The operator creates the certificate, and fills in caBundle.
@@ -790,6 +799,29 @@ spec:
           labels:
             severity: warning
         -
+          alert: KapacitorRuleNotWorking
+          annotations:
+            description: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has
+              not been ready for 5 minutes.'
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitorrulenotworking
+            summary: A task, template or handler does not work
+          expr: max by (namespace, kind, name) (kapacitor_operator_definition_ready{reason!="Pending"})
+            == 0
+          for: 5m
+          labels:
+            severity: warning
+        -
+          alert: KapacitorRulesPending
+          annotations:
+            description: 'Resources in namespace {{ $labels.namespace }} have been pending for
+              30 minutes: {{ $value }}.'
+            runbook_url: https://git.example.com/kapacitor/docs/alerts.md#kapacitorrulespending
+            summary: Tasks, templates or handlers wait for their cluster
+          expr: count by (namespace) (max by (namespace, kind, name) (kapacitor_operator_definition_ready{reason="Pending"}))
+          for: 30m
+          labels:
+            severity: warning
+        -
           alert: KapacitorOrphanedSubscriptions
           annotations:
             description: Subscriptions of removed members of {{ $labels.namespace }}/{{ $labels.cluster
@@ -868,8 +900,6 @@ spec:
   enableServiceLinks: false
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -888,6 +918,7 @@ spec:
           memory: 64Mi
       securityContext:
         allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true

@@ -32,7 +32,6 @@ spec:
     enabled: true
   podDisruptionBudget:
     enabled: true
-  replicas: 3
   storage:
     size: 8Gi
 ---
@@ -44,22 +43,21 @@ metadata:
   name: demo-test
   namespace: ns
   labels:
-    app.kubernetes.io/name: kapacitor-cluster
+    app.kubernetes.io/name: kapacitor-test
     app.kubernetes.io/instance: demo
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kapacitor-0.1.0
+    app.kubernetes.io/managed-by: kapacitor-operator
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
+  # The chart cannot know the operator's memberImage. The operator puts in the members' image, and opens this gate.
+  schedulingGates:
+    - name: kapacitor.dev/member-image
   restartPolicy: Never
   automountServiceAccountToken: false
   enableServiceLinks: false
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:

@@ -2,8 +2,6 @@ apiVersion: v1
 kind: ServiceAccount
 automountServiceAccountToken: false
 metadata:
-  annotations:
-    kapacitor.dev/built-from: f41f594ff796b746
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -69,8 +67,6 @@ data:
     [rpc]
     bind-address = ":9091"
 metadata:
-  annotations:
-    kapacitor.dev/built-from: d3f97ab45b7c0ebb
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -87,8 +83,6 @@ metadata:
 apiVersion: v1
 kind: Service
 metadata:
-  annotations:
-    kapacitor.dev/built-from: 29513e531013e03a
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -128,8 +122,6 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  annotations:
-    kapacitor.dev/built-from: b8d176ac8a6b6c01
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -151,12 +143,11 @@ spec:
   selector:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/name: kapacitor
+  type: ClusterIP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  annotations:
-    kapacitor.dev/built-from: 40d4d34215d0d092
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -179,8 +170,6 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  annotations:
-    kapacitor.dev/built-from: 08d992a82bf7c449
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -222,8 +211,6 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  annotations:
-    kapacitor.dev/built-from: feb0594ba33959cf
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: kapacitor-operator
@@ -271,6 +258,14 @@ spec:
           value: $(POD_NAME).demo-members.ns.svc.cluster.local
         - name: KAPACITOR_CONFIG_PATH
           value: /etc/kapacitor/kapacitor.conf
+        - name: KAPACITOR_CLUSTER_ZONE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: KAPACITOR_CLUSTER_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
         - name: KAPACITOR_INFLUXDB_0_USERNAME
           valueFrom:
             secretKeyRef:

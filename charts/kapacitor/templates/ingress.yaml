@@ -1,0 +1,38 @@
+{{- if .Values.ingress.enabled }}
+{{- $url := include "kapacitor.externalUrl" . | fromYaml }}
+{{- if $url.path }}
+{{- fail (printf "an Ingress cannot remove the path %s from requests: give externalUrl a host of its own, or use httpRoute" $url.path) }}
+{{- end }}
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: {{ include "kapacitor.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- merge (include "kapacitor.labels" . | fromYaml) .Values.ingress.labels | toYaml | nindent 4 }}
+  {{- with .Values.ingress.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- with .Values.ingress.className }}
+  ingressClassName: {{ quote . }}
+  {{- end }}
+  {{- if eq $url.scheme "https" }}
+  tls:
+    - hosts: [{{ quote $url.hostname }}]
+      {{- with .Values.ingress.tlsSecretName }}
+      secretName: {{ quote . }}
+      {{- end }}
+  {{- end }}
+  rules:
+    - host: {{ quote $url.hostname }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: {{ include "kapacitor.name" . }}
+                port: {name: http}
+{{- end }}

@@ -1,0 +1,3 @@
+# name one in httpRoute.parentRefs
+externalUrl: https://kapacitor.example.com
+httpRoute: {enabled: true}

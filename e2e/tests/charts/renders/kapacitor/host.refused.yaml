@@ -1,0 +1,2 @@
+# take their host from externalUrl
+ingress: {enabled: true}
