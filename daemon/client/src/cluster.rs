@@ -180,6 +180,12 @@ pub struct Member {
     /// Always `worker` so far.
     #[serde(default)]
     pub roles: Vec<String>,
+    /// `[cluster] zone`; may be empty.
+    #[serde(default)]
+    pub zone: String,
+    /// `[cluster] node`; may be empty.
+    #[serde(default)]
+    pub node: String,
     pub status: Status,
     /// Time of the last status change, RFC 3339.
     #[serde(default)]
@@ -226,9 +232,9 @@ impl Client {
         self.get(&["cluster"], &[]).await
     }
 
-    /// Makes the member connect to every port of every other member.
-    pub async fn check(&self) -> Result<MemberCheck, Error> {
-        self.get(&["cluster", "check"], &[]).await
+    /// Makes any member of the cluster connect to every port of every other member.
+    pub async fn check(&self, member: MemberId) -> Result<MemberCheck, Error> {
+        self.get(&["cluster", "check"], &[("member", &member.to_string())]).await
     }
 
     /// Adds the member at `rpc_address` (`host:port`) to this member's cluster. `code` is from the new member's

@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip::{Addresses, Config, Gossip, Key, KeyRing, PACKET_LIMIT, Roster, SeededNonces};
+use gossip::{
+    Addresses, Config, Gossip, Key, KeyRing, Location, PACKET_LIMIT, Roster, SeededNonces,
+};
 use model::line_protocol::{Interner, Precision};
 use model::wire::PROTOCOL;
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
@@ -100,7 +102,7 @@ pub(crate) fn gossip(member: MemberId, keys: KeyRing) -> Gossip {
     let addresses = Addresses { gossip: address("1"), rpc: address("2"), api: address("3") };
     let mut roster = Roster::new();
     for member in [LISTENER, SPEAKER] {
-        roster.update_own(member, &addresses, &[]);
+        roster.update_own(member, &addresses, &[], &Location::default());
     }
     let config = Config { keys, ..Config::new(member, BootGeneration(1), CLUSTER, addresses) };
     Gossip::new(config, roster, 1, Box::new(SeededNonces::new(1)), Duration::ZERO)

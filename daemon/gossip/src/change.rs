@@ -4,7 +4,7 @@ use model::wire::Protocols;
 use model::{BootGeneration, ClusterId, MemberId, Str};
 use serde::{Deserialize, Serialize};
 
-use crate::roster::{Addresses, Entry, MAX_MEMBERS, MAX_TEXT, Roster};
+use crate::roster::{Addresses, Entry, Location, MAX_MEMBERS, MAX_TEXT, Roster};
 
 /// A joining member's description of itself. Both sides have already proven that they have the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct Hello {
     pub roles: Vec<Str>,
     /// The protocol versions that its release reads.
     pub protocols: Protocols,
+    /// `None` from an older member.
+    #[serde(default)]
+    pub location: Option<Location>,
 }
 
 /// One of the three listeners of a member.
@@ -186,6 +189,7 @@ fn admission(roster: &Roster, own: MemberId, hello: &Hello) -> Admission {
         addresses: hello.addresses.clone(),
         roles: hello.roles.clone(),
         protocols: hello.protocols,
+        location: hello.location.clone(),
     };
     let shares_address = |other: &Entry| {
         Service::ALL.iter().any(|s| s.address(&other.addresses) == s.address(&hello.addresses))

@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::{BootGeneration, ClusterId, MemberId, Str};
 
 use crate::packet::KeyRing;
-use crate::roster::Addresses;
+use crate::roster::{Addresses, Location};
 
 /// Gossip settings of one member. Its roster entry is created or updated from them.
 #[derive(Clone, Debug)]
@@ -18,6 +18,8 @@ pub struct Config {
     pub addresses: Addresses,
     /// Roles advertised to peers; only `worker` has a meaning.
     pub roles: Vec<Str>,
+    /// The zone and the node advertised to peers.
+    pub location: Location,
     /// `[cluster] gossip-members`: neighbours per gossip round; 0 means 3.
     pub gossip_members: u32,
     /// `[cluster] gossip-interval`: time between rounds; zero means 200 ms.
@@ -42,6 +44,7 @@ impl Config {
             cluster,
             addresses,
             roles: vec!["worker".into()],
+            location: Location::default(),
             gossip_members: 0,
             gossip_interval: Duration::ZERO,
             gossip_sync_interval: Duration::ZERO,

@@ -102,7 +102,7 @@ impl Gossip {
         now: Duration,
     ) -> Self {
         let Config { member, boot, cluster, .. } = config;
-        let changed = roster.update_own(member, &config.addresses, &config.roles);
+        let changed = roster.update_own(member, &config.addresses, &config.roles, &config.location);
         let mut rng = StdRng::seed_from_u64(seed);
         let (detector, broadcasts) = new_detector(&config, 0, roster.size(), &mut rng);
         let mut machine = Self {
@@ -343,8 +343,8 @@ impl Gossip {
 
     /// Makes this member's roster entry match its configuration.
     fn correct_own_entry(&mut self) {
-        let Config { member, addresses, roles, .. } = &self.config;
-        self.roster.update_own(*member, addresses, roles);
+        let Config { member, addresses, roles, location, .. } = &self.config;
+        self.roster.update_own(*member, addresses, roles, location);
     }
 
     /// True if the detector considers another member active.

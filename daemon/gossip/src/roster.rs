@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 /// Most entries in a roster, including tombstones. Further ones are refused and counted.
 pub(crate) const MAX_MEMBERS: usize = 4096;
-/// Longest address or role, in bytes: a DNS name of 253 bytes plus a port.
-pub(crate) const MAX_TEXT: usize = 260;
+/// Longest address, role, zone or node, in bytes: a DNS name of 253 bytes plus a port.
+pub const MAX_TEXT: usize = 260;
 const MAX_ROLES: usize = 16;
 /// The newest tombstones are kept, so that a member that was away learns of its removal.
 const MAX_TOMBSTONES: usize = 1024;
@@ -28,6 +28,15 @@ pub struct Addresses {
     pub gossip: Str,
     pub rpc: Str,
     pub api: Str,
+}
+
+/// Where a member runs. Members with the same zone, or the same node, may fail together.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Location {
+    /// `[cluster] zone`; may be empty.
+    pub zone: Str,
+    /// `[cluster] node`; may be empty.
+    pub node: Str,
 }
 
 /// Orders edits without a clock.
@@ -55,6 +64,9 @@ pub struct Entry {
     pub roles: Vec<Str>,
     /// The protocol versions that its release reads.
     pub protocols: Protocols,
+    /// `None` if the entry is from an older member, or has passed through one.
+    #[serde(default)]
+    pub location: Option<Location>,
 }
 
 impl Entry {
@@ -70,8 +82,9 @@ impl Entry {
 
     fn is_within_limits(&self) -> bool {
         let Addresses { gossip, rpc, api } = &self.addresses;
-        self.roles.len() <= MAX_ROLES
-            && [gossip, rpc, api].into_iter().chain(&self.roles).all(|text| text.len() <= MAX_TEXT)
+        let location = self.location.iter().flat_map(|it| [&it.zone, &it.node]);
+        let mut texts = [gossip, rpc, api].into_iter().chain(&self.roles).chain(location);
+        self.roles.len() <= MAX_ROLES && texts.all(|text| text.len() <= MAX_TEXT)
     }
 }
 
@@ -143,9 +156,18 @@ impl Roster {
 
     /// Creates or corrects a member's own entry, and returns true if it changed. A tombstone stays,
     /// because only an admission replaces it.
-    pub fn update_own(&mut self, id: MemberId, addresses: &Addresses, roles: &[Str]) -> bool {
+    pub fn update_own(
+        &mut self,
+        id: MemberId,
+        addresses: &Addresses,
+        roles: &[Str],
+        location: &Location,
+    ) -> bool {
         let is_current = |entry: &Entry| {
-            entry.addresses == *addresses && entry.roles == roles && entry.protocols == PROTOCOLS
+            entry.addresses == *addresses
+                && entry.roles == roles
+                && entry.protocols == PROTOCOLS
+                && entry.location.as_ref() == Some(location)
         };
         let (epoch, joined) = match self.get(&id) {
             Some(entry) if entry.removed || is_current(entry) => return false,
@@ -160,6 +182,7 @@ impl Roster {
             addresses: addresses.clone(),
             roles: roles.to_vec(),
             protocols: PROTOCOLS,
+            location: Some(location.clone()),
         };
         !self.merge([(id, entry)]).changed.is_empty()
     }
@@ -205,6 +228,13 @@ impl Roster {
         let entries: Vec<_> =
             self.entries().map(|(id, entry)| (id, entry.digest_input())).collect();
         xxhash_rust::xxh3::xxh3_128(&encode(&entries))
+    }
+
+    /// The digest of the locations, which [`Roster::digest`] leaves out.
+    pub(crate) fn locations_digest(&self) -> u128 {
+        let located = self.entries().filter_map(|(id, entry)| Some((id, entry.location.as_ref()?)));
+        let locations: Vec<_> = located.map(|(id, it)| (id, &it.zone, &it.node)).collect();
+        xxhash_rust::xxh3::xxh3_128(&encode(&locations))
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip::{Addresses, Key, KeyRing};
+use gossip::{Addresses, Key, KeyRing, Location};
 use model::{BootGeneration, ClusterId, MemberId, Str};
 
 use crate::persist::StoreKey;
@@ -15,6 +15,8 @@ pub struct Config {
     pub addresses: Addresses,
     /// `[cluster] roles`.
     pub roles: Vec<Str>,
+    /// `[cluster] zone` and `node`.
+    pub location: Location,
     /// `[cluster] gossip-members`; 0 means 3.
     pub gossip_members: u32,
     /// `[cluster] gossip-interval`; zero means 200 ms.
@@ -51,6 +53,7 @@ impl Config {
             release: env!("CARGO_PKG_VERSION").into(),
             addresses,
             roles: vec!["worker".into()],
+            location: Location::default(),
             gossip_members: 0,
             gossip_interval: Duration::ZERO,
             gossip_sync_interval: Duration::ZERO,

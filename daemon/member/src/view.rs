@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip::{Addresses, Status};
+use gossip::{Addresses, Location, Status};
 use model::{BootGeneration, ClusterId, MemberId, Str, Time};
 use rpc::{ClusterState, Header};
 
@@ -40,6 +40,7 @@ pub struct MemberView {
     pub id: MemberId,
     pub addresses: Addresses,
     pub roles: Vec<Str>,
+    pub location: Location,
     pub status: Status,
     /// The age of that status.
     pub since: Duration,

@@ -37,6 +37,20 @@ fn entry() -> Entry {
         addresses: addresses(),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
+        location: None,
+    }
+}
+
+fn hello() -> gossip::Hello {
+    gossip::Hello {
+        member: member(2),
+        boot: BootGeneration(1),
+        cluster: cluster(),
+        initialized: true,
+        addresses: addresses(),
+        roles: vec!["worker".into()],
+        protocols: PROTOCOLS,
+        location: None,
     }
 }
 
@@ -181,15 +195,7 @@ fn answers() -> Vec<Answer> {
     vec![
         Ok(Reply::Ok),
         Ok(Reply::Hello(Box::new(HelloReply {
-            hello: gossip::Hello {
-                member: member(2),
-                boot: BootGeneration(1),
-                cluster: cluster(),
-                initialized: true,
-                addresses: addresses(),
-                roles: vec!["worker".into()],
-                protocols: PROTOCOLS,
-            },
+            hello: hello(),
             release: "0.1.0".into(),
             epoch: 2,
         }))),

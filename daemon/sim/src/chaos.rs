@@ -115,6 +115,7 @@ impl<'a> ChaosRun<'a> {
             redundancy: plan.redundancy(seed),
             delay: Duration::from_secs(plan.delay),
             task_members: plan.task_members,
+            zones: plan.zones,
             narrate: plan.story,
         };
         let mut world = World::formed(seed, plan.members, settings);

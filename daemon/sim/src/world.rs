@@ -53,13 +53,27 @@ pub struct Settings {
     pub delay: Duration,
     /// `[cluster] task-members`.
     pub task_members: usize,
+    /// The number of zones, which the hosts are in by turns.
+    pub zones: usize,
     /// Keep a readable log of the run.
     pub narrate: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { redundancy: 0, delay: Duration::from_secs(10), task_members: 0, narrate: false }
+        Self {
+            redundancy: 0,
+            delay: Duration::from_secs(10),
+            task_members: 0,
+            zones: 1,
+            narrate: false,
+        }
+    }
+}
+
+impl Settings {
+    pub(crate) fn zone_of(&self, host: usize) -> usize {
+        host % self.zones
     }
 }
 
@@ -120,7 +134,7 @@ pub struct World {
     pub(crate) results: BTreeMap<u64, Result<Done, CommandError>>,
     /// `None` until tasks are defined. Scenarios and measurements have none, and raise events themselves.
     pub(crate) data: Option<Data>,
-    settings: Settings,
+    pub(crate) settings: Settings,
     agenda: Agenda<Happening>,
     rng: StdRng,
     number: u64,
@@ -301,6 +315,7 @@ impl World {
         config.delay_per_member = self.settings.delay;
         config.full_sync_interval = Duration::from_mins(5);
         config.task_members = self.settings.task_members;
+        config.location.zone = format!("z{}", self.settings.zone_of(n)).into();
         config.seed = seed;
         let nonces = Box::new(SeededNonces::new(seed));
         Member::new(config, identity, &stored, nonces, moment).expect("a member wrote this disk")

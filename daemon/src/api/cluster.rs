@@ -39,6 +39,8 @@ pub(super) async fn get(app: AppState) -> ApiResult {
             "rpc-address": m.addresses.rpc,
             "api-address": m.addresses.api,
             "roles": m.roles,
+            "zone": m.location.zone,
+            "node": m.location.node,
             "status": m.status.as_str(),
             "since": ago(m.since),
             "version": m.release,

@@ -154,10 +154,23 @@ fn build_cluster(v: &Element<'_>) -> Cluster {
         align_windows: v.get("align-windows"),
         share_definitions: v.get("share-definitions"),
         task_members: v.get("task-members"),
+        location: gossip::Location {
+            zone: location_name(v, "zone"),
+            node: location_name(v, "node"),
+        },
         admin_keys,
         own_admin_keys,
         admin_keys_file,
     }
+}
+
+/// Other members would refuse a roster entry with a longer name.
+fn location_name(v: &Element<'_>, key: &str) -> model::Str {
+    let name: String = v.get(key);
+    if name.len() > gossip::MAX_TEXT {
+        v.invalid(key, format!("must be at most {} bytes long", gossip::MAX_TEXT));
+    }
+    name.as_str().into()
 }
 
 fn build_alert(v: &Element<'_>) -> Alert {

@@ -120,6 +120,8 @@ pub struct Cluster {
     pub share_definitions: bool,
     /// 0 means all members.
     pub task_members: usize,
+    /// `zone` and `node`.
+    pub location: gossip::Location,
     pub admin_keys: Vec<AdminKey>,
     /// The number of `admin_keys` that are not from `admin-keys-file`.
     pub own_admin_keys: usize,

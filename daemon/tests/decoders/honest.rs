@@ -6,7 +6,7 @@ use alert::{
     Body, Data, Details, Event, EventState, Level, Position, RowValues, Series, SeriesRow, Source,
 };
 use dedup::{Message, Offer, Progress, QueueId};
-use gossip::{Addresses, KeyRing, Output, Roster};
+use gossip::{Addresses, KeyRing, Location, Output, Roster};
 use model::line_protocol::Precision;
 use model::{BootGeneration, ClusterId, Duration, MemberId, Str, Time, Value};
 use rpc::{
@@ -119,7 +119,7 @@ fn roster(members: usize) -> Roster {
     let address = Addresses { gossip: "a:1".into(), rpc: "a:2".into(), api: "a:3".into() };
     let mut roster = Roster::new();
     for n in 0..members {
-        roster.update_own(member(n), &address, &["worker".into()]);
+        roster.update_own(member(n), &address, &["worker".into()], &Location::default());
     }
     roster
 }

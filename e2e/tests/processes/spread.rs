@@ -1,9 +1,10 @@
 //! `[cluster] task-members`: tasks run on some members, and move as members come and go.
 
+use std::cell::Cell;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use e2e::cluster::{add, cluster_of};
+use e2e::cluster::{add, all_received, cluster_of};
 use e2e::{Member, Receiver, until};
 use serde_json::{Value as Json, json};
 
@@ -66,6 +67,40 @@ fn tasks_on_two_members_move_to_new_ones_without_a_lost_false_or_repeated_alert(
 #[test]
 fn so_do_tasks_on_one_member() {
     moves_without_loss(1);
+}
+
+#[test]
+fn killing_all_members_of_a_zone_under_load_loses_no_alert() {
+    // By the hash alone, one task in five would run only in the zone that is lost.
+    const TASKS: u64 = 20;
+    let started = Cell::new(0);
+    let in_a_zone = |member: &mut Member| {
+        on(2)(member);
+        let zone = if started.replace(started.get() + 1) < 3 { "kept" } else { "lost" };
+        member.set("[cluster]", "zone", &format!("{zone:?}"));
+    };
+    let Some(mut members) = cluster_of(6, in_a_zone) else { return };
+    let list = members[0].ctl(&["member", "list"]).out;
+    let listed = ["worker kept alive", "worker lost alive"].map(|it| list.matches(it).count());
+    assert_eq!(listed, [3, 3], "{list}");
+    let receiver = Receiver::start();
+    members[0].define_post_handler("all", "h", &receiver.url("/")).expect("defined");
+    let handlers = [".topic('all')".to_owned(), format!(".post('{}')", receiver.url("/"))];
+    for (task, handler) in (0..TASKS).zip(handlers.iter().cycle()) {
+        members[0].define(&format!("t{task}"), &counting_script(task, TASKS, handler));
+    }
+    all_warm(&members, TASKS as usize, 2);
+    let writer = Writer::start(&members, TASKS);
+    writer.flow();
+
+    members.split_off(3).iter_mut().for_each(Member::kill);
+    writer.write_to(&members);
+    writer.flow();
+    writer.write_to(&[]);
+    writer.events.all_received(&receiver, SOON);
+    // An alert that was in flight may arrive twice.
+    let alerts = all_received(&receiver, &members);
+    assert!(alerts.iter().all(|it| !it.id.ends_with(":nil")), "a task has miscounted");
 }
 
 #[test]

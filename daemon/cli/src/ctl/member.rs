@@ -49,7 +49,7 @@ async fn list(call: Call) -> CommandResult {
     Ok(call.show(&cluster, || render(&cluster)))
 }
 
-/// Scripts parse this output, so it is byte for byte that of the original.
+/// Scripts parse this output, so without zones it is byte for byte that of the original.
 pub(super) fn render(cluster: &Cluster) -> String {
     let columns = [
         left("Member ID", 40),
@@ -57,19 +57,32 @@ pub(super) fn render(cluster: &Cluster) -> String {
         left("RPC Address", 12).gap(3),
         left("API Address", 12).gap(3),
         left("Roles", 6),
+        left("Zone", 0),
         left("Status", 0),
     ];
-    let row = |Member { id, gossip_address, rpc_address, api_address, roles, status, .. }| {
-        [
-            id.to_string(),
-            gossip_address,
-            rpc_address,
-            api_address,
-            roles.join(","),
-            status.to_string(),
-        ]
+    let row =
+        |Member { id, gossip_address, rpc_address, api_address, roles, zone, status, .. }| {
+            [
+                id.to_string(),
+                gossip_address,
+                rpc_address,
+                api_address,
+                roles.join(","),
+                if zone.is_empty() { "-".to_owned() } else { zone },
+                status.to_string(),
+            ]
+        };
+    let rows = cluster.members.iter().cloned().map(row);
+    let table = if cluster.members.iter().all(|member| member.zone.is_empty()) {
+        table::render(without_zone(columns), rows.map(without_zone))
+    } else {
+        table::render(columns, rows)
     };
-    heading(cluster) + &table::render(columns, cluster.members.iter().cloned().map(row))
+    heading(cluster) + &table
+}
+
+fn without_zone<T>([id, gossip, rpc, api, roles, _, status]: [T; 7]) -> [T; 6] {
+    [id, gossip, rpc, api, roles, status]
 }
 
 pub(super) fn heading(Cluster { state, cluster_id, member_id, .. }: &Cluster) -> String {

@@ -1,7 +1,5 @@
 //! Runs whole commands against a fake member, and checks their output and exit codes.
 
-use std::sync::OnceLock;
-
 use client::cluster::Cluster;
 use expect_test::{Expect, expect};
 
@@ -70,6 +68,23 @@ fn member_list_is_the_originals_byte_for_byte() {
             Local Member ID: f74f3547-efaf-4e6e-8b05-fb12b19f8287
             Member ID                               Gossip Address RPC Address    API Address    Roles  Status
             f74f3547-efaf-4e6e-8b05-fb12b19f8287    serverA:9090   serverA:9091   serverA:9092   worker alive
+        "]],
+    );
+}
+
+#[test]
+fn member_list_shows_zones_if_a_member_has_one() {
+    let mut cluster = cluster(["serverA", "serverB"]);
+    cluster.members[0].zone = "eu-west-1a".to_owned();
+    check(
+        &member::render(&cluster),
+        expect![[r"
+            State: initialized
+            Cluster ID: 876ddfb4-1879-4f40-87e2-4080c04d3096
+            Local Member ID: f74f3547-efaf-4e6e-8b05-fb12b19f8287
+            Member ID                               Gossip Address RPC Address    API Address    Roles  Zone       Status
+            f74f3547-efaf-4e6e-8b05-fb12b19f8287    serverA:9090   serverA:9091   serverA:9092   worker eu-west-1a alive
+            13eeefdd-41b5-453f-928e-cb9c55fd2a5d    serverB:9090   serverB:9091   serverB:9092   worker -          failed
         "]],
     );
 }
@@ -354,8 +369,10 @@ fn check_json() -> String {
 fn the_doctor_names_what_is_wrong_and_what_to_do() {
     let fake = FakeMember::start(|request| {
         if request.line == "GET /kapacitor/v1/cluster" {
-            // The other member's name does not resolve.
-            return (200, "", cluster_json(["kapacitor-1", "no.such.host.invalid"]));
+            return (200, "", cluster_json(["kapacitor-1", "kapacitor-2"]));
+        }
+        if request.line == format!("GET /kapacitor/v1/cluster/check?member={SECOND}") {
+            return (502, "", r#"{"error":"connection refused"}"#.to_owned());
         }
         if request.line == "GET /kapacitor/v1/problems" {
             let problem = r#"{"problems":[{"kind":"receiver","subject":"handler h","since":"2026-01-02T03:04:05Z",
@@ -379,36 +396,6 @@ fn the_doctor_names_what_is_wrong_and_what_to_do() {
         assert!(found.contains(then), "{what}: {found}");
     }
     assert!(!outcome.out.contains("clock of"), "its clock is ours: {}", outcome.out);
-}
-
-#[test]
-fn the_doctor_sends_credentials_only_to_listed_members() {
-    static OTHER: OnceLock<String> = OnceLock::new();
-    let other = FakeMember::start(|request| match &*request.authorization {
-        "" => (401, "", r#"{"error":"authorization failed"}"#.to_owned()),
-        _ => (200, "", check_json()),
-    });
-    let address = OTHER.get_or_init(|| other.address.to_string());
-    let first = FakeMember::start(|request| match &*request.line {
-        "GET /kapacitor/v1/cluster" => {
-            let other = OTHER.get().expect("set above");
-            (200, "", cluster_json(["a", "b"]).replace("b:9092", other))
-        }
-        "GET /kapacitor/v1/problems" => (200, "", NO_PROBLEMS.to_owned()),
-        _ => (200, "", check_json()),
-    });
-    let url = format!("http://ann:x@{}", first.address);
-    for (words, sent) in [
-        (&["doctor", "-url", &url][..], ""),
-        (&["doctor", "-url", &url, address], "Basic YW5uOng="),
-    ] {
-        let output = fake_member::run(&KAPACITORCTL, words, &[]).out;
-        assert_eq!(
-            (&*first.last().authorization, &*other.last().authorization),
-            ("Basic YW5uOng=", sent)
-        );
-        assert_eq!(output.contains("list the API addresses"), sent.is_empty(), "{output}");
-    }
 }
 
 #[test]

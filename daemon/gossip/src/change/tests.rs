@@ -30,14 +30,15 @@ fn hello(number: u128, host: &str) -> Hello {
         addresses: addresses(host),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
+        location: Some(Location::default()),
     }
 }
 
 /// Member 1 on host a and member 2 on host b, of cluster 1.
 fn roster() -> Roster {
     let mut roster = Roster::new();
-    roster.update_own(member(1), &addresses("a"), &["worker".into()]);
-    roster.update_own(member(2), &addresses("b"), &["worker".into()]);
+    roster.update_own(member(1), &addresses("a"), &["worker".into()], &Location::default());
+    roster.update_own(member(2), &addresses("b"), &["worker".into()], &Location::default());
     roster
 }
 

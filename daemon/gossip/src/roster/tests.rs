@@ -26,6 +26,7 @@ fn entry(epoch: u32, removed: bool, version: u64, by: u8, address: u8) -> Entry 
         addresses: addresses(address),
         roles: vec!["worker".into()],
         protocols: PROTOCOLS,
+        location: Some(Location::default()),
     }
 }
 
@@ -104,7 +105,7 @@ fn a_member_announces_the_protocol_versions_of_the_release_that_it_runs_now() {
     let before = Entry { protocols, ..entry(1, false, 1, 1, 1) };
     let mut roster = merged(&[&[(member(1), before.clone())]]);
     let digest = roster.digest();
-    assert!(roster.update_own(member(1), &before.addresses, &before.roles));
+    assert!(roster.update_own(member(1), &before.addresses, &before.roles, &Location::default()));
     assert_eq!(roster.live(&member(1)).map(|entry| entry.protocols), Some(PROTOCOLS));
     assert_ne!(roster.digest(), digest);
 }
@@ -135,12 +136,12 @@ fn next_version_is_above_all_others() {
 fn own_entry_changes_only_with_its_content_and_never_over_a_tombstone() {
     let mut roster = Roster::new();
     let roles: [Str; 1] = ["worker".into()];
-    assert!(roster.update_own(member(1), &addresses(1), &roles));
-    assert!(!roster.update_own(member(1), &addresses(1), &roles));
-    assert!(roster.update_own(member(1), &addresses(2), &roles));
+    assert!(roster.update_own(member(1), &addresses(1), &roles, &Location::default()));
+    assert!(!roster.update_own(member(1), &addresses(1), &roles, &Location::default()));
+    assert!(roster.update_own(member(1), &addresses(2), &roles, &Location::default()));
     assert_eq!(roster.get(&member(1)).unwrap().epoch, 1);
     roster.merge([(member(1), entry(2, true, 9, 2, 1))]);
-    assert!(!roster.update_own(member(1), &addresses(3), &roles));
+    assert!(!roster.update_own(member(1), &addresses(3), &roles, &Location::default()));
 }
 
 #[test]
@@ -159,9 +160,11 @@ fn members_are_listed_in_join_order_without_the_removed() {
 fn entries_over_a_limit_are_refused_and_counted() {
     let long = Entry { roles: vec!["x".repeat(MAX_TEXT + 1).into()], ..entry(1, false, 1, 1, 1) };
     let many = Entry { roles: vec!["x".into(); MAX_ROLES + 1], ..entry(1, false, 1, 1, 1) };
+    let location = Some(Location { zone: "x".repeat(MAX_TEXT + 1).into(), node: "n".into() });
+    let far = Entry { location, ..entry(1, false, 1, 1, 1) };
     let mut roster = Roster::new();
-    let report = roster.merge([(member(1), long), (member(2), many)]);
-    assert_eq!(report, MergeReport { changed: vec![], refused: 2 });
+    let report = roster.merge([(member(1), long), (member(2), many), (member(3), far)]);
+    assert_eq!(report, MergeReport { changed: vec![], refused: 3 });
     let crowd = (0..=MAX_MEMBERS as u128)
         .map(|n| (MemberId::from_uuid(Uuid::from_u128(n)), entry(1, false, 1, 1, 1)));
     assert_eq!(roster.merge(crowd).refused, 1);

@@ -11,8 +11,8 @@ use crate::machine::wire::{Notice, PushPull};
 use crate::packet::{Envelope, PacketKind};
 use crate::roster::MAX_TEXT;
 use crate::{
-    DIGESTS_LIMIT, Entry, Event, Gossip, Key, KeyRing, Output, PACKET_LIMIT, Roster, SYNC_LIMIT,
-    SeededNonces,
+    DIGESTS_LIMIT, Entry, Event, Gossip, Key, KeyRing, Location, Output, PACKET_LIMIT, Roster,
+    SYNC_LIMIT, SeededNonces,
 };
 
 /// Later than the boot generation of any member in a test.
@@ -53,13 +53,16 @@ fn reply(to: usize, digests: usize) -> Vec<u8> {
 /// Its roster digest differs from that of every member.
 fn push_pull(to: usize, entries: Vec<(MemberId, Entry)>, digests: usize) -> Vec<u8> {
     let digests = vec![5; digests];
-    encode(&(id(to), PushPull { roster_digest: 0, entries, members: vec![], digests }))
+    encode(&(
+        id(to),
+        PushPull { roster_digest: 0, entries, members: vec![], digests, locations_digest: None },
+    ))
 }
 
 /// Returns a roster with only the entry of `member`.
 fn entry_of(member: usize) -> Roster {
     let mut roster = Roster::new();
-    roster.update_own(id(member), &addresses(member), &[]);
+    roster.update_own(id(member), &addresses(member), &[], &Location::default());
     roster
 }
 
@@ -196,7 +199,7 @@ fn each_request_for_a_sync_is_counted_as_what_it_is() {
     let long = Entry { roles: vec!["x".repeat(MAX_TEXT + 1).into()], ..entry.clone() };
     let oversized = push_pull(0, vec![(id(STRANGER), long)], 1);
     let mut of_two = entry_of(1);
-    of_two.update_own(id(STRANGER), &addresses(STRANGER), &[]);
+    of_two.update_own(id(STRANGER), &addresses(STRANGER), &[], &Location::default());
     let rows = [
         ("too long", vec![1; SYNC_LIMIT + 1]),
         ("just not too long", vec![1; SYNC_LIMIT]),

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::world::{World, addresses, id, secs};
-use crate::Status;
+use crate::{Location, Status};
 
 /// Splits the members in halves for a minute; how long until all see all again.
 fn heal_after_split(seed: u64, members: usize) -> Option<Duration> {
@@ -80,7 +80,12 @@ fn chaos_then_calm(seed: u64) -> World {
                 world.command(index, |gossip, now| {
                     let mut roster = gossip.roster().clone();
                     let role = format!("role-{}", now.as_millis());
-                    roster.update_own(id(index), &addresses(index), &[role.as_str().into()]);
+                    roster.update_own(
+                        id(index),
+                        &addresses(index),
+                        &[role.as_str().into()],
+                        &Location::default(),
+                    );
                     gossip.merge_roster(now, roster.records([id(index)]));
                 });
             }

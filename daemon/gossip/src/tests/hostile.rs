@@ -6,14 +6,19 @@ use rand::{Rng, RngExt, SeedableRng};
 use super::counted::{LATER, writer};
 use super::world::{World, secs, socket};
 use crate::packet::PacketKind;
-use crate::{Key, KeyRing};
+use crate::{Key, KeyRing, Location};
 
 fn sealed_pair() -> World {
     let mut world = World::new(1);
     world.keys = KeyRing::sealed(vec![Key::new([7; 32])]);
     let mut roster = crate::Roster::new();
     for index in 0..2 {
-        roster.update_own(super::world::id(index), &super::world::addresses(index), &[]);
+        roster.update_own(
+            super::world::id(index),
+            &super::world::addresses(index),
+            &[],
+            &Location::default(),
+        );
     }
     for _ in 0..2 {
         world.boot_up(super::world::cluster(1), &roster);

@@ -1,7 +1,7 @@
 //! Broadcasts, push/pull, determinism.
 
 use super::world::{World, addresses, cluster, id, secs};
-use crate::{BROADCAST_LIMIT, BroadcastError, DIGESTS_LIMIT, Roster};
+use crate::{BROADCAST_LIMIT, BroadcastError, DIGESTS_LIMIT, Location, Roster};
 
 #[test]
 fn broadcasts_reach_all() {
@@ -56,7 +56,7 @@ fn rosters_that_grew_apart_are_equal_after_one_exchange() {
     let mut world = World::formed(5, 2, |_| {});
     for (at, joined) in [(0, 50), (1, 60)] {
         let mut other = Roster::new();
-        other.update_own(id(joined), &addresses(joined), &[]);
+        other.update_own(id(joined), &addresses(joined), &[], &Location::default());
         let record = (id(joined), other.get(&id(joined)).unwrap().clone());
         world.command(at, |gossip, now| gossip.merge_roster(now, [record]));
     }
@@ -82,7 +82,7 @@ fn members_of_other_clusters_do_not_mix() {
     let mut world = World::formed(6, 2, |_| {});
     // Knows the addresses of the first cluster, but is of another.
     let mut roster = world.gossip(0).roster().clone();
-    roster.update_own(id(2), &addresses(2), &[]);
+    roster.update_own(id(2), &addresses(2), &[], &Location::default());
     let stranger = world.boot_up(cluster(9), &roster);
     world.run(secs(30));
     assert_eq!(world.gossip(0).members().len(), 2);

@@ -10,8 +10,8 @@ use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 use crate::{
-    AddError, AddStep, Addresses, Config, Dialled, Event, Gossip, Hello, KeyRing, Output, Roster,
-    SeededNonces, Status, plan_add, plan_remove,
+    AddError, AddStep, Addresses, Config, Dialled, Event, Gossip, Hello, KeyRing, Location, Output,
+    Roster, SeededNonces, Status, plan_add, plan_remove,
 };
 
 pub(super) fn secs(seconds: u64) -> Duration {
@@ -119,7 +119,12 @@ impl World {
         world.tune = tune;
         let mut roster = Roster::new();
         for index in 0..members {
-            roster.update_own(id(index), &addresses(index), &["worker".into()]);
+            roster.update_own(
+                id(index),
+                &addresses(index),
+                &["worker".into()],
+                &Location::default(),
+            );
         }
         for _ in 0..members {
             world.boot_up(cluster(1), &roster);
@@ -194,6 +199,7 @@ impl World {
             addresses: addresses(index),
             roles: vec!["worker".into()],
             protocols: model::wire::PROTOCOLS,
+            location: Some(Location::default()),
         }
     }
 

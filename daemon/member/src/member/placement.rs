@@ -1,10 +1,13 @@
 //! Which members run a task with `[cluster] task-members`, and where a starting task finds its state.
 //!
-//! A task is *assigned* to the first members in its hash order. Each member decides only for itself:
+//! A task is *assigned* to the first members in its hash order that are in different zones (`zones.rs`).
+//! Each member decides only for itself:
 //! - it starts the task if it is assigned, or if no assigned member is up and it is the first one that is;
 //! - it stops the task once all assigned members have taken it over.
 //!
 //! So members that disagree for a moment run a task too often, rather than not at all.
+
+mod zones;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,6 +17,7 @@ use model::{MemberId, Str};
 
 use super::Member;
 use crate::view::{Callee, NextSource};
+use zones::Zones;
 
 /// A member that is down keeps its tasks for this long, so that an upgrade moves nothing.
 const GRACE: Duration = Duration::from_mins(5);
@@ -31,6 +35,7 @@ pub struct Placement<'a> {
     eligible: Vec<MemberId>,
     /// Those of them that are up, and not about to leave.
     available: BTreeSet<MemberId>,
+    zones: Zones,
 }
 
 impl Placement<'_> {
@@ -71,10 +76,8 @@ impl Placement<'_> {
     fn assign(&self, task: &str) -> (Vec<MemberId>, Vec<MemberId>) {
         let Member { config, events, .. } = self.member;
         let able = self.eligible.iter().filter(|id| !events.has_failed(**id, task));
-        let mut assigned = order(task, able.copied());
         let count = if config.task_members == 0 { usize::MAX } else { config.task_members };
-        let others = assigned.split_off(count.min(assigned.len()));
-        (assigned, others)
+        self.zones.split(order(task, able.copied()), count)
     }
 
     /// True if another member has run the task for this long, with no less state than this one has.
@@ -98,9 +101,10 @@ impl Member {
         let mut members = self.gossip.members();
         let entered = self.membership.entered.unwrap_or_default();
         members.retain(|seen| is_up(seen.id) || self.now.elapsed < seen.since.max(entered) + GRACE);
-        let eligible: Vec<_> = members.into_iter().map(|seen| seen.id).collect();
+        let eligible: Vec<_> = members.iter().map(|seen| seen.id).collect();
+        let zones = Zones::new(members.into_iter().map(|seen| (seen.id, seen.entry.location)));
         let available = eligible.iter().filter(|id| is_up(**id) && !self.events.is_leaving(**id));
-        Placement { member: self, available: available.copied().collect(), eligible }
+        Placement { member: self, available: available.copied().collect(), eligible, zones }
     }
 
     /// The other members that are up and run a task, the best source of its state first: the one that has

@@ -13,7 +13,7 @@ use crate::config::{Config, Identity, NewCluster, Stored};
 use crate::counters::Counters;
 use crate::events::Events;
 use crate::input::Now;
-use crate::persist::{Damaged, IdentityRow, ROSTER, SPECS, decode};
+use crate::persist::{Damaged, IdentityRow, ROSTER, stored_specs};
 use crate::specs::Specs;
 use crate::view::Readiness;
 
@@ -40,12 +40,12 @@ impl Member {
         let roster = roster.map_err(|e| Damaged { what: "the roster", why: e.to_string() })?;
         let mut specs = Specs::new(id, identity.highest);
         specs.expire(now.wall);
-        for bytes in stored.rows_of(SPECS) {
-            let (key, state) = decode("a spec", bytes)?;
+        for (key, state) in stored_specs(stored)? {
             specs.restore(key, state);
         }
         let gossip_config = gossip::Config {
             roles: config.roles.clone(),
+            location: config.location.clone(),
             gossip_members: config.gossip_members,
             gossip_interval: config.gossip_interval,
             gossip_sync_interval: config.gossip_sync_interval,
@@ -80,7 +80,7 @@ impl Member {
         member.begin(&stored.journal)?;
         let entry = member.gossip.roster().records([id]);
         if entry != stored_entry {
-            // Its addresses or roles have changed.
+            // Its addresses, roles or location have changed.
             member.push_roster(&entry, id);
         }
         Ok(member)

@@ -54,6 +54,8 @@ fn what_earlier_releases_wrote_means_the_same() {
     let server = ServerInfo { hostname: "h".into(), cluster_id: "c".into(), server_id: "s".into() };
     recording.check("default details", &Details::Default(server.into()));
     recording.check("rows", &rows_with_all_kinds_of_values());
+    let location = Some(gossip::Location { zone: "a".into(), node: "n".into() });
+    recording.check("hello with a location", &gossip::Hello { location, ..hello() });
     expect_file!["recorded.txt"].assert_eq(recording.text());
 }
 

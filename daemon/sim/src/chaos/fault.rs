@@ -29,7 +29,7 @@ const VERIFY_AFTER: Duration = Duration::from_secs(20);
 pub(crate) enum FaultKind {
     /// A process is killed and restarted later.
     Kill,
-    /// All processes are killed at once and restarted one after the other.
+    /// All processes of a zone are killed at once and restarted one after the other.
     Power,
     /// A process is stopped cleanly and restarted later.
     Stop,
@@ -139,7 +139,8 @@ impl ChaosRun<'_> {
         // Faults that end a process return early. The world records them until the next start.
         match kind {
             FaultKind::Kill | FaultKind::Power => {
-                let hosts = if kind == FaultKind::Kill { vec![n] } else { world.hosts(is_up) };
+                let mut hosts = if kind == FaultKind::Kill { vec![n] } else { world.hosts(is_up) };
+                hosts.retain(|host| world.settings.zone_of(*host) == world.settings.zone_of(n));
                 for n in &hosts {
                     world.kill(*n);
                 }

@@ -1,5 +1,6 @@
 //! Each check reports a planted violation, and nothing without it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use alert::Level;
@@ -268,6 +269,32 @@ fn tasks_move_between_members_without_a_gap_or_a_duplicate() {
         let bad = ["twice", "twice-apart", "unwatched"].map(|name| irregular.get(name));
         assert_eq!(bad, [0; 3], "seed {seed}");
         assert!(world.checks.checked.get("watched") > 50, "seed {seed}");
+    }
+}
+
+#[test]
+fn power_cuts_in_one_zone_lose_no_alert() {
+    for (seed, (members, zones)) in (0..).zip([(4, 2), (5, 2), (6, 2), (6, 3)]) {
+        let plan = plan(members, vec![FaultKind::Power]);
+        let plan = ChaosPlan { task_members: 2, zones, host: Some(0), minutes: 2, ..plan };
+        let ChaosRun { world, counts, .. } = ChaosRun::run(seed, &plan);
+        assert_eq!(world.checks.violations, [], "seed {seed}");
+        let bad = ["unwatched", "missed-gap", "false-gap"];
+        assert_eq!(bad.map(|name| world.checks.irregular.get(name)), [0; 3], "seed {seed}");
+        assert!(counts.get("power") > 0 && world.checks.checked.get("missed") > 50, "seed {seed}");
+    }
+}
+
+#[test]
+fn only_members_that_know_their_zones_keep_all_tasks_when_one_is_lost() {
+    for (zones, keeps_all) in [(1, false), (2, true)] {
+        let settings = Settings { task_members: 2, zones, ..Settings::default() };
+        let mut world = World::formed(1, 6, settings);
+        world.run(12 * SECOND);
+        world.define_tasks(20);
+        [0, 2, 4].into_iter().for_each(|n| world.kill(n));
+        let left = [1, 3, 5].into_iter().flat_map(|n| world.nodes[n].runner.tasks.keys());
+        assert_eq!(left.collect::<BTreeSet<_>>().len() == 20, keeps_all, "{zones} zones");
     }
 }
 

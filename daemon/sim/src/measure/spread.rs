@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use gossip::{Config, Gossip, Output, Roster, SeededNonces};
+use gossip::{Config, Gossip, Location, Output, Roster, SeededNonces};
 use model::BootGeneration;
 
 use super::{Measurement, percentile};
@@ -28,7 +28,12 @@ impl Mesh {
     fn new(seed: u64, members: usize) -> Self {
         let mut roster = Roster::new();
         for n in 0..members {
-            roster.update_own(member_id(n), &addresses(n), &["worker".into()]);
+            roster.update_own(
+                member_id(n),
+                &addresses(n),
+                &["worker".into()],
+                &Location::default(),
+            );
         }
         let machine = |n| {
             let config = Config::new(member_id(n), BootGeneration(1), cluster_id(1), addresses(n));

@@ -43,6 +43,13 @@ pub(super) static SECTIONS: &[ConfigSection] = &[
         /// Number of members that run each shared task; 0 means all. With 2 or more, a task goes on
         /// without a pause when a member fails. Fewer lets the cluster carry more tasks.
         "task-members" = Int(0), Between(0, 1000);
+        /// Name of the zone that this member is in, such as a data centre or a rack. With
+        /// `task-members`, the members of a task are in different zones. Members without a zone
+        /// count as one zone.
+        "zone" = Text("");
+        /// Name of the machine that this member runs on, if members may share one. Members of a task
+        /// that have to be in the same zone are on different nodes.
+        "node" = Text("");
         /// Ed25519 public keys (32 bytes in base64) whose tokens may add and remove members. The
         /// Kubernetes operator uses one.
         "admin-keys" = List(&[]);

@@ -101,6 +101,7 @@ fn member_config(config: &Config, addresses: Addresses) -> member::Config {
         gossip_sync_interval: config.cluster.gossip_sync_interval,
         keys: KeyRing::sealed(keys::configured(&config.cluster)),
         has_seeds: !config.cluster.seeds.is_empty(),
+        location: config.cluster.location.clone(),
         task_members: config.cluster.task_members,
         redundancy: config.alert.redundancy,
         delay_per_member: config.alert.delay_per_member,
