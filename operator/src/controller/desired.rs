@@ -11,7 +11,7 @@ use crate::crd::{Image, KapacitorCluster, KapacitorClusterSpec, SecretKeyRef};
 use crate::name::Names;
 
 /// Options that the operator sets, `section.key` or a whole section.
-const OWNED: [&str; 26] = [
+const OWNED: [&str; 28] = [
     "hostname",
     "data_dir",
     "influxdb",
@@ -30,6 +30,8 @@ const OWNED: [&str; 26] = [
     "cluster.seeds",
     "cluster.keys",
     "cluster.keys-file",
+    "cluster.zone",
+    "cluster.node",
     "rpc.bind-address",
     "rpc.advertise-address",
     "load",

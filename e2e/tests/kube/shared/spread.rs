@@ -74,3 +74,12 @@ fn scaling_out_lowers_the_cpu_of_each_member() {
     let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("{figures}\n").as_bytes());
     assert!(after.iter().all(|used| *used < 0.8 * least), "{figures}");
 }
+
+#[test]
+fn a_member_knows_the_zone_and_the_name_of_its_node() {
+    let Some(space) = Space::new("zone") else { return };
+    let cluster = Cluster::apply(&space, "{replicas: 1, storage: {size: 64Mi}}");
+    cluster.await_sync(1, SOON);
+    let member = &must(cluster.view(0))["members"][0];
+    assert_eq!((&member["zone"], &member["node"]), (&json!("zone-a"), &json!("e2e")));
+}

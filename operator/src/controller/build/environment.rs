@@ -10,6 +10,8 @@ use crate::name::HTTP_PORT;
 
 /// Label that Kubernetes gives each pod of a set.
 const INDEX_LABEL: &str = "metadata.labels['apps.kubernetes.io/pod-index']";
+/// Label that Kubernetes 1.35 and later copy from the node. Without it, the variable is empty.
+const ZONE_LABEL: &str = "metadata.labels['topology.kubernetes.io/zone']";
 
 /// Later variables can refer to earlier ones.
 pub(super) fn environment(desired: &Desired) -> Vec<Value> {
@@ -18,6 +20,8 @@ pub(super) fn environment(desired: &Desired) -> Vec<Value> {
         json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}),
         json!({"name": "KAPACITOR_HOSTNAME", "value": host}),
         json!({"name": "KAPACITOR_CONFIG_PATH", "value": format!("{CONFIG_DIR}/{FILE}")}),
+        json!({"name": "KAPACITOR_CLUSTER_ZONE", "valueFrom": {"fieldRef": {"fieldPath": ZONE_LABEL}}}),
+        json!({"name": "KAPACITOR_CLUSTER_NODE", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}),
     ];
     if desired.spec.tls.api.is_some() {
         // For `kapacitorctl` and `kapacitor` in the pod.

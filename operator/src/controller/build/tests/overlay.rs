@@ -81,6 +81,7 @@ fn variables_of_the_operator_are_refused() {
         "KAPACITOR_INFLUXDB_0_URLS_0",
         "KAPACITOR_INFLUXDB_PASSWORD",
         "KAPACITOR_CLUSTER_ADMIN_KEYS_0",
+        "KAPACITOR_CLUSTER_ZONE",
         "KAPACITOR_LOAD_DIR",
     ] {
         env(owned, Some(&format!("must not set {owned}")));
