@@ -22,6 +22,7 @@ mod recorded;
 mod silence;
 mod snapshots;
 mod udf;
+mod window_tags;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

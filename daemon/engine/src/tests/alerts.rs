@@ -105,32 +105,6 @@ fn annotations_are_rendered_and_an_empty_or_failing_one_is_left_out() {
 }
 
 #[test]
-fn an_event_has_the_tags_that_all_points_of_its_window_share() {
-    let points = ["m,k=a,dc=n,cpu=0 v=1 0", "m,k=a,dc=n,cpu=1 v=1 1", "m,k=a,dc=s v=1 10000000000"];
-    for (nodes, expect) in [
-        ("|window().period(10s).every(10s)|mean('v')", "dc=n"),
-        ("|window().period(10s).every(10s)", "dc=n"),
-        ("|window().periodCount(2).everyCount(2)|mean('v')|window().period(1s)", "dc=n"),
-        ("|window().period(10s).every(10s)|mean('v')|default().tag('dc', 'x')", ""),
-        ("|window().period(10s).every(10s)|mean('v')|groupBy()", ""),
-        ("", ""),
-    ] {
-        let script =
-            format!("stream|from().groupBy('k'){nodes}|alert().crit(lambda: TRUE).topic('x')");
-        let mut bench = Bench::start(&script, &settings()).expect("starts");
-        bench.task.handle_points(Time(10_000_000_000), &points.map(point), &super::Nowhere);
-        let mut effects = std::iter::from_fn(|| bench.task.poll_effect());
-        let tags = effects.find_map(|effect| match effect {
-            Effect::Raise { body, .. } => Some(body.data.window_tags.clone()),
-            _ => None,
-        });
-        let tags: String =
-            tags.expect("an event").iter().map(|(k, v)| [&**k, "=", &**v].concat()).collect();
-        assert_eq!(tags, expect, "{nodes}");
-    }
-}
-
-#[test]
 fn an_event_carries_data_source_and_position() {
     let script = "stream|from().groupBy('k')|alert().crit(lambda: \"v\" > 20.0).topic('x')\
                   .category('c').noRecoveries()";
