@@ -27,6 +27,7 @@ use crate::cluster::call::{CONTENT_TYPE, RETRY_AFTER_MS};
 use crate::cluster::member_handle::MemberHandle;
 use crate::cluster::remote_log::{LOG, RemoteFollowers};
 use crate::input::write_body;
+use crate::status::check::{CHECK, Checks};
 use crate::status::problems::{PROBLEMS, Problems};
 use crate::system::clock;
 use crate::tasks::ending::{END_ALERTS, HAS_TASK};
@@ -37,6 +38,7 @@ pub(crate) struct Port {
     pub(crate) app: Arc<App>,
     pub(crate) problems: Arc<Problems>,
     pub(crate) followers: Arc<RemoteFollowers>,
+    pub(crate) checks: Arc<Checks>,
 }
 
 struct Caller {
@@ -155,6 +157,9 @@ impl Port {
         let app = &self.app;
         let answer = match &*about {
             PROBLEMS => return self.problems.take(from, &json),
+            CHECK => {
+                self.checks.own(app).await.map_err(|_| Refusal::NotNow("going down".into()))?
+            }
             HISTORY => {
                 json!(app.services.history.read(parse(&json)?, &app.member_id.to_string()).await)
             }

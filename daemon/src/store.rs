@@ -8,6 +8,7 @@
 //! then calls `store.put(TASKS, id, &task)` or `store.list(TASKS)`. Rows that a state machine encodes itself
 //! go through [`Change`] and [`Store::rows`] as bytes.
 
+pub(crate) mod backup;
 pub(crate) mod crashes;
 mod database;
 pub(crate) mod files;

@@ -23,6 +23,7 @@ mod put;
 mod ready;
 pub(crate) mod recordings;
 pub(crate) mod replays;
+mod restore;
 pub(crate) mod runner;
 pub(crate) mod script;
 pub(crate) mod shared;

@@ -110,17 +110,26 @@ impl Context {
 
     /// Logs and publishes an event about a resource.
     pub async fn publish(&self, about: &impl Object, type_: EventType, reason: &str, note: &str) {
-        let namespace = &about.meta().namespace;
-        let name = &about.meta().name;
+        self.publish_about(&about.object_ref(&()), type_, reason, note).await;
+    }
+
+    /// [`Self::publish`] for callers that do not have the whole resource.
+    pub async fn publish_about(
+        &self,
+        about: &ObjectReference,
+        type_: EventType,
+        reason: &str,
+        note: &str,
+    ) {
+        let ObjectReference { namespace, name, .. } = about;
         tracing::info!(namespace, name, reason, "{note}");
         // The recorder merges events that differ only in their note; a unique action prevents that.
         let action =
             format!("Reconcile-{:08x}", xxhash_rust::xxh3::xxh3_64(note.as_bytes()) as u32);
         let note = Some(shorten(note, MAX_NOTE));
         let event = Event { type_, reason: reason.to_owned(), note, action, secondary: None };
-        let regarding: ObjectReference = about.object_ref(&());
         // A namespace that is being deleted rejects new events.
-        if let Err(error) = self.recorder.publish(&event, &regarding).await {
+        if let Err(error) = self.recorder.publish(&event, about).await {
             tracing::debug!(%error, reason, "failed to publish an event");
         }
     }

@@ -78,6 +78,7 @@ pub const MAX_REPLICAS: i32 = 100;
     plural = "kapacitorclusters",
     shortname = "kc",
     category = "all",
+    category = "kapacitor",
     namespaced,
     derive = "PartialEq",
     status = "KapacitorClusterStatus",

@@ -1,9 +1,10 @@
-//! The metrics at `/metrics`. Those about clusters are computed from their status at each scrape.
+//! The metrics at `/metrics`. Those about resources are computed from their status at each scrape.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use kube::ResourceExt as _;
+use parking_lot::Mutex;
 use prometheus::core::Collector;
 use prometheus::{
     HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
@@ -15,11 +16,21 @@ use crate::crd::KapacitorCluster;
 /// Buckets for the duration of a reconcile, in seconds.
 const BUCKETS: [f64; 8] = [0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0, 60.0];
 
+/// The condition `Ready` of a task, template or handler.
+pub struct DefinitionReadiness {
+    pub kind: String,
+    pub namespace: String,
+    pub name: String,
+    pub reason: String,
+    pub is_ready: bool,
+}
+
 /// The metrics of the process.
 pub struct Metrics {
     registry: Registry,
     reconciliations: IntCounterVec,
     reconcile_seconds: HistogramVec,
+    definitions: Mutex<Vec<DefinitionReadiness>>,
     pub leader: IntGauge,
     pub crd_missing: IntGauge,
     pub subscriptions_dropped: IntCounter,
@@ -54,6 +65,7 @@ impl Default for Metrics {
                 "subscriptions_orphaned_total",
                 "Members whose subscriptions were left behind when their cluster was deleted.",
             ),
+            definitions: Mutex::default(),
             registry,
         }
     }
@@ -69,9 +81,17 @@ impl Metrics {
         self.reconcile_seconds.with_label_values(&[controller]).observe(duration.as_secs_f64());
     }
 
+    /// Replaces the list of all tasks, templates and handlers.
+    pub fn set_definitions(&self, definitions: Vec<DefinitionReadiness>) {
+        *self.definitions.lock() = definitions;
+    }
+
     /// Renders all metrics in the text format of Prometheus.
     pub fn render(&self, clusters: &[Arc<KapacitorCluster>]) -> String {
-        let families = [self.registry.gather(), cluster_metrics(clusters).gather()].concat();
+        let definitions = definition_metrics(&self.definitions.lock());
+        let families = [&self.registry, &cluster_metrics(clusters), &definitions]
+            .map(Registry::gather)
+            .concat();
         TextEncoder::new().encode_to_string(&families).expect("gathered families are valid")
     }
 }
@@ -101,6 +121,17 @@ fn cluster_metrics(clusters: &[Arc<KapacitorCluster>]) -> Registry {
     registry
 }
 
+fn definition_metrics(definitions: &[DefinitionReadiness]) -> Registry {
+    let registry = Registry::new();
+    let ready = opts("definition_ready", "1 if a task, template or handler is Ready, 0 if not.");
+    let ready =
+        register(&registry, IntGaugeVec::new(ready, &["kind", "namespace", "name", "reason"]));
+    for DefinitionReadiness { kind, namespace, name, reason, is_ready } in definitions {
+        ready.with_label_values(&[kind, namespace, name, reason]).set((*is_ready).into());
+    }
+    registry
+}
+
 fn opts(name: &str, help: &str) -> Opts {
     Opts::new(name, help).namespace("kapacitor_operator")
 }
@@ -121,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clusters_are_reported_from_their_status() {
+    fn resources_are_reported_from_their_status() {
         let condition = |type_: &str, status: &str| {
             json!({"type": type_, "status": status, "reason": "r", "message": "",
                 "lastTransitionTime": "2026-01-01T00:00:00Z"})
@@ -132,11 +163,21 @@ mod tests {
         }});
         let metrics = Metrics::default();
         metrics.reconciled("c", false, Duration::ZERO);
+        let [kind, namespace, name, reason] =
+            ["KapacitorTask", "ns", "cpu", "Failing"].map(String::from);
+        metrics.set_definitions(vec![DefinitionReadiness {
+            kind,
+            namespace,
+            name,
+            reason,
+            is_ready: false,
+        }]);
         let text = metrics.render(&[Arc::new(serde_json::from_value(cluster).expect("valid"))]);
         for line in [
             r#"members{cluster="demo",namespace="ns",state="InSync"} 1"#,
             r#"cluster_condition{cluster="demo",namespace="ns",type="Ready"} 0"#,
             r#"reconciliations_total{controller="c",outcome="error"} 0"#,
+            r#"definition_ready{kind="KapacitorTask",name="cpu",namespace="ns",reason="Failing"} 0"#,
             "managed_clusters 1",
             "subscriptions_orphaned_total 0",
         ] {

@@ -34,6 +34,20 @@ groups:
         annotations:
           summary: A cluster does not match its spec
           description: Cluster {{ $labels.namespace }}/{{ $labels.cluster }} has not been ready for 15 minutes.
+      - alert: KapacitorRuleNotWorking
+        expr: max by (namespace, kind, name) (kapacitor_operator_definition_ready{reason!="Pending"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A task, template or handler does not work
+          description: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has not been ready for 5 minutes.'
+      - alert: KapacitorRulesPending
+        expr: count by (namespace) (max by (namespace, kind, name) (kapacitor_operator_definition_ready{reason="Pending"}))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Tasks, templates or handlers wait for their cluster
+          description: 'Resources in namespace {{ $labels.namespace }} have been pending for 30 minutes: {{ $value }}.'
       - alert: KapacitorOrphanedSubscriptions
         expr: max by (namespace, cluster) (kapacitor_operator_cluster_condition{type="SubscriptionsClean"}) == 0
         for: 1h

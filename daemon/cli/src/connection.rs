@@ -1,7 +1,5 @@
 //! The global flags and environment variables, which select the member to connect to.
 
-use std::time::Duration;
-
 use client::{Client, Options, Trust};
 
 use crate::command::{Call, Failure};
@@ -20,9 +18,6 @@ const URL_HELP: &str = "the member's HTTP API: http://[USER:PASSWORD@]HOST:PORT\
 const CONFIG_HELP: &str = "the local member's kapacitor.conf, to find its address and admin token\n\
     (default: $KAPACITOR_CONFIG_PATH, or the file that kapacitord would use)";
 
-/// Timeout for requests to other members, which should respond within seconds.
-const PEER_TIMEOUT: Duration = Duration::from_secs(20);
-
 impl Call {
     /// A client for the selected member, with the credentials that are available on this host.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
@@ -31,18 +26,6 @@ impl Call {
         let url = url.or_else(|| token::local_url(self.value("config"), &self.environment));
         let url = url.unwrap_or_else(|| Options::default().url);
         token::log_in(self, self.connect(Options { url, ..Options::default() })?)
-    }
-
-    /// A client for another member, optionally with the credentials of `login`. The local `admin.token` is never sent,
-    /// as only the local member knows it.
-    pub(crate) fn peer_client(
-        &self,
-        url: String,
-        login: Option<&Client>,
-    ) -> Result<Client, Failure> {
-        let client = self.connect(Options { url, timeout: PEER_TIMEOUT, ..Options::default() })?;
-        let Some(login) = login else { return Ok(client) };
-        Ok(client.with_login_of(login).with_token(token::from_variable(&self.environment)?))
     }
 
     /// A client that sends no credentials except those in its URL.

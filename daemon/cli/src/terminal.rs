@@ -1,7 +1,9 @@
 //! All output goes through this module. It may contain text from points and from other servers, so control characters
 //! are escaped: they could clear the terminal, write to the clipboard, or hide earlier output.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::fs::File;
+use std::io::{self, IsTerminal, Write as _};
+use std::os::fd::AsFd;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -36,6 +38,23 @@ fn coloured(text: String) -> String {
 
 pub(crate) fn print_error(text: &str) {
     let _ = io::stderr().write_all(escape(text).as_bytes());
+}
+
+/// Standard output for data that cannot be escaped. Fails if it is a terminal.
+pub(crate) fn binary_output() -> Result<File, String> {
+    redirected(&io::stdout())
+}
+
+/// Standard input for data that a terminal would corrupt. Fails if it is one.
+pub(crate) fn binary_input() -> Result<File, String> {
+    redirected(&io::stdin())
+}
+
+fn redirected(stream: &(impl AsFd + IsTerminal)) -> Result<File, String> {
+    if stream.is_terminal() {
+        return Err("the data is binary: use a pipe or a file, and kubectl exec without -t".into());
+    }
+    stream.as_fd().try_clone_to_owned().map(File::from).map_err(|error| error.to_string())
 }
 
 /// If standard error is a terminal, shows a progress line there while the command runs. It has its own thread, so it

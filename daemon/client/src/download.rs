@@ -8,7 +8,7 @@ use crate::request::{ApiPath, UrlQuery};
 use crate::{Address, Client, Error};
 
 /// Replaces the client's timeout, which cannot be switched off for one request.
-const TIMEOUT: Duration = Duration::from_hours(24 * 365);
+pub(crate) const TIMEOUT: Duration = Duration::from_hours(24 * 365);
 
 #[derive(Debug)]
 pub struct Download {

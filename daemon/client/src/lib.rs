@@ -12,6 +12,7 @@ mod request;
 mod resource;
 
 pub mod apply;
+pub mod backup;
 pub mod cluster;
 pub mod config;
 pub mod download;

@@ -35,7 +35,13 @@ pub struct ManagedState {
     /// False for an enabled task that is not running.
     #[serde(rename = "ready")]
     pub is_ready: bool,
-    /// The reason why it is not running, or its entry in the list of problems.
+    /// True for a task that other members run instead of this one.
+    #[serde(default, rename = "elsewhere")]
+    pub is_elsewhere: bool,
+    /// Set if it does not work on this member.
+    #[serde(default)]
+    pub fault: Option<Fault>,
+    /// The details of the fault, or else its entry in this member's list of problems.
     pub error: String,
     /// The number of alerts that are not OK: those of a task, or those in the topic of a handler.
     pub firing: usize,
@@ -43,6 +49,38 @@ pub struct ManagedState {
     pub databases: Vec<String>,
     /// [`ManagedTask::influxdb`], if the task queries or writes.
     pub influxdb: Option<String>,
+}
+
+/// The reason why a valid task or handler does not work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fault {
+    /// The task failed to start, or was stopped.
+    NotRunning,
+    /// It sends to a service that is not set up in the member's configuration.
+    NotConfigured,
+    /// The last attempt of the handler failed.
+    CannotDeliver,
+    /// The task fails on every input. Also a fault that only a later release knows.
+    #[serde(other)]
+    Failing,
+}
+
+impl ManagedState {
+    /// The state of a definition that works.
+    pub fn new(key: DefinitionKey, revision: String) -> Self {
+        Self {
+            key,
+            revision,
+            is_ready: true,
+            is_elsewhere: false,
+            fault: None,
+            error: String::new(),
+            firing: 0,
+            databases: Vec::new(),
+            influxdb: None,
+        }
+    }
 }
 
 /// Creates, replaces or deletes a definition.

@@ -92,11 +92,6 @@ impl Client {
         Self { token, ..self }
     }
 
-    /// Copies the user name and password, but not the token, from another client.
-    pub fn with_login_of(self, other: &Self) -> Self {
-        Self { login: other.login.clone(), ..self }
-    }
-
     /// Appends `hint` to 401 and 403 errors, to explain why no credentials were sent.
     pub fn with_login_hint(self, hint: String) -> Self {
         Self { login_hint: Some(hint), ..self }
@@ -181,7 +176,7 @@ impl Client {
         Err(Error::Refused { status: code, text })
     }
 
-    async fn read(&self, response: Response) -> Result<ApiResponse<'_>, Error> {
+    pub(crate) async fn read(&self, response: Response) -> Result<ApiResponse<'_>, Error> {
         let headers = response.headers().clone();
         let body = read(response, self.memory).await.map_err(|error| self.read_error(error))?;
         Ok(ApiResponse { address: &self.address, headers, body })

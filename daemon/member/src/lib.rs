@@ -34,7 +34,7 @@ pub use member::{Member, Placement};
 pub use output::{Done, LogLine, Output, Severity};
 pub use persist::{
     Damaged, StoreKey, TABLES, Write, WriteNumber, peer_digests, stored_boot, stored_cluster,
-    stored_key, stored_member,
+    stored_key, stored_member, stored_specs,
 };
 pub use view::{
     Callee, ClusterView, Cut, MemberView, NextSource, PeerSync, Readiness, ReplicationView,

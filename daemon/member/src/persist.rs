@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use gossip::Key;
 use model::{BootGeneration, ClusterId, MemberId, Str, wire};
-use rpc::{ClusterState, Digests, SpecKey, TopicState};
+use rpc::{ClusterState, Digests, SpecKey, SpecState, TopicState};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -164,4 +164,9 @@ pub fn stored_key(stored: &Stored) -> Result<Option<Key>, Damaged> {
 /// The boot generation of the previous start. Pass its `BootGeneration::next` to the member.
 pub fn stored_boot(stored: &Stored) -> Result<Option<BootGeneration>, Damaged> {
     Ok(stored.identity()?.map(|row| row.boot))
+}
+
+/// All specs, including tombstones.
+pub fn stored_specs(stored: &Stored) -> Result<Vec<(SpecKey, SpecState)>, Damaged> {
+    stored.rows_of(SPECS).map(|bytes| decode("a spec", bytes)).collect()
 }

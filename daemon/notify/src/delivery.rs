@@ -169,6 +169,11 @@ impl Delivery {
         self.update(handler, |queue, _| queue.parallel = parallel.max(1));
     }
 
+    /// Forgets the last error of a handler, which says nothing about its new definition.
+    pub fn forget_error(&mut self, handler: &HandlerName) {
+        self.update(handler, |queue, _| queue.forget_error());
+    }
+
     /// Queues an event for a handler, unless `key` is already pending for it. The timeout counts
     /// from `since`, the earliest time at which any member could have sent the event.
     pub fn offer(

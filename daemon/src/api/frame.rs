@@ -12,7 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use super::ErrorPage;
 use super::response::{ApiError, ApiResult, raw};
 use super::routes::is_page;
-use crate::access::listener::BODY_LIMIT;
+use crate::access::listener::{BODY_LIMIT, bodies};
 use crate::app::App;
 use crate::system::{clock, fault};
 
@@ -55,7 +55,7 @@ pub(super) async fn frame(
         let text = "web pages from other addresses may not make changes: to allow this one, add its address to \
                     allowed-origins in [http] of this member's configuration";
         refuse(ApiError::new(StatusCode::FORBIDDEN, text))
-    } else if length > Some(BODY_LIMIT as u64) {
+    } else if length > Some(BODY_LIMIT as u64) && !bodies::goes_to_disk(&uri) {
         let text = format!("the body is larger than {BODY_LIMIT} bytes; send less at once");
         refuse(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
     } else {

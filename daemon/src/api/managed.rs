@@ -7,10 +7,10 @@ use alert::{HandlerSpec, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
-use client::managed::{DefinitionKey, DefinitionKind, ManagedChange, ManagedState};
+use client::managed::{DefinitionKey, DefinitionKind, Fault, ManagedChange, ManagedState};
 use member::{Command, Member};
 use notify::{Handler, HandlerError};
-use receiver::KindError;
+use receiver::{Action, KindError, Sections};
 use rpc::SpecKey;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -19,7 +19,8 @@ use super::AppState;
 use super::response::{ApiError, ApiResult, ok, raw};
 use crate::access::auth::host::HostRight;
 use crate::access::auth::permissions::Caller;
-use crate::status::problems::Problems;
+use crate::status::problems::{Problem, Problems, RECEIVER, SECTION, TASK_FAILS};
+use crate::tasks::findings::missing_section;
 use crate::tasks::managed::{conflict, rejection};
 use crate::tasks::{TaskError, TaskResult};
 
@@ -43,23 +44,13 @@ struct FiringCounts {
 pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
     let (handlers, firing) = app.member.look(|it| (handlers(it), count_firing(it))).await?;
     let mut managed = app.tasks.managed();
-    managed.extend(handlers.iter().filter_map(|json| {
-        let HandlerSpec { id, topic, managed, .. } =
-            HandlerSpec::from_json(json.as_bytes()).ok()?;
-        Some(ManagedState {
-            key: DefinitionKey { kind: DefinitionKind::Handler, id, topic },
-            revision: managed?.revision,
-            is_ready: true,
-            error: String::new(),
-            firing: 0,
-            databases: Vec::new(),
-            influxdb: None,
-        })
-    }));
-    // Reversed, so that the worst problem of a subject wins.
-    let problems = problems.all().into_iter().rev();
-    let problems: BTreeMap<_, _> =
-        problems.map(|it| (it.problem.subject, it.problem.text)).collect();
+    let sections = app.services.sections();
+    managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
+    let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
+    // The list lags behind changes by up to a minute for this kind, so the states have checked the sections themselves.
+    for problem in problems.own().into_iter().filter(|it| it.kind != SECTION) {
+        by_subject.entry(problem.subject.clone()).or_default().push(problem);
+    }
     for state in &mut managed {
         let DefinitionKey { kind, id, topic } = &state.key;
         let (subject, firing) = match kind {
@@ -70,12 +61,40 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
             }
         };
         state.firing = firing.copied().unwrap_or(0);
-        if state.error.is_empty() {
-            state.error = problems.get(&subject).cloned().unwrap_or_default();
+        if let Some(problems) = by_subject.get(&subject).filter(|_| state.fault.is_none()) {
+            let problem = problems.iter().find(|it| fault_of(it).is_some()).unwrap_or(&problems[0]);
+            state.fault = fault_of(problem);
+            state.error.clone_from(&problem.text);
         }
     }
     let body = serde_json::to_vec(&Inventory { managed }).map_err(ApiError::failed)?;
     Ok(raw(StatusCode::OK, body))
+}
+
+/// Returns `None` for a handler that is not managed.
+fn handler_state(json: &str, sections: &Sections) -> Option<ManagedState> {
+    let spec = HandlerSpec::from_json(json.as_bytes()).ok()?;
+    let key = DefinitionKey {
+        kind: DefinitionKind::Handler,
+        id: spec.id.clone(),
+        topic: spec.topic.clone(),
+    };
+    let mut state = ManagedState::new(key, spec.managed.as_ref()?.revision.clone());
+    let action = Action::parse(&spec.kind, &spec.options).ok();
+    if let Some(finding) = action.and_then(|action| missing_section(sections, &action)) {
+        state.fault = Some(Fault::NotConfigured);
+        state.error = spec.redact(&finding.to_string());
+    }
+    Some(state)
+}
+
+/// Returns `None` for problems in spite of which a definition works, such as a gap.
+fn fault_of(problem: &Problem) -> Option<Fault> {
+    match &*problem.kind {
+        RECEIVER => Some(Fault::CannotDeliver),
+        TASK_FAILS => Some(Fault::Failing),
+        _ => None,
+    }
 }
 
 fn handlers(member: &Member) -> Vec<model::Str> {

@@ -18,6 +18,7 @@ use crate::access::auth::permissions::Needs::{
     self, Admin, Any, Api, ConfigApi, Nothing, Read, Silence, WritePoints,
 };
 use crate::app::App;
+use crate::status::check::Checks;
 
 pub(crate) struct Route {
     method: Method,
@@ -59,7 +60,8 @@ pub(super) fn is_page(path: &str) -> bool {
 
 /// The routes below `/kapacitor/v1`.
 fn v1() -> impl Iterator<Item = Route> {
-    let check = check::get.layer(Extension(check::LastCheck::default()));
+    let check = check::get.layer(Extension(Arc::<Checks>::default()));
+    let restore = storage::restore.layer(Extension(storage::RestoreLock::default()));
     let own = [
         route("GET /ping", Any, server::ping),
         route("GET /live", Nothing, server::ping),
@@ -93,6 +95,7 @@ fn v1() -> impl Iterator<Item = Route> {
         route("GET /service-tests/{name}", Api, service_tests::get),
         route("POST /service-tests/{name}", Api, service_tests::run),
         route("GET /storage/backup", Admin, storage::backup),
+        route("POST /storage/restore", Admin, restore),
         route("GET /storage/stores", Api, storage::stores),
         route("POST /storage/stores/{name}", Api, storage::change),
         route("GET /users", Api, users::list),

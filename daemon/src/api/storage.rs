@@ -1,21 +1,36 @@
-//! `/storage`: online backups, and the list of stores that the original has.
+//! `/storage`: backing up and restoring a running member, and the list of stores that the original has.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::Path;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::IntoResponse as _;
+use futures::TryStreamExt as _;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::io::AsyncWriteExt as _;
 use tokio::task::block_in_place;
+use tokio::time::timeout;
 use tokio_util::io::ReaderStream;
 
 use super::AppState;
 use super::request::decode;
 use super::response::{ApiError, ApiResult, Streamed, no_content, ok};
+use crate::store::backup::Upload;
 use crate::tasks::link::Link;
 
 const CHUNK_BYTES: usize = 64 << 10;
+
+/// Limits for a backup that is uploaded. It goes to the disk, so those for other request bodies do not apply.
+const MAX_BACKUP_BYTES: usize = 1 << 30;
+const UPLOAD_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Allows one restore at a time.
+pub(super) type RestoreLock = Arc<tokio::sync::Mutex<()>>;
 
 const STORES: [&str; 6] = ["handler-specs", "load", "overrides", "recordings", "replays", "tasks"];
 
@@ -31,6 +46,36 @@ pub(super) async fn backup(app: AppState) -> ApiResult {
     ];
     let chunks = ReaderStream::with_capacity(tokio::fs::File::from(file), CHUNK_BYTES);
     Ok((headers, Extension(Streamed), Body::from_stream(chunks)).into_response())
+}
+
+/// `POST /storage/restore`: adds the definitions of the backup in the body.
+pub(super) async fn restore(app: AppState, lock: Extension<RestoreLock>, body: Body) -> ApiResult {
+    let _restoring = lock.lock().await;
+    let path = app.config.storage.database.with_extension("restore");
+    let upload = timeout(UPLOAD_TIMEOUT, receive(path, body)).await;
+    let upload = upload.map_err(|_| ApiError::bad("the backup took too long to arrive"))??;
+    let backup = block_in_place(|| upload.open());
+    let backup =
+        backup.map_err(|why| ApiError::bad(format!("this is not a complete backup: {why}")))?;
+    Ok(ok(&json!(app.tasks.restore(&backup).await?)))
+}
+
+async fn receive(path: PathBuf, body: Body) -> ApiResult<Upload> {
+    let failed = |error| ApiError::failed(format!("failed to store the backup: {error}"));
+    let (upload, file) = block_in_place(|| Upload::create(path)).map_err(failed)?;
+    let mut file = tokio::fs::File::from(file);
+    let mut chunks = body.into_data_stream();
+    let mut bytes = 0;
+    while let Some(chunk) = chunks.try_next().await.map_err(ApiError::bad)? {
+        bytes += chunk.len();
+        if bytes > MAX_BACKUP_BYTES {
+            let text = format!("the backup is larger than {MAX_BACKUP_BYTES} bytes");
+            return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+        }
+        file.write_all(&chunk).await.map_err(failed)?;
+    }
+    file.flush().await.map_err(failed)?;
+    Ok(upload)
 }
 
 /// `GET /storage/stores`

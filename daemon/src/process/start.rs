@@ -225,6 +225,7 @@ fn serve_rpc(app: &Arc<App>, problems: &Arc<Problems>, socket: TcpListener) -> S
         app: app.clone(),
         problems: problems.clone(),
         followers: Arc::default(),
+        checks: Arc::default(),
     });
     let limits = ListenerLimits {
         closed_connections: app.closed_connections.clone(),

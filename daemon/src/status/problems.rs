@@ -25,6 +25,7 @@ use crate::app::App;
 use crate::system::clock;
 use clocks::{Comparison, Zone};
 use kinds::{KINDS, Symptom};
+pub(crate) use kinds::{RECEIVER, SECTION, TASK_FAILS};
 use observer::Observer;
 pub(crate) use share::PROBLEMS;
 
@@ -112,6 +113,11 @@ impl Problems {
     /// The problems of all members, with equal ones merged.
     pub(crate) fn all(&self) -> Vec<ClusterProblem> {
         self.lock().all()
+    }
+
+    /// All problems of this member, the worst first.
+    pub(crate) fn own(&self) -> Vec<Problem> {
+        self.lock().lasting().map(|(_, problem)| problem.clone()).collect()
     }
 
     /// The number of this member's problems for every kind.
@@ -255,7 +261,7 @@ impl ProblemList {
     /// The subjects of the handlers that fail on other members.
     fn failing_elsewhere(&self) -> BTreeSet<String> {
         let problems = self.others.values().flat_map(|report| &report.problems);
-        let handlers = problems.filter(|problem| problem.kind == kinds::RECEIVER);
+        let handlers = problems.filter(|problem| problem.kind == RECEIVER);
         handlers.map(|problem| problem.subject.clone()).collect()
     }
 

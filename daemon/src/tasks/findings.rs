@@ -109,7 +109,8 @@ impl Tasks {
         let missing = missing.into_iter().filter(|(data, _)| !self.has_own_source(*data));
         found.extend(missing.map(|(_, finding)| finding));
         let sections = self.runner.context.services.sections();
-        found.extend(checked.actions().filter_map(|action| missing_section(&sections, &action)));
+        let actions = script::actions(&checked.plan);
+        found.extend(actions.filter_map(|action| missing_section(&sections, &action)));
         found.dedup();
         found
     }

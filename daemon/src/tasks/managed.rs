@@ -1,7 +1,7 @@
 //! Tasks and templates that a controller manages (`/managed`). A batch of changes is stored in one transaction.
 
 use client::managed::{
-    DefinitionKey, DefinitionKind, ManagedChange, ManagedState, ManagedTask, Rejection,
+    DefinitionKey, DefinitionKind, Fault, ManagedChange, ManagedState, ManagedTask, Rejection,
     RejectionKind,
 };
 use engine::Plan;
@@ -11,34 +11,41 @@ use tick::VarType;
 use super::definition::{
     Dbrp, Management, TaskDefinition, TaskKind, TaskRequest, TaskStatus, check_id,
 };
+use super::findings::missing_section;
 use super::{Edit, TaskError, TaskResult, Tasks, script};
 use crate::access::auth::host::HostRight;
 
 impl Tasks {
     /// Returns the managed tasks and templates, without their alerts and problems.
     pub(crate) fn managed(&self) -> Vec<ManagedState> {
-        let state = |kind, id: &str, management: &Management| ManagedState {
-            key: DefinitionKey { kind, id: id.to_owned(), topic: String::new() },
-            revision: management.revision.clone(),
-            is_ready: true,
-            error: String::new(),
-            firing: 0,
-            databases: Vec::new(),
-            influxdb: management.influxdb.clone(),
+        let state = |kind, id: &str, management: &Management| {
+            let key = DefinitionKey { kind, id: id.to_owned(), topic: String::new() };
+            let influxdb = management.influxdb.clone();
+            ManagedState { influxdb, ..ManagedState::new(key, management.revision.clone()) }
         };
+        let sections = self.runner.context.services.sections();
+        let lacks_section =
+            |plan: &Plan| script::actions(plan).find_map(|it| missing_section(&sections, &it));
         let known = self.definitions.lock();
         let templates = known.templates.values();
         let templates = templates
             .filter_map(|it| Some(state(DefinitionKind::Template, &it.id, it.managed.as_ref()?)));
         let tasks = known.tasks.values().filter_map(|(task, run)| {
             let state = state(DefinitionKind::Task, &task.id, task.managed.as_ref()?);
-            let error = self.run_error(&task.id, run).unwrap_or_default();
+            let stopped = self.run_error(&task.id, run).map(|error| (Fault::NotRunning, error));
+            let is_running = run.is_started() && stopped.is_none();
+            let unconfigured = || {
+                let finding = self.runner.find_in_plan(&task.id, lacks_section)?;
+                Some((Fault::NotConfigured, finding.to_string()))
+            };
+            let (fault, error) = stopped.or_else(unconfigured).unzip();
             let streams = task.dbrps.iter().filter(|_| task.kind == TaskKind::Stream);
             Some(ManagedState {
-                is_ready: task.status == TaskStatus::Disabled
-                    || run.is_started() && error.is_empty(),
+                is_ready: task.status == TaskStatus::Disabled || is_running,
+                is_elsewhere: run.is_elsewhere,
                 databases: streams.map(|dbrp| dbrp.db.clone()).collect(),
-                error,
+                fault,
+                error: error.unwrap_or_default(),
                 ..state
             })
         });

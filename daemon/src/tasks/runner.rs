@@ -506,6 +506,11 @@ impl Runner {
         self.handles.lock().keys().cloned().collect()
     }
 
+    /// The value that `find` returns for the plan of a task, if it runs.
+    pub(super) fn find_in_plan<T>(&self, id: &str, find: impl Fn(&Plan) -> Option<T>) -> Option<T> {
+        find(&self.handle(id)?.spec.plan)
+    }
+
     /// The first running task for whose id and plan `find` returns a value.
     pub(super) fn find_in_plans<T>(
         &self,

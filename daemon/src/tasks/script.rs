@@ -24,14 +24,8 @@ impl CheckedScript {
     /// Rejects handlers and files that the author has no permission for.
     pub(super) fn permit(&self, right: &HostRight) -> TaskResult {
         let reads = self.plan.directories().map(|dir| format!("reads the files of {dir:?}"));
-        let needs = reads.chain(self.actions().filter_map(|action| right.needed_by(&action)));
+        let needs = reads.chain(actions(&self.plan).filter_map(|action| right.needed_by(&action)));
         right.check(needs).map_err(TaskError::Forbidden)
-    }
-
-    /// Returns the script's handlers. Those with invalid options are skipped: they keep the task
-    /// from starting.
-    pub(super) fn actions(&self) -> impl Iterator<Item = Action> {
-        self.plan.handlers().filter_map(|(kind, json)| Action::parse(kind, json.as_object()?).ok())
     }
 
     /// Returns the dbrps of the script or those of the request. Exactly one of them must have some.
@@ -43,6 +37,11 @@ impl CheckedScript {
             (false, false) => Err(TaskError::Invalid(format!("cannot specify dbrp {both}"))),
         }
     }
+}
+
+/// Returns the handlers of a script. Those with invalid options are skipped: they keep the task from starting.
+pub(super) fn actions(plan: &Plan) -> impl Iterator<Item = Action> {
+    plan.handlers().filter_map(|(kind, json)| Action::parse(kind, json.as_object()?).ok())
 }
 
 /// Parses and evaluates the script of a task.

@@ -2,6 +2,7 @@
 //! state machines. Tests that need a separate process (signals, kill, a real InfluxDB) are in `e2e`.
 
 mod auth;
+mod backup;
 mod cluster;
 mod daemon;
 mod ending;

@@ -105,3 +105,58 @@ async fn secrets_of_a_handler_are_not_shown() {
     .await;
     assert!(history.contains("[REDACTED]") && !history.contains("127.0.0.1:1:"), "{history}");
 }
+
+/// The fault of each definition, by id.
+async fn faults(member: &Daemon) -> Json {
+    let states = member.get("/managed").await["managed"].take();
+    let fault =
+        |it: &Json| (it["key"]["id"].as_str().expect("an id").to_owned(), it["fault"].clone());
+    states.as_array().expect("a list").iter().map(fault).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_definition_that_does_not_work_has_a_fault_until_it_is_corrected() {
+    let member = Daemon::start().await;
+    let handler = |id: &str, kind: &str, options: Json| json!({"handler": {"id": id, "topic": "team.cpu", "kind": kind, "options": options}});
+    let changes = json!([
+        task("good", SCRIPT, json!({})),
+        task("typo", "stream|from()|where(lambda: \"valeu\" > 1.0)", json!({})),
+        task("inline", "stream|from()|alert().crit(lambda: FALSE).slack()", json!({})),
+        handler("slack", "slack", json!({})),
+        handler("closed", "tcp", json!({"address": "127.0.0.1:1"})),
+    ]);
+    assert!(change(&member, changes).await.is_empty());
+    let mut expect = json!({
+        "good": null, "typo": null, "closed": null, "inline": "not-configured", "slack": "not-configured",
+    });
+    assert_eq!(faults(&member).await, expect, "a missing service shows at once");
+
+    member.write("cpu value=90 1\ncpu value=91 2\ncpu value=92 3").await;
+    expect["typo"] = "failing".into();
+    expect["closed"] = "cannot-deliver".into();
+    until("the failures show", async || same(&faults(&member).await, &expect)).await;
+
+    let changes = json!([
+        task("typo", SCRIPT, json!({})),
+        handler("closed", "log", json!({"path": member.path("alerts.log")})),
+    ]);
+    assert!(change(&member, changes).await.is_empty());
+    expect["typo"] = Json::Null;
+    expect["closed"] = Json::Null;
+    until("the failures are gone", async || same(&faults(&member).await, &expect)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_clears_the_fault_of_a_handler_whose_alert_was_refused() {
+    let member = Daemon::start().await;
+    let handler = |path: &str| {
+        let options = json!({"url": format!("http://{}/{path}", member.http())});
+        json!({"handler": {"id": "post", "topic": "team.cpu", "kind": "post", "options": options}})
+    };
+    let is = async |fault: Json| same(&faults(&member).await["post"], &fault);
+    change(&member, json!([handler("write"), task("cpu", SCRIPT, json!({}))])).await;
+    member.write("cpu value=90").await;
+    until("the alert is refused", async || is("cannot-deliver".into()).await).await;
+    change(&member, json!([handler("other")])).await;
+    until("the fault is gone", async || is(Json::Null).await).await;
+}

@@ -1,6 +1,7 @@
 //! Scenarios under the operator that watches all namespaces.
 
 mod autoscale;
+mod backup;
 mod chart;
 mod cleanup;
 mod content;
@@ -10,6 +11,7 @@ mod influx;
 mod lifecycle;
 mod load;
 mod logins;
+mod rules;
 mod scale;
 mod spread;
 mod status_page;

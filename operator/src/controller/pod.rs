@@ -79,11 +79,16 @@ fn failure(container: &ContainerStatus) -> Option<String> {
     let Some(exit) = exit else {
         return Some(format!("{}: {}", reason?, waiting?.message.as_deref().unwrap_or_default()));
     };
+    let name = &container.name;
+    // The log of a process that was killed does not say why.
+    if exit.reason.as_deref() == Some("OOMKilled") {
+        return Some(format!("{name} ran out of memory (OOMKilled): raise its memory limit"));
+    }
     // With `terminationMessagePolicy: FallbackToLogsOnError`, the message is the end of the log.
     let log = exit.message.as_ref().or(exit.reason.as_ref()).map_or("", |it| it.trim());
     let lines: Vec<String> = log.lines().map(|line| shorten(line, LOG_LINE_BYTES)).collect();
     let tail = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
-    Some(format!("{} exited with code {}: {tail}", container.name, exit.exit_code))
+    Some(format!("{name} exited with code {}: {tail}", exit.exit_code))
 }
 
 fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
@@ -111,6 +116,8 @@ mod tests {
         let waiting = |reason: &str| json!({"waiting": {"reason": reason, "message": "details"}});
         let crashed =
             json!({"terminated": {"exitCode": 1, "message": "a\nb\nc\nunknown section\n"}});
+        let killed = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled", "message": "http request"}});
+        let no_memory = Some("kapacitord ran out of memory (OOMKilled): raise its memory limit");
         let condition = |type_: &str, minute: u8| {
             json!({"conditions": [{"type": type_, "status": "False", "message": "why",
                 "lastTransitionTime": format!("2026-01-01T00:{minute:02}:00Z")}]})
@@ -122,6 +129,8 @@ mod tests {
             (container(waiting("ErrImagePull"), Value::Null), Some("ErrImagePull: details")),
             (container(waiting("CrashLoopBackOff"), crashed.clone()), crash),
             (container(crashed.clone(), Value::Null), crash),
+            (container(waiting("CrashLoopBackOff"), killed.clone()), no_memory),
+            (container(killed, Value::Null), no_memory),
             (container(json!({"running": {}}), crashed), None),
             (condition("PodScheduled", 9), None),
             (condition("PodScheduled", 8), Some("not scheduled: why")),

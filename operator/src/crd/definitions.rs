@@ -129,7 +129,7 @@ pub struct DefinitionStatus {
     /// The generation of the resource that this status describes.
     #[serde(default)]
     pub observed_generation: i64,
-    /// Members that run this generation, and members that respond, such as 3/3.
+    /// Members that run this generation, and responding members that should, such as 3/3.
     #[serde(default)]
     pub members: String,
     /// Number of alerts that are not OK: those of the task, or those in the topic of the handler.
@@ -138,7 +138,7 @@ pub struct DefinitionStatus {
     /// The reason why the resource is not ready, or an error while it runs. Empty if all is well.
     #[serde(default)]
     pub last_error: String,
-    /// Accepted, Ready and Stalled.
+    /// Accepted, Ready, Reconciling and Stalled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,

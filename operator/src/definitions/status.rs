@@ -1,14 +1,18 @@
 //! Combines the verdicts of all clusters into the status of each resource, and writes those that changed.
+//! A resource that does not work also gets a warning event, and shows in a metric.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::managed::Fault;
 use futures::future::join_all;
+use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::Api;
 use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::runtime::events::EventType;
 use serde_json::json;
 
 use super::Shared;
@@ -17,6 +21,7 @@ use super::resource::Definition;
 use super::selection::Selection;
 use crate::context::{Context, shorten};
 use crate::crd::DefinitionStatus;
+use crate::metrics::DefinitionReadiness;
 
 /// Statuses that are written before the queue is built again, and how many of them at a time.
 const ROUND: usize = 128;
@@ -42,13 +47,33 @@ pub(super) enum DefinitionReason {
     MissingDependency,
     NotSelected,
     // These need a user's help.
+    CannotDeliver,
+    Failing,
+    NotConfigured,
+    NotRunning,
     LimitExceeded,
     Conflict,
     Forbidden,
     InvalidSpec,
 }
 
+impl From<Fault> for DefinitionReason {
+    fn from(fault: Fault) -> Self {
+        match fault {
+            Fault::NotRunning => Self::NotRunning,
+            Fault::NotConfigured => Self::NotConfigured,
+            Fault::CannotDeliver => Self::CannotDeliver,
+            Fault::Failing => Self::Failing,
+        }
+    }
+}
+
 impl DefinitionReason {
+    /// True if the members have the definition, but it does not work.
+    fn is_fault(self) -> bool {
+        (Self::CannotDeliver..=Self::NotRunning).contains(&self)
+    }
+
     pub(super) fn because(self, message: impl Into<String>) -> Verdict {
         let message = message.into();
         let error = String::new();
@@ -71,6 +96,11 @@ pub(super) struct Verdict {
 pub(super) async fn keep_current(shared: &Shared) {
     let mut changed = shared.changed.subscribe();
     loop {
+        let definitions = shared.definitions();
+        shared
+            .context
+            .metrics
+            .set_definitions(definitions.iter().filter_map(|it| readiness(it)).collect());
         let queue = outdated(shared);
         let mut failed = false;
         for chunk in queue[..queue.len().min(ROUND)].chunks(CONCURRENCY) {
@@ -87,6 +117,22 @@ pub(super) async fn keep_current(shared: &Shared) {
             }
         }
     }
+}
+
+fn readiness(definition: &Definition) -> Option<DefinitionReadiness> {
+    let status = definition.status.lock();
+    let ready = ready_condition(&status)?;
+    Some(DefinitionReadiness {
+        kind: definition.api.kind.clone(),
+        namespace: definition.namespace.clone(),
+        name: definition.name.clone(),
+        reason: ready.reason.clone(),
+        is_ready: ready.status == "True",
+    })
+}
+
+fn ready_condition(status: &DefinitionStatus) -> Option<&Condition> {
+    status.conditions.iter().find(|condition| condition.type_ == "Ready")
 }
 
 /// Returns the statuses to write. Namespaces take turns, so that a flood in one does not delay the others.
@@ -144,7 +190,13 @@ pub(super) fn next(
     now: Timestamp,
 ) -> DefinitionStatus {
     let reason = format!("{:?}", verdict.reason);
-    let message = shorten(&verdict.message, MAX_MESSAGE);
+    // Errors contain counters and values, so the first text stays as long as the reason does.
+    let lasting = ready_condition(old)
+        .filter(|ready| ready.reason == reason && old.observed_generation == generation);
+    let message = match lasting {
+        Some(ready) if verdict.reason.is_fault() => ready.message.clone(),
+        _ => shorten(&verdict.message, MAX_MESSAGE),
+    };
     let condition = |type_: &str, is_true: bool, has_message: bool| {
         let status = if is_true { "True" } else { "False" };
         let unchanged = old.conditions.iter().find(|it| it.type_ == type_ && it.status == status);
@@ -158,20 +210,19 @@ pub(super) fn next(
         }
     };
     let is_ready = verdict.reason <= DefinitionReason::Disabled;
-    let is_accepted = verdict.reason <= DefinitionReason::Pending;
-    let is_stalled = verdict.reason >= DefinitionReason::LimitExceeded;
+    let is_accepted = verdict.reason <= DefinitionReason::Pending || verdict.reason.is_fault();
+    let is_stalled = verdict.reason >= DefinitionReason::CannotDeliver;
+    let is_reconciling = !is_ready && !is_stalled;
     let conditions = vec![
         condition("Accepted", is_accepted, !is_accepted),
         condition("Ready", is_ready, true),
+        condition("Reconciling", is_reconciling, is_reconciling),
         condition("Stalled", is_stalled, is_stalled),
     ];
     let last_error = match &*verdict.error {
         "" if is_ready => "",
         "" => &message,
-        // Errors contain counters and values, so the first text stays as long as errors go on.
-        _ if is_ready && conditions == old.conditions && !old.last_error.is_empty() => {
-            &old.last_error
-        }
+        _ if conditions == old.conditions && !old.last_error.is_empty() => &old.last_error,
         error => error,
     };
     DefinitionStatus {
@@ -184,6 +235,18 @@ pub(super) fn next(
         last_error: shorten(last_error.lines().next().unwrap_or_default(), MAX_MESSAGE),
         conditions,
     }
+}
+
+/// The condition to warn about after a change of the status. `Pending` is normal whenever a cluster starts or stops.
+pub(super) fn warning<'a>(
+    old: &DefinitionStatus,
+    new: &'a DefinitionStatus,
+) -> Option<&'a Condition> {
+    let ready = ready_condition(new)?;
+    let is_known = old.observed_generation == new.observed_generation
+        && ready_condition(old).is_some_and(|old| old.reason == ready.reason);
+    let is_pending = ready.reason == format!("{:?}", DefinitionReason::Pending);
+    (ready.status == "False" && !is_known && !is_pending).then_some(ready)
 }
 
 /// Returns false if the write failed.
@@ -200,6 +263,17 @@ async fn write(context: &Context, definition: &Definition, status: &DefinitionSt
         }
         Ok(_) => {}
     }
-    *definition.status.lock() = status.clone();
+    let old = std::mem::replace(&mut *definition.status.lock(), status.clone());
+    if let Some(Condition { reason, message, .. }) = warning(&old, status) {
+        let about = ObjectReference {
+            api_version: Some(api.api_version.clone()),
+            kind: Some(api.kind.clone()),
+            namespace: Some(namespace.clone()),
+            name: Some(name.clone()),
+            uid: Some(uid.clone()),
+            ..ObjectReference::default()
+        };
+        context.publish_about(&about, EventType::Warning, reason, message).await;
+    }
     true
 }

@@ -198,32 +198,18 @@ impl ClusterSync {
         self.attempts.get(&entry.key).filter(|attempt| attempt.revision == entry.revision)
     }
 
-    /// Returns `None` while a change spreads: an intermediate status would double the writes.
+    /// Returns `None` while a change spreads: an intermediate status would double the writes. Until then, members may
+    /// also still report the fault of the previous version.
     fn verdict(&mut self, entry: &Entry, inventories: &[Inventory]) -> Option<Verdict> {
-        let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
-        let running = states.iter().filter(|it| it.is_ready).count();
-        let members = inventories.len();
-        let error = states.iter().map(|state| &*state.error).find(|error| !error.is_empty());
-        let id = &entry.key.id;
-        let error = error.unwrap_or_default().to_owned();
-        let verdict = if running == members {
+        let verdict = judge(entry, inventories);
+        if verdict.reason <= DefinitionReason::Disabled {
             self.attempts.remove(&entry.key);
-            let reason = match &entry.definition.spec {
-                DefinitionSpec::Task(task) if !task.enabled => DefinitionReason::Disabled,
-                _ => DefinitionReason::InSync,
-            };
-            reason.because(format!("all members have {id}"))
-        } else {
-            match self.attempt(entry) {
-                Some(Attempt { rejection: Some(rejection), .. }) => return Some(rejection.clone()),
-                Some(attempt) if attempt.at.elapsed() < PATIENCE && error.is_empty() => {
-                    return None;
-                }
-                _ => DefinitionReason::Pending.because(format!("{id} does not run on all members")),
-            }
-        };
-        let firing = states.iter().map(|state| state.firing).max().unwrap_or(0);
-        Some(Verdict { running, members, firing, error, ..verdict })
+        }
+        match self.attempt(entry) {
+            Some(Attempt { rejection: Some(rejection), .. }) => Some(rejection.clone()),
+            Some(attempt) if attempt.at.elapsed() < PATIENCE => None,
+            _ => Some(verdict),
+        }
     }
 
     /// Adds the versions of their Secrets to the revisions of handlers. A missing Secret is an obstacle.
@@ -250,6 +236,30 @@ impl ClusterSync {
             }
         }
     }
+}
+
+/// The state of an entry on all members. Those that leave a task to others are not counted.
+pub(super) fn judge(entry: &Entry, inventories: &[Inventory]) -> Verdict {
+    let states: Vec<_> = inventories.iter().filter_map(|it| current(entry, it)).collect();
+    let members = inventories.len() - states.iter().filter(|it| it.is_elsewhere).count();
+    let running = states.iter().filter(|it| it.is_ready && !it.is_elsewhere).count();
+    let fault = |state: &ManagedState| state.fault.map(DefinitionReason::from);
+    let worst = states.iter().max_by_key(|it| (fault(it), !it.error.is_empty()));
+    let error = worst.map(|state| state.error.clone()).unwrap_or_default();
+    let id = &entry.key.id;
+    let verdict = if let Some(reason) = worst.and_then(|state| fault(state)) {
+        reason.because(&error)
+    } else if running == 0 || running < members {
+        DefinitionReason::Pending.because(format!("{id} does not run on all of its members"))
+    } else {
+        let reason = match &entry.definition.spec {
+            DefinitionSpec::Task(task) if !task.enabled => DefinitionReason::Disabled,
+            _ => DefinitionReason::InSync,
+        };
+        reason.because(format!("all members have {id}"))
+    };
+    let firing = states.iter().map(|state| state.firing).max().unwrap_or(0);
+    Verdict { running, members, firing, error, ..verdict }
 }
 
 /// The state of an entry on a member that has its revision.

@@ -1,6 +1,6 @@
 //! The decisions about resources, without Kubernetes or members.
 
-use client::managed::{DefinitionKey, ManagedChange, ManagedState};
+use client::managed::{DefinitionKey, Fault, ManagedChange, ManagedState};
 use expect_test::expect;
 use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize as _;
@@ -271,13 +271,9 @@ fn a_definition_stays_while_its_resource_is_wrong_unless_it_lost_its_database_or
     };
     let state = |key: DefinitionKey, revision: &str, databases: &[&str]| {
         let databases = databases.iter().map(|it| (*it).to_owned()).collect();
-        let revision = revision.to_owned();
-        let error = String::new();
         let influxdb = key.id.ends_with("writer").then(|| "money".to_owned());
-        (
-            key.clone(),
-            ManagedState { key, revision, is_ready: true, error, firing: 0, databases, influxdb },
-        )
+        let state = ManagedState::new(key.clone(), revision.to_owned());
+        (key, ManagedState { databases, influxdb, ..state })
     };
     let mut inventory = sync::Inventory::from([
         state(key("task", "a.broken", ""), "old", &["billing"]),
@@ -309,13 +305,70 @@ fn a_status_changes_only_with_its_verdict() {
     assert_eq!((&*first.members, &*first.last_error), ("3/3", "1 given up"));
     assert_eq!(status::next(&first, 1, &failing("2 given up"), at(2)), first);
     assert_eq!(status::next(&first, 1, &failing(""), at(2)).last_error, "");
+    // Accepted, Ready, Reconciling and Stalled.
     for (verdict, expect) in [
-        (failing(""), ["True", "True", "False"]),
-        (DefinitionReason::Pending.because(""), ["True", "False", "False"]),
-        (status::combine(&[]), ["False", "False", "False"]),
-        (DefinitionReason::InvalidSpec.because(""), ["False", "False", "True"]),
+        (failing(""), ["True", "True", "False", "False"]),
+        (DefinitionReason::Pending.because(""), ["True", "False", "True", "False"]),
+        (status::combine(&[]), ["False", "False", "True", "False"]),
+        (DefinitionReason::CannotDeliver.because(""), ["True", "False", "False", "True"]),
+        (DefinitionReason::NotRunning.because(""), ["True", "False", "False", "True"]),
+        (DefinitionReason::InvalidSpec.because(""), ["False", "False", "False", "True"]),
     ] {
         let conditions = status::next(&first, 2, &verdict, at(2)).conditions;
         assert_eq!(conditions.iter().map(|it| &*it.status).collect::<Vec<_>>(), expect);
+    }
+}
+
+#[test]
+fn a_fault_is_written_and_warned_about_once() {
+    use DefinitionReason::{CannotDeliver, InSync, InvalidSpec, NotConfigured, Pending};
+
+    let mut old = DefinitionStatus::default();
+    for (generation, reason, error, is_written, is_warning) in [
+        (1, Pending, "", true, false),
+        (1, InSync, "", true, false),
+        (1, CannotDeliver, "1 given up", true, true),
+        (1, CannotDeliver, "2 given up", false, false),
+        (2, CannotDeliver, "3 given up", true, true),
+        (2, NotConfigured, "no section", true, true),
+        (3, InvalidSpec, "typo", true, true),
+        (3, InvalidSpec, "typo", false, false),
+        (4, InSync, "", true, false),
+    ] {
+        let verdict = Verdict { error: error.to_owned(), ..reason.because(error) };
+        let new = status::next(&old, generation, &verdict, Timestamp::UNIX_EPOCH);
+        let warning = status::warning(&old, &new).map(|it| &*it.message);
+        assert_eq!((new != old, warning), (is_written, is_warning.then_some(error)), "{verdict:?}");
+        old = new;
+    }
+}
+
+#[test]
+fn a_task_is_judged_by_the_members_that_should_run_it() {
+    let entry = &plan(&["Task ops/cpu -"])[0];
+    let member = |word| {
+        let mut state = ManagedState::new(entry.key.clone(), entry.revision.clone());
+        match word {
+            "runs" => {}
+            "elsewhere" => state.is_elsewhere = true,
+            "outdated" => state.revision.clear(),
+            "fails" => state.fault = Some(Fault::Failing),
+            "stopped" => (state.is_ready, state.fault) = (false, Some(Fault::NotRunning)),
+            _ => panic!("{word}"),
+        }
+        sync::Inventory::from([(entry.key.clone(), state)])
+    };
+    for (members, expect) in [
+        ("runs runs runs", "InSync 3/3"),
+        ("runs elsewhere runs elsewhere", "InSync 2/2"),
+        ("runs outdated", "Pending 1/2"),
+        ("elsewhere elsewhere", "Pending 0/0"),
+        ("runs fails elsewhere", "Failing 2/2"),
+        ("stopped fails", "NotRunning 1/2"),
+    ] {
+        let inventories: Vec<_> = members.split(' ').map(member).collect();
+        let verdict = sync::judge(entry, &inventories);
+        let got = format!("{:?} {}/{}", verdict.reason, verdict.running, verdict.members);
+        assert_eq!(got, expect, "{members}");
     }
 }

@@ -25,11 +25,10 @@ const SAME_KEYS: &str = "use the same [cluster] keys and keys-file on all member
 
 pub(crate) const COMMAND: Command = Command {
     name: "doctor",
-    arguments: "[API address]...",
+    arguments: "",
     about: "Finds problems in the cluster and explains how to fix them.\n\
             Shows the problems that members report, such as receivers that reject alerts, and checks host\n\
-            names, ports, clocks and keys. Exits with code 1 if anything is wrong. Your credentials are sent\n\
-            only to the member at -url and to the members whose API addresses you list.",
+            names, ports, clocks and keys. Exits with code 1 if anything is wrong.",
     flags: &[FORMAT],
     run: |call| Box::pin(run(call)),
 };
@@ -69,16 +68,9 @@ async fn run(call: Call) -> CommandResult {
     }
     let mut checked = Vec::new();
     for member in &cluster.members {
-        let address = &member.api_address;
-        terminal::progress(&format!("checking {address}"));
-        let client = if member.id == cluster.member_id {
-            client.clone()
-        } else {
-            let url = format!("{}://{address}", client.address().scheme());
-            call.peer_client(url, call.line.arguments.contains(address).then_some(&client))?
-        };
+        terminal::progress(&format!("checking {}", member.api_address));
         let start = Timestamp::now();
-        match client.check().await {
+        match client.check(member.id).await {
             Ok(check) => {
                 let end = Timestamp::now();
                 let skew = check.time.parse().ok().map(|time: Timestamp| time.duration_since(end));
@@ -113,15 +105,11 @@ async fn run(call: Call) -> CommandResult {
 }
 
 fn not_checked(Member { id, status, .. }: &Member, error: &client::Error) -> Finding {
-    let remedy = match (error.status(), status) {
-        (Some(401 | 403), _) => {
-            "log in as an admin that exists on all members, and list the API addresses that may receive your \
-             credentials: kapacitorctl -url http://USER:PASSWORD@HOST:PORT doctor HOST:PORT…"
-        }
-        (_, Status::Failed | Status::Left) => &format!(
+    let remedy = match status {
+        Status::Failed | Status::Left => &format!(
             "if it is running, see the findings about its ports; if it is gone for good: kapacitorctl member remove {id}"
         ),
-        _ => "run doctor on a host that can reach the API addresses of all members",
+        Status::Alive | Status::Leaving => "see the findings about its ports, and its log",
     };
     Finding::new(format!("member {id} ({status}) cannot be checked: {error}"), remedy)
 }

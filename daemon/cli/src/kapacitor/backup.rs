@@ -1,45 +1,83 @@
-//! `kapacitor backup FILE`: copies the database of a running member.
+//! `kapacitor backup FILE` and `kapacitor restore FILE`, while the member runs.
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt as _;
 
 use client::Client;
+use client::backup::Restored;
 
-use crate::command::{Call, Command, CommandResult, Output};
+use crate::command::{Call, Command, CommandResult, FORMAT, Failure, Output};
 use crate::{file, terminal};
 
-pub(crate) const COMMAND: Command = Command {
+pub(crate) const BACKUP: Command = Command {
     name: "backup",
     arguments: "<output file>",
     about: "Saves a backup of the member's database.\n\
-            Recordings are not included. To restore it, stop the member and replace kapacitor.redb with the file.",
+            The file - is standard output. Recordings are not included.",
     flags: &[],
-    run: |call| Box::pin(run(call)),
+    run: |call| Box::pin(backup(call)),
 };
 
-async fn run(call: Call) -> CommandResult {
+pub(crate) const RESTORE: Command = Command {
+    name: "restore",
+    arguments: "<backup file>",
+    about: "Adds the definitions of a backup to the running cluster.\n\
+            These are tasks, templates, handlers, silences and the settings of receivers. Those that exist\n\
+            are not changed. The file - is standard input.",
+    flags: &[FORMAT],
+    run: |call| Box::pin(restore(call)),
+};
+
+async fn backup(call: Call) -> CommandResult {
     let [path] = call.exactly("Must provide file path for backup.")?;
-    let partial = format!("{path}.part");
-    save(&call.client()?, &partial, path).await.inspect_err(|_| drop(fs::remove_file(&partial)))
+    let client = call.client()?;
+    if matches!(path, "-" | "/dev/stdout") {
+        download(&client, &terminal::binary_output()?).await?;
+    } else {
+        let partial = format!("{path}.part");
+        save(&client, &partial, path).await.inspect_err(|_| drop(fs::remove_file(&partial)))?;
+    }
+    Ok(Output::default())
 }
 
 /// Writes to `partial`, and renames it to `path` once it is complete.
-async fn save(client: &Client, partial: &str, path: &str) -> CommandResult {
+async fn save(client: &Client, partial: &str, path: &str) -> Result<(), Failure> {
     let failed = |error| format!("{partial}: {}", file::plain(&error));
     // A backup contains keys and passwords.
     let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(partial);
-    let mut file = file.map_err(failed)?;
-    let mut download = client.download(&["storage", "backup"], &[]).await?;
+    let file = file.map_err(failed)?;
+    download(client, &file).await?;
+    Ok(file.sync_all().and_then(|()| fs::rename(partial, path)).map_err(failed)?)
+}
+
+async fn download(client: &Client, mut to: impl Write) -> Result<(), Failure> {
+    let failed = |error| format!("failed to write the backup: {}", file::plain(&error));
+    let mut download = client.backup().await?;
     let mut written = 0;
     while let Some(chunk) = download.next_chunk().await? {
-        file.write_all(&chunk).map_err(failed)?;
+        to.write_all(&chunk).map_err(failed)?;
         written += chunk.len() as u64;
         terminal::progress(&format!("{} MB", written / 1_000_000));
     }
     if download.length.is_some_and(|length| length != written) {
         return Err(format!("the backup was cut off after {written} bytes").into());
     }
-    file.sync_all().and_then(|()| fs::rename(partial, path)).map_err(failed)?;
-    Ok(Output::default())
+    Ok(())
+}
+
+async fn restore(call: Call) -> CommandResult {
+    let [path] = call.exactly("Must provide the file of a backup.")?;
+    let file = match path {
+        "-" => terminal::binary_input()?,
+        _ => File::open(path).map_err(|error| format!("open {path}: {}", file::plain(&error)))?,
+    };
+    let restored = call.client()?.restore(tokio::fs::File::from_std(file)).await?;
+    Ok(call.show(&restored, || {
+        let Restored { added, kept } = &restored;
+        let lines = added.iter().map(|name| format!("added {name}\n"));
+        let lines = lines.chain(kept.iter().map(|name| format!("kept the existing {name}\n")));
+        let total = format!("{} added, {} kept\n", added.len(), kept.len());
+        lines.chain([total]).collect()
+    }))
 }

@@ -92,6 +92,7 @@ impl Events {
     ) -> Result<(), String> {
         let handler = self.handlers.put(name, spec).map_err(|why| why.to_string())?;
         self.delivery.set_parallel(name, handler.parallel());
+        self.delivery.forget_error(name);
         self.topics.write().touch(&name.topic);
         self.handlers_changed(&name.topic);
         Ok(())

@@ -267,6 +267,10 @@ impl Queue {
         DeliveryCounters { pending, running, ..self.counters.clone() }
     }
 
+    pub(super) fn forget_error(&mut self) {
+        self.counters.last_error = None;
+    }
+
     /// Removes an entry and reports its end. If it was a head, the next event of its id follows.
     fn end(&mut self, token: u64, end: End, s: &mut Shared) {
         let Entry { key, event, attempts, paused, .. } =

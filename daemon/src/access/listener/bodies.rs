@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::BoxError;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use connect::response::json_memory;
@@ -132,9 +132,14 @@ impl Drop for Reservation {
     }
 }
 
+/// True for the upload of a backup, which takes no memory and has its own limits.
+pub(crate) fn goes_to_disk(uri: &Uri) -> bool {
+    uri.path() == "/kapacitor/v1/storage/restore"
+}
+
 /// Middleware that charges a body to the budget while the handler reads it.
 pub(crate) async fn measure(bodies: State<Arc<Bodies>>, request: Request, next: Next) -> Response {
-    if request.body().is_end_stream() {
+    if request.body().is_end_stream() || goes_to_disk(request.uri()) {
         return next.run(request).await;
     }
     let address = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|it| network(it.ip()));

@@ -41,7 +41,11 @@ pub(super) struct Symptom {
 }
 
 /// The kind for handlers that fail to deliver.
-pub(super) const RECEIVER: &str = "receiver";
+pub(crate) const RECEIVER: &str = "receiver";
+/// The kind for handlers whose service is not set up.
+pub(crate) const SECTION: &str = "section";
+/// The kind for tasks that fail on every input.
+pub(crate) const TASK_FAILS: &str = "task-fails";
 
 const fn kind(name: &'static str, delay: Duration, find: Find) -> ProblemKind {
     ProblemKind { name, delay, find }
@@ -53,13 +57,13 @@ pub(super) const KINDS: [ProblemKind; 30] = [
     kind("crash", Duration::ZERO, crashes),
     kind("member-crashed", Duration::ZERO, crashed_member),
     kind("task-crashed", Duration::ZERO, crashed_tasks),
-    kind("section", Duration::ZERO, sections),
+    kind(SECTION, Duration::ZERO, sections),
     kind("disk", Duration::ZERO, disk),
     kind("influxdb", RETRY, influxdbs),
     kind("subscription", Duration::ZERO, subscriptions),
     kind("no-points", Duration::ZERO, silent_databases),
     kind("task-stopped", RETRY, stopped_tasks),
-    kind("task-fails", Duration::ZERO, failing_tasks),
+    kind(TASK_FAILS, Duration::ZERO, failing_tasks),
     kind("task-definition", Duration::ZERO, definitions),
     kind("task-missing", RESTART, missing_tasks),
     kind("lost", Duration::ZERO, losses),

@@ -1,0 +1,96 @@
+//! A task, template or handler that does not work has a condition, an event and a metric that say so.
+
+use std::net::SocketAddr;
+
+use e2e::{http, until};
+use serde_json::Value as Json;
+
+use crate::cluster::{Cluster, SOON, text};
+use crate::kubectl::list;
+use crate::operator::SYSTEM;
+use crate::space::{Space, must};
+
+const HOT: &str = r#"{dbrps: [{db: smoke}], script: "stream|from()|alert().crit(lambda: \"v\" > 9).topic('hot')"}"#;
+const TYPO: &str = r#"{dbrps: [{db: smoke}], script: "stream|from()|where(lambda: \"w\" > 9)"}"#;
+const CLOSED: &str = "{topic: hot, kind: tcp, options: {address: '127.0.0.1:1'}}";
+const FILE: &str = "{topic: hot, kind: log, options: {path: /tmp/alerts.log}}";
+
+fn apply(space: &Space, kind: &str, name: &str, spec: &str) {
+    must(space.apply(&format!(
+        "{{apiVersion: kapacitor.dev/v1alpha1, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}"
+    )));
+}
+
+/// Waits until the current generation has this reason, and returns the resource.
+fn await_reason(space: &Space, kind: &str, name: &str, reason: &str) -> Json {
+    until(SOON, &format!("{name} is {reason}"), || {
+        let resource = space.get(kind, name);
+        let status = &resource["status"];
+        let is_current = status["observedGeneration"] == resource["metadata"]["generation"];
+        let has_reason = status["conditions"][0]["reason"] == reason;
+        if is_current && has_reason { Ok(resource) } else { Err(status.to_string()) }
+    })
+}
+
+fn true_conditions(resource: &Json) -> Vec<String> {
+    let conditions = resource["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.filter(|it| it["status"] == "True").map(|it| text(&it["type"])).collect()
+}
+
+/// The metrics of all operators.
+fn metrics() -> String {
+    let pods = list(&["-n", SYSTEM, "pods", "-l", "app.kubernetes.io/name=kapacitor-operator"]);
+    let scrape = |pod: &Json| {
+        let to = SocketAddr::new(pod["status"]["podIP"].as_str()?.parse().ok()?, 8080);
+        Some(http::request(to, "GET", "/metrics", &[], b"").ok()?.text())
+    };
+    pods.iter().filter_map(scrape).collect()
+}
+
+#[test]
+fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
+    let Some(space) = Space::new("rules") else { return };
+    let cluster =
+        Cluster::apply(&space, "{replicas: 2, storage: {size: 64Mi}, cluster: {taskMembers: 1}}");
+    cluster.await_sync(2, SOON);
+    let broken = [
+        ("KapacitorTask", "typo", TYPO, "Failing"),
+        ("KapacitorHandler", "slack", "{topic: other, kind: slack}", "NotConfigured"),
+        ("KapacitorHandler", "closed", CLOSED, "CannotDeliver"),
+    ];
+    apply(&space, "KapacitorTask", "hot", HOT);
+    for (kind, name, spec, _) in broken {
+        apply(&space, kind, name, spec);
+    }
+    for (kind, name) in [("kt", "hot"), ("kt", "typo"), ("kh", "closed")] {
+        await_reason(&space, kind, name, "InSync");
+    }
+    assert_eq!(space.get("kt", "hot")["status"]["members"], "1/1");
+    assert!(space.kubectl(&["get", "kapacitor", "-o", "name"]).contains("kapacitorcluster."));
+    for ordinal in 0..2 {
+        must(cluster.write(ordinal, "m v=10\nm,host=a v=10\nm,host=b v=10"));
+    }
+
+    for (kind, name, _, reason) in broken {
+        let resource = await_reason(&space, kind, name, reason);
+        assert_eq!(true_conditions(&resource), ["Accepted", "Stalled"], "{name}");
+        let series = format!(
+            "definition_ready{{kind=\"{kind}\",name=\"{name}\",namespace=\"{}\",reason=\"{reason}\"}} 0",
+            space.name
+        );
+        until(SOON, &series, || metrics().contains(&series).then_some(()).ok_or("it is missing"));
+        until(SOON, &format!("{name} has one event"), || {
+            let events = space.events().into_iter().filter(|it| it.0 == format!("{kind}/{name}"));
+            let reasons: Vec<_> = events.map(|(_, reason, _)| reason).collect();
+            if reasons == [reason] { Ok(()) } else { Err(format!("{reasons:?}")) }
+        });
+    }
+
+    for (kind, name, _, _) in broken {
+        apply(&space, kind, name, if kind == "KapacitorTask" { HOT } else { FILE });
+        let resource = await_reason(&space, kind, name, "InSync");
+        assert_eq!(true_conditions(&resource), ["Accepted", "Ready"], "{name}");
+        let events = space.events().into_iter().filter(|it| it.0 == format!("{kind}/{name}"));
+        assert_eq!(events.count(), 1, "the old fault of {name} is not blamed on its correction");
+    }
+}
