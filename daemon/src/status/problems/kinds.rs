@@ -93,7 +93,8 @@ fn receivers(seen: &Observation<'_>) -> Vec<Symptom> {
     let remedy = "check its options and the receiver; this clears with the next delivered alert";
     let found = seen.member.failing_handlers.iter().map(|(handler, counters)| {
         let lost = counters.lost;
-        let given_up = if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
+        let given_up =
+            if lost > 0 { format!(" ({lost} refused or given up)") } else { String::new() };
         let text = format!("{handler} cannot deliver alerts{given_up}: {}", counters.error);
         Symptom { count: lost.max(1), ..symptom(handler, text, remedy) }
     });

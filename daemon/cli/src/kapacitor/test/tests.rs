@@ -180,7 +180,8 @@ fn a_test_without_alerts_fails_if_the_alert_has_no_handler() {
 
 #[test]
 fn a_test_without_alerts_passes_if_they_are_held_back() {
-    check(
+    check_script(
+        "stream|from()|alert().crit(lambda: TRUE).log('/tmp/a.log')",
         "
 - name: silenced
   points: ['m,host=a v=9']
