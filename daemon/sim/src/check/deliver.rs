@@ -20,8 +20,8 @@ const AFTERMATH: Duration = Duration::from_secs(30);
 /// Checks all events, and counts these in [`Checks::irregular`]:
 ///
 /// - `twice`: a handler got the event more than once.
-/// - `twice-apart`: the same, but members were cut off from each other or a disk was replaced, so
-///   each side sent it.
+/// - `twice-apart`: the same, but members were cut off from each other, ran only by turns, or a disk
+///   was replaced, so each side sent it.
 /// - `overtaken`: the event never arrived, but a newer one with its id did. If members computed different
 ///   events at that time, the name has a suffix; see [`excuse`].
 /// - `old`: the event arrived after a newer one with its id.
@@ -31,7 +31,11 @@ pub(crate) fn judge(observed: &Observed, now: Duration, checks: &mut Checks) {
     // The events are sorted by topic, id and time.
     for (name, event) in &observed.events {
         if is_repeated(observed, name, event) {
-            let apart = event.revived || event.raised.is_some_and(|(at, _)| is_apart(observed, at));
+            let by_turns =
+                event.lone_arrivals == event.arrivals.values().map(Vec::len).sum::<usize>();
+            let apart = by_turns
+                || event.revived
+                || event.raised.is_some_and(|(at, _)| is_apart(observed, at));
             checks.irregular.add(if apart { "twice-apart" } else { "twice" }, 1);
         }
         for (handler, arrivals) in &event.arrivals {

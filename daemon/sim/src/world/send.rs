@@ -106,7 +106,9 @@ impl World {
 
     pub(crate) fn arrive(&mut self, n: usize, name: EventName, handler: Str) {
         let now = self.now;
+        let is_alone = self.nodes.iter().enumerate().all(|(other, it)| other == n || !it.is_up());
         let event = self.observed.event(&name);
+        event.lone_arrivals += usize::from(is_alone);
         if event.raised.is_some_and(|(_, by)| by == n) && event.arrivals.is_empty() {
             let task = event.task.clone();
             self.observed.event(&name).is_apart |= self.is_apart(n, &task);
