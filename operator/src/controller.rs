@@ -11,11 +11,13 @@ pub mod build;
 pub mod desired;
 mod helm_test;
 mod membership;
+mod memory;
 mod objects;
 mod owner;
 mod pod;
 mod progress;
 mod snapshot;
+mod start_inputs;
 mod status;
 mod subscriptions;
 #[cfg(test)]
@@ -42,12 +44,13 @@ use crate::definitions::Selection;
 use crate::name::{self, Names};
 use crate::reason::{Outcome, Reason, failed_to};
 use desired::Desired;
+use memory::{Memories, Memory};
 use snapshot::Snapshot;
-use subscriptions::LoginCache;
+use subscriptions::Subscriptions;
 
 /// Runs the controller in all watched namespaces.
 pub async fn run(context: &Arc<Context>) {
-    let state = Arc::new(State { context: context.clone(), logins: LoginCache::default() });
+    let state = Arc::new(State { context: context.clone(), memories: Memories::default() });
     let managed = watcher::Config::default().labels(name::MANAGED);
     let cluster_of = |pod: Pod| {
         Some(ObjectRef::new(pod.labels().get(name::INSTANCE)?).within(&pod.namespace()?))
@@ -76,7 +79,7 @@ pub async fn run(context: &Arc<Context>) {
 /// State of the controller between reconciles.
 struct State {
     context: Arc<Context>,
-    logins: LoginCache,
+    memories: Memories,
 }
 
 #[tracing::instrument(skip_all, fields(namespace = cached.namespace(), cluster = cached.name_any()))]
@@ -88,9 +91,9 @@ async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<A
         let live = state.context.api(&names.namespace).get_opt(&names.cluster).await;
         let Some(cluster) = live.map_err(failed_to("read the resource"))? else { return Ok(None) };
         let context = &*state.context;
-        let logins = &state.logins;
+        let memory = state.memories.of(&cluster, context);
         let names = Names::of(&cluster);
-        Box::pin(Reconciler { context, logins, cluster, names }.run()).await
+        Box::pin(Reconciler { context, memory, cluster, names }.run()).await
     };
     let result = result.await.unwrap_or_else(Some);
     let failed = result.as_ref().is_some_and(|it| it.reason == Reason::ReconcileFailed);
@@ -106,7 +109,7 @@ async fn reconcile(cached: Arc<KapacitorCluster>, state: Arc<State>) -> Result<A
 /// One reconcile of one cluster. The submodules add its steps.
 struct Reconciler<'a> {
     context: &'a Context,
-    logins: &'a LoginCache,
+    memory: Arc<Memory>,
     cluster: KapacitorCluster,
     names: Names,
 }
@@ -134,19 +137,17 @@ impl Reconciler<'_> {
         };
         let mut outcome = outcome.unwrap_or_else(|outcome| outcome);
 
-        let mut members = snapshot.member_statuses(self.cluster.recorded_members());
-        let failures = if is_paused {
-            Vec::new()
-        } else {
-            self.drop_subscriptions(&snapshot, &mut members).await
-        };
+        let mut subscriptions = Subscriptions::of(&self.cluster, &snapshot);
+        if !is_paused {
+            self.drop_subscriptions(&snapshot, &outcome, &mut subscriptions).await;
+        }
         if is_deleted && snapshot.pods.is_empty() && outcome.reason == Reason::Deleting {
-            match self.finish_deletion(&members, &failures).await {
+            match self.finish_deletion(&subscriptions).await {
                 Ok(()) => return Ok(None),
                 Err(waiting) => outcome = waiting,
             }
         }
-        self.write_status(&snapshot, &outcome, members, &failures).await?;
+        self.write_status(&snapshot, &outcome, subscriptions).await?;
         self.start_helm_test().await?;
         Ok(Some(outcome))
     }

@@ -57,7 +57,7 @@ pub use pod::{
 };
 pub use reference::{ConfigMapRef, SecretKeyRef, SecretRef, UsersSecretRef};
 pub use service::{Service, ServiceType, TrafficPolicy};
-pub use status::{KapacitorClusterStatus, MemberState, MemberStatus};
+pub use status::{InfluxdbStatus, KapacitorClusterStatus, MemberState, MemberStatus};
 pub use tls::{CertManager, IssuerRef, Tls, TlsSecrets};
 
 /// The API group.
@@ -197,8 +197,8 @@ pub struct KapacitorClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_selector: Option<LabelSelector>,
 
-    /// Selects other namespaces whose tasks, templates and handlers run here. Empty selects only the cluster's own
-    /// namespace. That namespace must be in `sharedClusterNamespaces` of the operator's chart.
+    /// Selects other namespaces whose tasks, templates and handlers run here. Empty selects all. The cluster's own
+    /// namespace must be in `sharedClusterNamespaces` of the operator's chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace_selector: Option<LabelSelector>,
 
@@ -274,6 +274,11 @@ impl KapacitorCluster {
     /// The members in the status.
     pub fn recorded_members(&self) -> &[MemberStatus] {
         self.status.as_ref().map_or(&[], |status| &status.members)
+    }
+
+    /// `status.influxdb`.
+    pub fn recorded_influxdbs(&self) -> &[InfluxdbStatus] {
+        self.status.as_ref().map_or(&[], |status| &status.influxdb)
     }
 }
 

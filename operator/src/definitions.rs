@@ -139,7 +139,7 @@ impl Shared {
         let name = &definition.namespace;
         selection.selects(definition, || {
             let key = ObjectKey { namespace: String::new(), name: name.clone() };
-            let only_name = || [("kubernetes.io/metadata.name".to_owned(), name.clone())].into();
+            let only_name = || [(selection::NAME_LABEL.to_owned(), name.clone())].into();
             self.namespaces.get(&key).unwrap_or_else(|| Arc::new(only_name()))
         })
     }

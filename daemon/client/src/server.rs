@@ -49,6 +49,11 @@ impl Client {
         self.post(&["loglevel"], json!({"level": level})).await.map(drop)
     }
 
+    /// Makes the member create its missing subscriptions in InfluxDB now.
+    pub async fn sync_subscriptions(&self) -> Result<(), Error> {
+        self.call(Method::POST, &["subscriptions"], &[], None).await.map(drop)
+    }
+
     pub async fn statistics(&self) -> Result<Statistics, Error> {
         self.get(&["debug", "vars"], &[]).await
     }

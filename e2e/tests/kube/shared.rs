@@ -5,6 +5,7 @@ mod backup;
 mod chart;
 mod cleanup;
 mod content;
+mod converge;
 pub(crate) mod day_two;
 mod external;
 mod influx;

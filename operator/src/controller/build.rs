@@ -1,6 +1,4 @@
 //! Builds the objects of a cluster from [`Desired`], without I/O. Each kind of object has a file.
-//!
-//! Every object carries a hash of its content in an annotation ([`HASH`]), and is applied again if that differs.
 
 mod admin_key;
 mod budget;
@@ -23,7 +21,6 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::ResourceExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -37,9 +34,6 @@ pub(super) use cluster_keys::KEYS;
 pub use cluster_keys::cluster_keys;
 pub(crate) use mounts::{authority, secret_keys};
 pub(super) use pod::{CONTAINER, problem as pod_problem, unsafe_field};
-
-/// Annotation with the hash of an owned object.
-pub const HASH: &str = "kapacitor.dev/built-from";
 
 /// The objects of a cluster. `None` means that the object must not exist.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,27 +64,21 @@ pub fn children(
     // Running members reload the other files, so those must not roll the pods.
     let content = hash(&config.data.as_ref().and_then(|files| files.get(config::FILE)));
     Children {
-        account: with_hash(set::service_account(desired)),
-        config: with_hash(config),
-        headless: with_hash(services::headless(desired)),
-        service: with_hash(services::service(desired)),
-        budget: budget::budget(desired).map(with_hash),
-        network_policy: network_policy::network_policy(desired, operator_namespace).map(with_hash),
-        certificate: certificate::certificate(desired).map(with_hash),
-        pod_monitor: pod_monitor::pod_monitor(desired).map(with_hash),
-        set: with_hash(set::stateful_set(desired, size, &content)),
+        account: set::service_account(desired),
+        config,
+        headless: services::headless(desired),
+        service: services::service(desired),
+        budget: budget::budget(desired),
+        network_policy: network_policy::network_policy(desired, operator_namespace),
+        certificate: certificate::certificate(desired),
+        pod_monitor: pod_monitor::pod_monitor(desired),
+        set: set::stateful_set(desired, size, &format!("{content:016x}")),
     }
 }
 
-fn with_hash<K: ResourceExt + Serialize>(mut child: K) -> K {
-    let hash = hash(&child);
-    child.annotations_mut().insert(HASH.to_owned(), hash);
-    child
-}
-
-fn hash(content: &impl Serialize) -> String {
+pub(super) fn hash(content: &impl Serialize) -> u64 {
     let bytes = serde_json::to_vec(content).expect("Kubernetes' objects are JSON");
-    format!("{:016x}", xxh3_64(&bytes))
+    xxh3_64(&bytes)
 }
 
 /// Metadata of a child.

@@ -1,5 +1,5 @@
-//! Applies the objects of a cluster. An object is written only if its hash differs, and never if it belongs to
-//! something else.
+//! Applies the objects of a cluster. An object is written only if it or the resource has changed, and never if it
+//! belongs to something else.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use serde_json::{Value, json};
 
-use super::build::{self, Children, HASH};
+use super::build::{self, Children};
 use super::desired::Desired;
 use super::owner::Owner;
 use super::snapshot::Snapshot;
@@ -30,16 +30,14 @@ impl Reconciler<'_> {
         snapshot.set.as_deref().map_or(Ok(()), |set| self.check_owner(set))?;
         let spec = &self.cluster.spec;
         if spec.http.admin_key_secret_ref.is_none() {
-            let build = |seed| build::admin_key(desired, &AdminKey::from_seed(seed));
-            self.create_secret(&self.names.admin_key(), build).await?;
+            self.provide_admin_key(desired).await?;
         }
         if spec.cluster.keys_secret_ref.is_none() {
-            let build = |key| build::cluster_keys(desired, key);
-            self.create_secret(&self.names.cluster_keys(), build).await?;
+            self.provide_cluster_keys(desired, snapshot).await?;
         }
         let admin_key = member::admin_key(self.context, &self.cluster).await?.public();
         let operator_namespace = self.context.client.default_namespace();
-        let children =
+        let mut children =
             build::children(desired, &admin_key, snapshot.next_size(), operator_namespace);
         self.apply(&children.account).await?;
         self.apply(&children.headless).await?;
@@ -49,6 +47,7 @@ impl Reconciler<'_> {
         self.apply_optional(children.certificate.clone(), "cert-manager", "certificates").await?;
         if snapshot.replicas > 0 {
             self.check_dependencies(desired).await?;
+            self.mark_start_inputs(&mut children.set).await?;
         }
         self.apply(&children.config).await?;
         self.apply_set(&children.set, snapshot).await?;
@@ -77,7 +76,7 @@ impl Reconciler<'_> {
             }
         }
         for influxdb in &desired.spec.influxdb {
-            self.remember_login(influxdb).await?;
+            self.remember_login(&influxdb.into()).await?;
         }
         Ok(())
     }
@@ -98,15 +97,14 @@ impl Reconciler<'_> {
                 let deleted = api.delete(&self.names.cluster, &params).await;
                 return deleted.map_err(failed_to("recreate the StatefulSet")).and(recreating);
             }
-            // `kubectl scale` changes the size, but not the hash.
-            if from == to && is_current(live, set) {
-                return Ok(());
-            }
         }
         if to > from {
             self.check_claim_names(from..to).await?;
         }
-        self.write(set, live).await?;
+        let written = self.write(set, live).await?;
+        if live.is_some_and(|live| live.metadata.generation == written) {
+            return Ok(());
+        }
         Err(if from == to {
             Reason::Updating.because("applying the StatefulSet")
         } else {
@@ -141,22 +139,43 @@ impl Reconciler<'_> {
         Ok(Reason::Deleting.because("stopping the pods"))
     }
 
-    /// Creates a Secret from 32 random bytes, unless it exists. A key must never change by itself.
-    async fn create_secret(
-        &self,
-        name: &str,
-        build: impl FnOnce([u8; 32]) -> Secret,
-    ) -> Result<(), Outcome> {
-        if let Some(live) = self.read::<Secret>(name).await? {
-            return self.check_owner(&live);
+    /// Creates the operator's key, unless it exists.
+    async fn provide_admin_key(&self, desired: &Desired) -> Result<(), Outcome> {
+        match self.read::<Secret>(&self.names.admin_key()).await? {
+            Some(live) => self.check_owner(&live),
+            None => self.create(&build::admin_key(desired, &AdminKey::from_seed(random()?))).await,
         }
-        let mut random = [0; 32];
-        getrandom::fill(&mut random).map_err(|error| {
-            Reason::ReconcileFailed.because(format!("failed to generate a key: {error}"))
-        })?;
+    }
+
+    /// Creates the keys of the cluster, unless they exist. Running members never get new ones: they would read them
+    /// at different times, and lose each other.
+    async fn provide_cluster_keys(
+        &self,
+        desired: &Desired,
+        snapshot: &Snapshot,
+    ) -> Result<(), Outcome> {
+        let name = self.names.cluster_keys();
+        if let Some(live) = self.read::<Secret>(&name).await? {
+            self.check_owner(&live)?;
+            *self.memory.cluster_keys.lock() = live.data;
+            return Ok(());
+        }
+        let mut secret = build::cluster_keys(desired, random()?);
+        let is_running = snapshot.pods.values().any(|pod| pod.is_running && !pod.is_terminating);
+        if is_running && snapshot.replicas > 0 {
+            let missing = Reason::MissingDependency.because(format!(
+                "Secret {name} does not exist, and a new key would split the running members: restore it, or set \
+                 spec.stopped until they have stopped"
+            ));
+            secret.data = Some(self.memory.cluster_keys.lock().clone().ok_or(missing)?);
+        }
+        self.create(&secret).await
+    }
+
+    async fn create(&self, secret: &Secret) -> Result<(), Outcome> {
         let api = self.context.api(&self.names.namespace);
-        let created = api.create(&PostParams::default(), &build(random)).await;
-        created.map(drop).map_err(failed_to(format!("create Secret {name}")))
+        let created = api.create(&PostParams::default(), secret).await;
+        created.map(drop).map_err(failed_to(format!("create Secret {}", secret.name_any())))
     }
 
     async fn apply<K: Object>(&self, object: &K) -> Result<(), Outcome> {
@@ -194,14 +213,10 @@ impl Reconciler<'_> {
 
     async fn sync<K: Object>(&self, object: Option<&K>, live: Option<K>) -> Result<(), Outcome> {
         match (object, live) {
-            (Some(object), None) => self.write(object, None).await,
+            (Some(object), None) => self.write(object, None).await.map(drop),
             (Some(object), Some(live)) => {
                 self.check_owner(&live)?;
-                if is_current(&live, object) {
-                    Ok(())
-                } else {
-                    self.write(object, Some(&live)).await
-                }
+                self.write(object, Some(&live)).await.map(drop)
             }
             (None, Some(live)) if self.check_owner(&live).is_ok() => {
                 self.delete::<K>(&live.name_any(), live.uid()).await
@@ -210,20 +225,31 @@ impl Reconciler<'_> {
         }
     }
 
-    async fn read<K: Object>(&self, name: &str) -> Result<Option<K>, Outcome> {
+    pub(super) async fn read<K: Object>(&self, name: &str) -> Result<Option<K>, Outcome> {
         let live = self.context.api(&self.names.namespace).get_opt(name).await;
         live.map_err(failed_to(format!("read {} {name}", K::kind(&()))))
     }
 
-    /// Server-side apply. Fails with a conflict if the object has changed since it was read as `live`.
-    async fn write<K: Object>(&self, object: &K, live: Option<&K>) -> Result<(), Outcome> {
-        let (mut object, name) = (object.clone(), object.name_any());
+    /// Server-side apply, unless `live` is still the result of applying this object. Returns the generation. Fails
+    /// with a conflict if the object has changed since it was read as `live`.
+    async fn write<K: Object>(&self, object: &K, live: Option<&K>) -> Result<Option<i64>, Outcome> {
+        let kind = K::kind(&()).into_owned();
+        let name = object.name_any();
+        let place = (kind.clone(), name.clone());
+        let fingerprint = |live: &K| build::hash(&(object, content(live)));
+        let applied = self.memory.applied.lock().get(&place).copied();
+        if let Some(live) = live.filter(|live| applied == Some(fingerprint(live))) {
+            return Ok(live.meta().generation);
+        }
+        let mut patch = object.clone();
         let version = live.and_then(K::resource_version).unwrap_or_else(|| CREATE_ONLY.to_owned());
-        object.meta_mut().resource_version = Some(version);
+        patch.meta_mut().resource_version = Some(version);
         let api = self.context.api::<K>(&self.names.namespace);
-        let params = PatchParams::apply(MANAGER);
-        let applied = api.patch(&name, &params.force(), &Patch::Apply(object)).await;
-        applied.map(drop).map_err(failed_to(format!("apply {} {name}", K::kind(&()))))
+        let params = PatchParams::apply(MANAGER).force();
+        let written = api.patch(&name, &params, &Patch::Apply(patch)).await;
+        let written = written.map_err(failed_to(format!("apply {kind} {name}")))?;
+        self.memory.applied.lock().insert(place, fingerprint(&written));
+        Ok(written.meta().generation)
     }
 
     pub(super) async fn merge<K: Object>(&self, name: &str, patch: Value) -> kube::Result<()> {
@@ -264,9 +290,21 @@ pub(super) fn name_taken(object: &str) -> Outcome {
     ))
 }
 
-/// True if `live` was built from the same content, including its owner reference.
-fn is_current<K: Object>(live: &K, object: &K) -> bool {
-    live.annotations().get(HASH) == object.annotations().get(HASH)
+/// An object without the parts that Kubernetes changes by itself.
+fn content<K: Object>(live: &K) -> Value {
+    let mut content = json!(live);
+    content["status"].take();
+    content["metadata"]["resourceVersion"].take();
+    content["metadata"]["managedFields"].take();
+    content
+}
+
+fn random() -> Result<[u8; 32], Outcome> {
+    let mut random = [0; 32];
+    getrandom::fill(&mut random).map_err(|error| {
+        Reason::ReconcileFailed.because(format!("failed to generate a key: {error}"))
+    })?;
+    Ok(random)
 }
 
 fn same_uid(uid: Option<String>) -> Preconditions {

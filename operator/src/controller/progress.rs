@@ -43,9 +43,17 @@ impl Snapshot {
                 Reason::Updating.because(format!("{outdated} pods left to update{waiting}"))
             );
         }
-        let Some(waiting) = waiting else { return Ok(()) };
+        let Some(waiting) = waiting.or_else(|| self.split()) else { return Ok(()) };
         let is_growing = self.listed().count() < self.replicas as usize;
         Err(if is_growing { Reason::Scaling } else { Reason::WaitingForMembers }.because(waiting))
+    }
+
+    /// Names two members that respond to the operator, but not to each other.
+    fn split(&self) -> Option<String> {
+        self.members.iter().find_map(|(ordinal, member)| {
+            let [from, to] = [ordinal, member.unreachable.first()?].map(|it| self.names.pod(*it));
+            Some(format!("{from} cannot reach {to}: `kapacitorctl doctor` in the pod says why"))
+        })
     }
 
     /// The outcome when nothing is left to do.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::MemberId;
-use client::cluster::{Cluster, ClusterState};
+use client::cluster::{Cluster, ClusterState, Status};
 use client::problem::Problem;
 use futures::future::join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -52,6 +52,8 @@ pub(super) struct Member {
     pub(super) version: String,
     /// Its member list, as ordinals and IDs. Members outside the StatefulSet are left out.
     pub(super) list: BTreeSet<(i32, MemberId)>,
+    /// The ordinals of the members in its list that it does not see as alive.
+    pub(super) unreachable: BTreeSet<i32>,
 }
 
 impl Snapshot {
@@ -158,12 +160,14 @@ async fn ask(
     let view: Cluster = api.reader()?.cluster().await?;
     let list =
         view.members.iter().filter_map(|it| Some((names.ordinal_at(&it.rpc_address)?, it.id)));
+    let down = view.members.iter().filter(|it| it.status != Status::Alive);
     let member = Member {
         id: view.member_id,
         cluster_id: view.cluster_id.to_string(),
         is_initialized: view.state == ClusterState::Initialized,
         is_ready: view.ready,
         list: list.collect(),
+        unreachable: down.filter_map(|it| names.ordinal_at(&it.rpc_address)).collect(),
         version: view.version,
     };
     // A cached DNS record can point to an address that another pod has by now.

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::Reconciler;
 use super::snapshot::Snapshot;
-use super::subscriptions::CleanupFailure;
+use super::subscriptions::Subscriptions;
 use crate::context::{MANAGER, shorten};
 use crate::crd::{KapacitorCluster, KapacitorClusterStatus, MemberState, MemberStatus};
 use crate::reason::{Outcome, Phase, Reason, failed_to};
@@ -26,11 +26,9 @@ impl Reconciler<'_> {
         &self,
         snapshot: &Snapshot,
         outcome: &Outcome,
-        members: Vec<MemberStatus>,
-        failures: &[CleanupFailure],
+        subscriptions: Subscriptions,
     ) -> Result<(), Outcome> {
-        let failure = failures.first().map(|failure| &*failure.message);
-        let status = next(&self.cluster, snapshot, outcome, members, failure, Timestamp::now());
+        let status = next(&self.cluster, snapshot, outcome, subscriptions, Timestamp::now());
         let old = self.cluster.status.clone().unwrap_or_default();
         if status == old {
             return Ok(());
@@ -52,15 +50,15 @@ impl Reconciler<'_> {
     }
 }
 
-/// The status after a reconcile. `cleanup_error` is set if subscriptions could not be dropped.
+/// The status after a reconcile.
 pub(super) fn next(
     cluster: &KapacitorCluster,
     snapshot: &Snapshot,
     outcome: &Outcome,
-    members: Vec<MemberStatus>,
-    cleanup_error: Option<&str>,
+    subscriptions: Subscriptions,
     now: Timestamp,
 ) -> KapacitorClusterStatus {
+    let Subscriptions { members, influxdbs, failures } = subscriptions;
     let old = cluster.status.clone().unwrap_or_default();
     let condition = |type_: &str, value: Option<bool>, reason: &str, message: &str| {
         let status = value.map_or("Unknown", |value| if value { "True" } else { "False" });
@@ -98,7 +96,7 @@ pub(super) fn next(
         of_phase("Stalled", Phase::Stalled),
         condition("Available", Some(is_available), available, ""),
         problem_free,
-        match cleanup_error {
+        match failures.first().map(|failure| &*failure.message) {
             None => condition("SubscriptionsClean", Some(true), "NoneLeft", ""),
             Some(error) => condition("SubscriptionsClean", Some(false), "CleanupFailed", error),
         },
@@ -117,6 +115,7 @@ pub(super) fn next(
         image: unanimous(images).or(old.image),
         problems: snapshot.problems.as_ref().map(|problems| problems.len() as i32),
         members,
+        influxdb: influxdbs,
         conditions,
     }
 }

@@ -1,63 +1,98 @@
-//! Drops the InfluxDB subscriptions of members that no longer run: removed ones, and all of a stopped or deleted cluster.
+//! Drops the InfluxDB subscriptions that are no longer needed: those of removed members, all of a stopped or deleted
+//! cluster, and all in an InfluxDB that has left the spec.
 //!
 //! Subscriptions are matched by the member IDs in the status, never by host name: another Kubernetes cluster with the
 //! same InfluxDB can have the same host names.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use connect::{Tls, Trust};
+use futures::future::join_all;
 use influx::subscription::{drop_statement, list};
 use influx::{Login, Settings};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::runtime::events::EventType;
 
 use super::Reconciler;
 use super::snapshot::Snapshot;
-use crate::crd::{CleanupPolicy, Influxdb, MemberState, MemberStatus};
+use crate::crd::{CleanupPolicy, InfluxdbStatus, KapacitorCluster, MemberState, MemberStatus};
 use crate::reason::{Outcome, Reason};
 use crate::{name, secret};
 
 /// Timeout of a request. An InfluxDB that hangs delays each reconcile by this much while there is work for it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The last settings that were read for each InfluxDB, by namespace, cluster and name. When a namespace is deleted,
-/// its Secrets usually go before the subscriptions are dropped.
-#[derive(Default)]
-pub(super) struct LoginCache(Mutex<BTreeMap<[String; 3], Settings>>);
+/// The most InfluxDBs that the status records.
+const MAX_INFLUXDBS: usize = 100;
 
-impl LoginCache {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<[String; 3], Settings>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+/// The members that may have subscriptions, and the InfluxDBs that may hold them. The status records both.
+pub(super) struct Subscriptions {
+    pub(super) members: Vec<MemberStatus>,
+    pub(super) influxdbs: Vec<InfluxdbStatus>,
+    pub(super) failures: Vec<CleanupFailure>,
+}
+
+impl Subscriptions {
+    pub(super) fn of(cluster: &KapacitorCluster, snapshot: &Snapshot) -> Self {
+        let members = snapshot.member_statuses(cluster.recorded_members());
+        Self { members, influxdbs: influxdbs(cluster).collect(), failures: Vec::new() }
     }
+}
+
+/// The InfluxDBs of the spec that are cleaned up, then those that have left it.
+fn influxdbs(cluster: &KapacitorCluster) -> impl Iterator<Item = InfluxdbStatus> {
+    let present = cluster.spec.influxdb.iter().filter(|it| it.subscribes());
+    let present = present.filter(|it| it.cleanup.policy != CleanupPolicy::Skip).map(Into::into);
+    let former = cluster.recorded_influxdbs().iter().filter(|it| has_left(cluster, it));
+    present.chain(former.cloned()).take(MAX_INFLUXDBS)
+}
+
+fn has_left(cluster: &KapacitorCluster, influxdb: &InfluxdbStatus) -> bool {
+    let subscribed = cluster.spec.influxdb.iter().filter(|it| it.subscribes());
+    !subscribed.flat_map(|it| &it.urls).any(|url| influxdb.urls.contains(url))
 }
 
 /// An InfluxDB in which subscriptions could not be dropped.
 pub(super) struct CleanupFailure {
     pub(super) message: String,
-    /// How long a deleted resource waits for it.
+    /// How long to wait for it, if the resource is deleted or it has left the spec.
     patience: Duration,
+}
+
+impl CleanupFailure {
+    fn is_hopeless(&self, since: &Time) -> bool {
+        let waited = Timestamp::now().duration_since(since.0).try_into().unwrap_or(Duration::ZERO);
+        waited >= self.patience
+    }
 }
 
 impl Reconciler<'_> {
     /// True if subscriptions must be dropped before the resource is deleted.
     pub(super) fn needs_cleanup(&self) -> bool {
-        self.influxdbs().next().is_some()
+        influxdbs(&self.cluster).next().is_some()
     }
 
-    fn influxdbs(&self) -> impl Iterator<Item = &Influxdb> {
-        let subscribed = self.cluster.spec.influxdb.iter().filter(|it| it.subscribes());
-        subscribed.filter(|it| it.cleanup.policy != CleanupPolicy::Skip)
-    }
-
-    /// Drops the subscriptions of members that no longer run. On success, deletes removed members from `members` and
-    /// marks the others as stopped.
+    /// Drops the subscriptions that are due, and records that.
     pub(super) async fn drop_subscriptions(
         &self,
         snapshot: &Snapshot,
-        members: &mut Vec<MemberStatus>,
-    ) -> Vec<CleanupFailure> {
+        outcome: &Outcome,
+        subscriptions: &mut Subscriptions,
+    ) {
+        // Until all pods are updated, some of them would subscribe again.
+        let is_rolled_out = outcome.reason == Reason::InSync && snapshot.partition == 0;
+        if is_rolled_out || outcome.reason == Reason::Stopped {
+            self.leave_influxdbs(snapshot, subscriptions).await;
+        }
+        self.drop_members(snapshot, subscriptions).await;
+    }
+
+    /// Drops the subscriptions of members that no longer run. On success, forgets removed members and marks the
+    /// others as stopped.
+    async fn drop_members(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
+        let Subscriptions { members, influxdbs, failures } = subscriptions;
         let is_stopped = snapshot.replicas == 0 && snapshot.pods.is_empty();
         let is_due = |member: &MemberStatus| match member.state {
             MemberState::Stopped => false,
@@ -67,13 +102,9 @@ impl Reconciler<'_> {
             }),
             _ => is_stopped,
         };
-        let due = members.iter().filter(|member| is_due(member));
-        let due: BTreeSet<String> = due.map(|it| name::subscription(&it.member_id)).collect();
-        let mut failures = Vec::new();
-        if !due.is_empty() && !name::is_set(&self.cluster, name::SKIP_CLEANUP) {
-            for influxdb in self.influxdbs() {
-                failures.extend(self.drop_from(influxdb, &due).await.err());
-            }
+        let due: Vec<MemberStatus> = members.iter().filter(|it| is_due(it)).cloned().collect();
+        for influxdb in influxdbs {
+            failures.extend(self.drop_from(influxdb, &due).await.err());
         }
         if failures.is_empty() {
             members.retain(|member| !(member.state == MemberState::Removed && is_due(member)));
@@ -81,14 +112,39 @@ impl Reconciler<'_> {
                 member.state = MemberState::Stopped;
             }
         }
-        failures
+    }
+
+    /// Drops all subscriptions in the InfluxDBs that have left the spec, and forgets these unless they are still
+    /// worth waiting for.
+    async fn leave_influxdbs(&self, snapshot: &Snapshot, subscriptions: &mut Subscriptions) {
+        let Subscriptions { members, influxdbs, failures } = subscriptions;
+        let mut subscribed = members.clone();
+        subscribed.retain(|member| member.state != MemberState::Stopped);
+        let former: Vec<_> = influxdbs.extract_if(.., |it| has_left(&self.cluster, it)).collect();
+        for mut influxdb in former {
+            let Err(failure) = self.drop_from(&influxdb, &subscribed).await else {
+                snapshot.sync_subscriptions().await;
+                continue;
+            };
+            if failure.is_hopeless(influxdb.failing_since.get_or_insert(Time(Timestamp::now()))) {
+                self.report_orphans(&failure, &subscribed).await;
+            } else {
+                influxdbs.push(influxdb);
+                failures.push(failure);
+            }
+        }
     }
 
     async fn drop_from(
         &self,
-        influxdb: &Influxdb,
-        names: &BTreeSet<String>,
+        influxdb: &InfluxdbStatus,
+        members: &[MemberStatus],
     ) -> Result<(), CleanupFailure> {
+        if members.is_empty() || name::is_set(&self.cluster, name::SKIP_CLEANUP) {
+            return Ok(());
+        }
+        let names: BTreeSet<String> =
+            members.iter().map(|member| name::subscription(&member.member_id)).collect();
         let failure = |error: String, patience| {
             let message =
                 format!("cannot drop subscriptions in InfluxDB {}: {error}", influxdb.name);
@@ -99,9 +155,9 @@ impl Reconciler<'_> {
             _ => influxdb.cleanup.deadline.time().unwrap_or_default(),
         };
         let read = self.remember_login(influxdb).await;
-        let cached = self.logins.lock().get(&self.cache_key(influxdb)).cloned();
+        let cached = self.memory.logins.lock().get(&influxdb.urls).cloned();
         let settings = read.or_else(|error| cached.ok_or(error)).map_err(|error| {
-            // A deleted resource does not wait for a missing Secret.
+            // A missing Secret is not waited for.
             let is_missing = error.reason == Reason::MissingDependency;
             failure(error.message, if is_missing { Duration::ZERO } else { patience })
         })?;
@@ -123,38 +179,37 @@ impl Reconciler<'_> {
     /// Removes the finalizer, unless an InfluxDB is still worth waiting for.
     pub(super) async fn finish_deletion(
         &mut self,
-        members: &[MemberStatus],
-        failures: &[CleanupFailure],
+        subscriptions: &Subscriptions,
     ) -> Result<(), Outcome> {
+        let Subscriptions { members, failures, .. } = subscriptions;
         let since = self.cluster.metadata.deletion_timestamp.as_ref();
-        let waited =
-            since.and_then(|since| Timestamp::now().duration_since(since.0).try_into().ok());
-        let waited: Duration = waited.unwrap_or_default();
-        if let Some(failure) = failures.iter().find(|failure| waited < failure.patience) {
+        if let Some(failure) =
+            failures.iter().find(|it| !since.is_some_and(|at| it.is_hopeless(at)))
+        {
             return Err(Reason::Deleting.because(&*failure.message));
         }
         if let Some(failure) = failures.first() {
-            let statements = members.iter().map(|member| {
-                format!(
-                    r#"DROP SUBSCRIPTION "{}" ON "DB"."RP""#,
-                    name::subscription(&member.member_id)
-                )
-            });
-            let statements = statements.collect::<Vec<_>>().join("; ");
-            let note = format!("{}. Run for each database: {statements}", failure.message);
-            self.context
-                .publish(&self.cluster, EventType::Warning, "SubscriptionsOrphaned", &note)
-                .await;
-            self.context.metrics.subscriptions_orphaned.inc_by(members.len() as u64);
+            self.report_orphans(failure, members).await;
         }
-        self.set_finalizer(false).await?;
-        let cluster = (&self.names.namespace, &self.names.cluster);
-        self.logins.lock().retain(|[namespace, name, _], _| (namespace, name) != cluster);
-        Ok(())
+        self.set_finalizer(false).await
+    }
+
+    async fn report_orphans(&self, failure: &CleanupFailure, members: &[MemberStatus]) {
+        let names = members.iter().map(|member| name::subscription(&member.member_id));
+        let statements: Vec<String> =
+            names.map(|name| format!(r#"DROP SUBSCRIPTION "{name}" ON "DB"."RP""#)).collect();
+        let note = format!("{}. Run for each database: {}", failure.message, statements.join("; "));
+        self.context
+            .publish(&self.cluster, EventType::Warning, "SubscriptionsOrphaned", &note)
+            .await;
+        self.context.metrics.subscriptions_orphaned.inc_by(members.len() as u64);
     }
 
     /// Reads the login and TLS settings of an InfluxDB from their Secrets, and caches them.
-    pub(super) async fn remember_login(&self, influxdb: &Influxdb) -> Result<Settings, Outcome> {
+    pub(super) async fn remember_login(
+        &self,
+        influxdb: &InfluxdbStatus,
+    ) -> Result<Settings, Outcome> {
         let settings = Settings {
             urls: influxdb.urls.iter().map(|url| self.names.qualify_url(url)).collect(),
             login: self.read_login(influxdb).await?,
@@ -162,14 +217,11 @@ impl Reconciler<'_> {
             timeout: Some(TIMEOUT),
             ..Settings::default()
         };
-        // The entry is removed with the finalizer.
-        if influxdb.cleanup.policy != CleanupPolicy::Skip {
-            self.logins.lock().insert(self.cache_key(influxdb), settings.clone());
-        }
+        self.memory.logins.lock().insert(influxdb.urls.clone(), settings.clone());
         Ok(settings)
     }
 
-    async fn read_login(&self, influxdb: &Influxdb) -> Result<Login, Outcome> {
+    async fn read_login(&self, influxdb: &InfluxdbStatus) -> Result<Login, Outcome> {
         let Some(secret) = &influxdb.credentials_secret_ref else { return Ok(Login::Open) };
         let data = secret::read(self.context, &self.names.namespace, &secret.name).await?;
         let text = |key| Some(String::from_utf8_lossy(data.get(key)?).into_owned());
@@ -183,7 +235,7 @@ impl Reconciler<'_> {
         }
     }
 
-    async fn read_tls(&self, influxdb: &Influxdb) -> Result<Tls, Outcome> {
+    async fn read_tls(&self, influxdb: &InfluxdbStatus) -> Result<Tls, Outcome> {
         let read = |name, key| secret::read_key(self.context, &self.names.namespace, name, key);
         let mut tls = Tls::default();
         if influxdb.tls.insecure_skip_verify {
@@ -197,8 +249,20 @@ impl Reconciler<'_> {
         }
         Ok(tls)
     }
+}
 
-    fn cache_key(&self, influxdb: &Influxdb) -> [String; 3] {
-        [&self.names.namespace, &self.names.cluster, &influxdb.name].map(String::clone)
+impl Snapshot {
+    /// Has the members create their missing subscriptions now: an InfluxDB that seemed to leave may only have got
+    /// another address. A member that fails to do so tries again at its next sync.
+    async fn sync_subscriptions(&self) {
+        let requests = self.members.iter().map(|(ordinal, member)| {
+            let client = self.apis[ordinal].admin(&member.cluster_id);
+            async { client?.sync_subscriptions().await }
+        });
+        for error in
+            join_all(requests.collect::<Vec<_>>()).await.into_iter().filter_map(Result::err)
+        {
+            tracing::debug!(%error, "failed to sync the subscriptions of a member");
+        }
     }
 }

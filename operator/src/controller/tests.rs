@@ -28,6 +28,7 @@ fn cluster(size: i32, replicas: i32) -> Snapshot {
         is_ready: true,
         version: "1".to_owned(),
         list: (0..size).map(|n| (n, id(n))).collect(),
+        unreachable: [].into(),
     };
     Snapshot {
         names: Names { cluster: "demo".to_owned(), ..Names::default() },
@@ -70,14 +71,7 @@ impl Snapshot {
         let mut resource = KapacitorCluster::new("demo", KapacitorClusterSpec::default());
         resource.status = Some(old.clone());
         let now = Timestamp::from_second(second).expect("in range");
-        status::next(
-            &resource,
-            self,
-            &self.outcome(),
-            self.member_statuses(&old.members),
-            None,
-            now,
-        )
+        status::next(&resource, self, &self.outcome(), Subscriptions::of(&resource, self), now)
     }
 
     fn status(&self) -> KapacitorClusterStatus {
@@ -125,6 +119,8 @@ fn ready_means_that_nothing_is_left_to_do() {
     unobserved.set.as_mut().expect("a set").metadata.generation = Some(2);
     let mut split = cluster(3, 3).alone(0, 0);
     split.members.get_mut(&0).expect("a member").is_initialized = true;
+    let mut cut = cluster(3, 3);
+    cut.members.get_mut(&2).expect("a member").unreachable.insert(0);
     for (snapshot, reason) in [
         (cluster(3, 3), Reason::InSync),
         (cluster(1, 1).alone(0, 0), Reason::InSync),
@@ -133,6 +129,7 @@ fn ready_means_that_nothing_is_left_to_do() {
         (cluster(3, 4), Reason::Scaling),
         (cluster(4, 3).alone(3, 3), Reason::Scaling),
         (cluster(3, 3).silent(&[1]), Reason::WaitingForMembers),
+        (cut, Reason::WaitingForMembers),
         (unobserved, Reason::Updating),
         (cluster(3, 3).with_pod(0, outdated), Reason::Updating),
         (Snapshot { partition: 1, ..cluster(3, 3).with_pod(0, outdated) }, Reason::InSync),
@@ -199,4 +196,25 @@ fn problems_are_shown_without_changing_ready_or_causing_writes() {
     let many = get(&with(7, 2).status_after(&one, 60), "ProblemFree");
     assert!(many.starts_with("False 7 problems: task t0") && !many.contains("t5"), "{many}");
     assert_eq!(get(&with(0, 0).status_after(&one, 90), "ProblemFree"), "True ");
+}
+
+#[test]
+fn an_influxdb_that_leaves_the_spec_is_remembered_for_its_subscriptions() {
+    let recorded = |influxdb: &str, old: Option<KapacitorClusterStatus>| {
+        let spec = serde_yaml::from_str(&format!("{{influxdb: [{influxdb}]}}")).expect("a spec");
+        let resource = KapacitorCluster { status: old, ..KapacitorCluster::new("demo", spec) };
+        Subscriptions::of(&resource, &cluster(1, 1)).influxdbs
+    };
+    let influxdb = recorded("{name: a, urls: [x, y]}", None);
+    for (spec, expect) in [
+        ("", "a"),
+        ("{name: renamed, urls: [y]}", "renamed"),
+        ("{name: b, urls: [z]}", "b a"),
+        ("{name: a, urls: [x], cleanup: {policy: Skip}}", ""),
+        ("{name: b, urls: [x], namespaces: [team]}", "a"),
+    ] {
+        let old = KapacitorClusterStatus { influxdb: influxdb.clone(), ..Default::default() };
+        let names: Vec<String> = recorded(spec, Some(old)).into_iter().map(|it| it.name).collect();
+        assert_eq!(names.join(" "), expect, "{spec}");
+    }
 }

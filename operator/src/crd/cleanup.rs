@@ -12,8 +12,8 @@ use super::duration::Duration;
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cleanup {
-    /// Applies if the resource is deleted and the InfluxDB does not respond. BestEffort: delete the resource after
-    /// `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
+    /// Applies if the InfluxDB does not respond when the resource is deleted, or when it has left the spec.
+    /// BestEffort: give up after `deadline`, with a warning that lists the statements to run. Required: wait until it responds. Skip: never
     /// drop subscriptions in this InfluxDB.
     #[serde(default)]
     pub policy: CleanupPolicy,

@@ -2,10 +2,14 @@
 
 #![expect(unreachable_pub, reason = "KubeSchema generates a second type inside a function")]
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use super::cleanup::Cleanup;
+use super::influxdb::{Influxdb, InfluxdbTls};
+use super::reference::SecretRef;
 
 /// The state of the cluster, as the operator last saw it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,10 +45,43 @@ pub struct KapacitorClusterStatus {
     /// The members, including removed ones whose subscriptions have not been dropped yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<MemberStatus>,
+    /// The InfluxDBs in which subscriptions are to be dropped, including those that have just left the spec.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100))]
+    pub influxdb: Vec<InfluxdbStatus>,
     /// Ready, Reconciling, Stalled, Available, ProblemFree and SubscriptionsClean.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// An InfluxDB, with what the operator needs to drop subscriptions in it.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InfluxdbStatus {
+    /// Its name.
+    pub name: String,
+    /// Its URLs.
+    pub urls: Vec<String>,
+    /// The Secret with its login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_secret_ref: Option<SecretRef>,
+    /// CA and client certificate for https.
+    #[serde(default)]
+    pub tls: InfluxdbTls,
+    /// How long the operator tries.
+    #[serde(default)]
+    pub cleanup: Cleanup,
+    /// It has left the spec, and the operator has failed to drop its subscriptions since this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_since: Option<Time>,
+}
+
+impl From<&Influxdb> for InfluxdbStatus {
+    fn from(influxdb: &Influxdb) -> Self {
+        let Influxdb { name, urls, credentials_secret_ref, tls, cleanup, .. } = influxdb.clone();
+        Self { name, urls, credentials_secret_ref, tls, cleanup, failing_since: None }
+    }
 }
 
 /// A member.

@@ -20,6 +20,9 @@ use crate::crd::{KapacitorCluster, SecretKeyRef};
 /// Maximum size of the definitions of one other namespace. Members share 12 MiB in all.
 const NAMESPACE_BYTES: usize = 1 << 20;
 
+/// The label that Kubernetes gives each namespace. An operator that watches only some namespaces knows no other.
+pub(super) const NAME_LABEL: &str = "kubernetes.io/metadata.name";
+
 /// The fields of a cluster that select resources.
 pub(crate) struct Selection {
     namespace: String,
@@ -30,9 +33,7 @@ pub(crate) struct Selection {
     /// The name of an entry of `spec.influxdb`, by namespace.
     influxdbs: BTreeMap<String, String>,
     limit: usize,
-    /// True if a selector is invalid. Nothing is changed then, so that a typo deletes no tasks.
-    pub(super) is_invalid: bool,
-    /// A mistake in these fields, for the status of the cluster.
+    /// A mistake in these fields. Nothing is changed then, so that it deletes no tasks.
     pub(crate) mistake: Option<String>,
 }
 
@@ -58,20 +59,26 @@ impl Selection {
         let spec = &cluster.spec;
         let namespace = cluster.namespace().unwrap_or_default();
         let mut mistake = None;
-        let mut parse = |field: &str, selector: Option<LabelSelector>| {
-            Selector::try_from(selector.unwrap_or_default()).unwrap_or_else(|error| {
-                mistake = Some(format!("spec.{field}: {error}"));
-                Selector::default()
-            })
+        let mut parse = |field: &str, selector: LabelSelector| {
+            let parsed = Selector::try_from(selector);
+            parsed.map_err(|error| mistake = Some(format!("spec.{field}: {error}"))).ok()
         };
-        let labels = parse("taskSelector", spec.task_selector.clone());
-        let namespaces = parse("namespaceSelector", spec.namespace_selector.clone());
-        let is_invalid = mistake.is_some();
-        let mut namespaces = Some(namespaces).filter(|selector| !selector.selects_all());
+        let labels = spec.task_selector.clone().and_then(|it| parse("taskSelector", it));
+        let labels = labels.unwrap_or_default();
+        let mut namespaces =
+            spec.namespace_selector.clone().and_then(|it| parse("namespaceSelector", it));
+        let mut keys = spec.namespace_selector.iter().flat_map(label_keys);
+        if !options.namespaces.is_empty()
+            && let Some(key) = keys.find(|key| *key != NAME_LABEL)
+        {
+            mistake = Some(format!(
+                "spec.namespaceSelector cannot match {key}: with watchNamespaces in the operator's chart, use {NAME_LABEL}"
+            ));
+        }
         // Otherwise any team could create a cluster that receives the Secrets of all others.
         if !options.shared_cluster_namespaces.contains(&namespace) && namespaces.take().is_some() {
             mistake = Some(format!(
-                "spec.namespaceSelector is ignored: add {namespace} to sharedClusterNamespaces in the operator's chart"
+                "spec.namespaceSelector is not allowed: add {namespace} to sharedClusterNamespaces in the operator's chart"
             ));
         }
         let mut influxdbs = BTreeMap::new();
@@ -88,7 +95,7 @@ impl Selection {
         }
         let databases = spec.namespace_databases.clone();
         let limit = spec.namespace_limit as usize;
-        Self { namespace, labels, namespaces, databases, influxdbs, limit, is_invalid, mistake }
+        Self { namespace, labels, namespaces, databases, influxdbs, limit, mistake }
     }
 
     pub(super) fn selects(
@@ -270,6 +277,11 @@ impl Entry {
             }
         }
     }
+}
+
+fn label_keys(selector: &LabelSelector) -> impl Iterator<Item = &String> {
+    let expressions = selector.match_expressions.iter().flatten().map(|it| &it.key);
+    selector.match_labels.iter().flat_map(BTreeMap::keys).chain(expressions)
 }
 
 fn add_prefix(prefix: &str, topics: &mut Value) {

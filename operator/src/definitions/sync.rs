@@ -142,7 +142,9 @@ impl ClusterSync {
         entries: &[Entry],
     ) -> anyhow::Result<(Vec<Inventory>, bool)> {
         ensure!(!cluster.spec.paused, "the cluster is paused");
-        ensure!(!selection.is_invalid, "the cluster has an invalid selector");
+        if let Some(mistake) = &selection.mistake {
+            anyhow::bail!("the cluster has a mistake: {mistake}");
+        }
         let (api, inventories) = read_members(context, cluster).await?;
         let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
         self.attempts.retain(|key, _| keys.contains(key));

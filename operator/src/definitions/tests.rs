@@ -59,14 +59,17 @@ fn cluster(namespace: &str, spec: &str) -> KapacitorCluster {
     serde_json::from_value(cluster).expect("a cluster")
 }
 
-fn selection(namespace: &str, spec: &str) -> Selection {
-    let options = Options {
+fn options() -> Options {
+    Options {
         image: String::new(),
         namespaces: Vec::new(),
         allow_unsafe_pods: false,
         shared_cluster_namespaces: vec!["ops".to_owned()],
-    };
-    Selection::of(&cluster(namespace, spec), &options)
+    }
+}
+
+fn selection(namespace: &str, spec: &str) -> Selection {
+    Selection::of(&cluster(namespace, spec), &options())
 }
 
 fn plan(lines: &[&str]) -> Vec<Entry> {
@@ -122,7 +125,7 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
     let labels = |value: &str| Arc::new(Labels::from([("alerts".to_owned(), value.to_owned())]));
     for (namespace, spec, label, expect) in [
         ("ops", "{}", "shared", [true, false]),
-        ("ops", "{namespaceSelector: {}}", "shared", [true, false]),
+        ("ops", "{namespaceSelector: {}}", "private", [true, true]),
         ("ops", SHARED, "shared", [true, true]),
         ("ops", SHARED, "private", [true, false]),
         ("ops", "{taskSelector: {matchLabels: {a: b}}}", "shared", [false, false]),
@@ -136,9 +139,22 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
         );
         assert_eq!(selection.mistake.is_some(), namespace == "thief");
     }
-    assert!(
-        selection("ops", "{taskSelector: {matchExpressions: [{key: a, operator: Is}]}}").is_invalid
-    );
+}
+
+#[test]
+fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
+    let by_name = "{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: a}}}";
+    for (spec, watched, expect) in [
+        ("{taskSelector: {matchExpressions: [{key: a, operator: Is}]}}", None, true),
+        (SHARED, None, false),
+        (SHARED, Some("ops"), true),
+        (by_name, Some("ops"), false),
+    ] {
+        let options =
+            Options { namespaces: watched.map(str::to_owned).into_iter().collect(), ..options() };
+        let mistake = Selection::of(&cluster("ops", spec), &options).mistake;
+        assert_eq!(mistake.is_some(), expect, "{spec}: {mistake:?}");
+    }
 }
 
 #[test]

@@ -107,8 +107,6 @@ fn d31_a_refused_login_shows_as_a_problem_until_it_is_right() {
         assert!(!text.contains("wrong-word"), "a password in the {place}: {text}");
     }
     login(&space, "root", "right-word");
-    // A member reads its login when it starts.
-    space.kubectl(&["rollout", "restart", "sts/demo"]);
     cluster.await_condition("ProblemFree", "True", "", LONG);
     cluster.await_sync(1, LONG);
     until(LONG, "the member is subscribed", || {

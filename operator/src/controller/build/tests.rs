@@ -51,20 +51,10 @@ fn children_are_built_as_recorded() {
 }
 
 #[test]
-fn the_hash_changes_with_the_content() {
-    let mark = |children: &Children| children.set.annotations()[HASH].clone();
-    let a = children(&desired(), "a", 3, "system");
-    assert_eq!(mark(&a), mark(&children(&desired(), "a", 3, "system")));
-    let mut other = desired();
-    other.spec.alert.redundancy = 1;
-    assert_ne!(mark(&a), mark(&children(&other, "a", 3, "system")));
-}
-
-#[test]
 fn another_key_of_the_operator_reaches_the_members_without_a_restart() {
     let [a, b] = ["a", "b"].map(|key| children(&desired(), key, 3, "system"));
     assert_eq!(a.set, b.set);
-    assert_ne!(a.config.annotations()[HASH], b.config.annotations()[HASH]);
+    assert_ne!(a.config, b.config);
 }
 
 /// The operator asks each pod as that pod speaks, which is not as the resource says while it rolls.

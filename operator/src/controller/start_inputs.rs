@@ -1,0 +1,174 @@
+//! The Secrets and ConfigMaps that pods read only when they start: variables, and the certificates for InfluxDB.
+//!
+//! A hash of their values is part of the pod template, so a change rolls the pods. Members reload all other files.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, Secret};
+use kube::ResourceExt as _;
+
+use super::Reconciler;
+use super::build::hash;
+use crate::crd::Influxdb;
+use crate::reason::{Outcome, Reason};
+
+/// Annotation of the pods with the hash.
+const ANNOTATION: &str = "kapacitor.dev/start-inputs";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Secret,
+    ConfigMap,
+}
+
+#[derive(Debug)]
+struct Reference<'a> {
+    kind: Kind,
+    name: &'a str,
+    /// `None` stands for all keys.
+    key: Option<&'a str>,
+    is_optional: bool,
+}
+
+struct Content {
+    /// Salts the hash, which could otherwise reveal a weak password to anyone who can read pods.
+    uid: Option<String>,
+    values: BTreeMap<String, Vec<u8>>,
+}
+
+impl Reconciler<'_> {
+    /// Puts the hash into the pod template. Fails if a pod could not start.
+    pub(super) async fn mark_start_inputs(&self, set: &mut StatefulSet) -> Result<(), Outcome> {
+        let Some(template) = set.spec.as_mut().map(|spec| &mut spec.template) else {
+            return Ok(());
+        };
+        let variables = template.spec.iter().flat_map(containers).flat_map(variables);
+        let certificates = self.cluster.spec.influxdb.iter().flat_map(certificates);
+        let references: Vec<Reference<'_>> = variables.chain(certificates).collect();
+        let mut contents = BTreeMap::new();
+        let mut hashes = Vec::new();
+        for reference in &references {
+            let place = (reference.kind, reference.name);
+            if !contents.contains_key(&place) {
+                contents.insert(place, self.read_content(reference).await?);
+            }
+            hashes.push(reference.hash_in(contents[&place].as_ref())?);
+        }
+        if !hashes.is_empty() {
+            let annotations =
+                template.metadata.get_or_insert_default().annotations.get_or_insert_default();
+            annotations.insert(ANNOTATION.to_owned(), format!("{:016x}", hash(&hashes)));
+        }
+        Ok(())
+    }
+
+    async fn read_content(&self, reference: &Reference<'_>) -> Result<Option<Content>, Outcome> {
+        Ok(match reference.kind {
+            Kind::Secret => self.read::<Secret>(reference.name).await?.map(|it| Content {
+                uid: it.uid(),
+                values: it.data.into_iter().flatten().map(|(key, it)| (key, it.0)).collect(),
+            }),
+            Kind::ConfigMap => self.read::<ConfigMap>(reference.name).await?.map(|it| Content {
+                uid: None,
+                values: it.data.into_iter().flatten().map(|(key, it)| (key, it.into())).collect(),
+            }),
+        })
+    }
+}
+
+impl Reference<'_> {
+    /// The hash of the values that it refers to; `None` if it is optional and there are none.
+    fn hash_in(&self, content: Option<&Content>) -> Result<Option<u64>, Outcome> {
+        let Self { kind, name, key, is_optional } = self;
+        let missing = match (content, key) {
+            (None, _) => "does not exist".to_owned(),
+            (Some(Content { uid, values }), None) => return Ok(Some(hash(&(uid, values)))),
+            (Some(Content { uid, values }), Some(key)) => match values.get(*key) {
+                Some(value) => return Ok(Some(hash(&(uid, value)))),
+                None => format!("has no key {key}"),
+            },
+        };
+        if *is_optional {
+            return Ok(None);
+        }
+        Err(Reason::MissingDependency.because(format!("{kind:?} {name} {missing}")))
+    }
+}
+
+fn containers(pod: &PodSpec) -> impl Iterator<Item = &Container> {
+    pod.init_containers.iter().flatten().chain(&pod.containers)
+}
+
+fn variables(container: &Container) -> Vec<Reference<'_>> {
+    let mut all = Vec::new();
+    let mut add = |kind, name, key, optional: Option<bool>| {
+        all.push(Reference { kind, name, key, is_optional: optional.unwrap_or(false) });
+    };
+    for source in container.env.iter().flatten().filter_map(|it| it.value_from.as_ref()) {
+        if let Some(it) = &source.secret_key_ref {
+            add(Kind::Secret, &*it.name, Some(&*it.key), it.optional);
+        }
+        if let Some(it) = &source.config_map_key_ref {
+            add(Kind::ConfigMap, &*it.name, Some(&*it.key), it.optional);
+        }
+    }
+    for source in container.env_from.iter().flatten() {
+        if let Some(it) = &source.secret_ref {
+            add(Kind::Secret, &*it.name, None, it.optional);
+        }
+        if let Some(it) = &source.config_map_ref {
+            add(Kind::ConfigMap, &*it.name, None, it.optional);
+        }
+    }
+    all
+}
+
+fn certificates(influxdb: &Influxdb) -> impl Iterator<Item = Reference<'_>> {
+    let tls = &influxdb.tls;
+    let files = [(&tls.ca_secret_ref, "ca.crt"), (&tls.client_secret_ref, "tls.crt")];
+    files.into_iter().filter_map(|(secret, key)| {
+        let name = &secret.as_ref()?.name;
+        Some(Reference { kind: Kind::Secret, name, key: Some(key), is_optional: false })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn content(uid: &str, values: &[(&str, &str)]) -> Content {
+        let values = values.iter().map(|(key, value)| ((*key).to_owned(), (*value).into()));
+        Content { uid: Some(uid.to_owned()), values: values.collect() }
+    }
+
+    #[test]
+    fn only_the_values_that_a_pod_reads_change_the_hash() {
+        let before = content("1", &[("a", "x"), ("b", "x")]);
+        for (key, after, changes) in [
+            (Some("a"), content("1", &[("a", "y"), ("b", "x")]), true),
+            (Some("a"), content("1", &[("a", "x"), ("b", "y")]), false),
+            (Some("a"), content("2", &[("a", "x"), ("b", "x")]), true),
+            (Some("c"), content("1", &[("c", "x")]), true),
+            (None, content("1", &[("a", "x"), ("b", "y")]), true),
+        ] {
+            let reference = Reference { kind: Kind::Secret, name: "s", key, is_optional: true };
+            let [old, new] = [&before, &after].map(|it| reference.hash_in(Some(it)));
+            assert_eq!(old != new, changes, "{key:?} {:?}", after.values);
+        }
+    }
+
+    #[test]
+    fn what_a_pod_needs_and_lacks_is_named() {
+        let container = "{name: c, envFrom: [{configMapRef: {name: m}}, {secretRef: {name: o, optional: true}}], \
+                         env: [{name: A, value: a}, {name: B, valueFrom: {secretKeyRef: {name: s, key: k}}}]}";
+        let container: Container = serde_yaml::from_str(container).expect("a container");
+        let missing = |content: Option<&Content>| -> Vec<String> {
+            let errors =
+                variables(&container).into_iter().filter_map(|it| it.hash_in(content).err());
+            errors.map(|it| it.message).collect()
+        };
+        assert_eq!(missing(None), ["Secret s does not exist", "ConfigMap m does not exist"]);
+        assert_eq!(missing(Some(&content("1", &[]))), ["Secret s has no key k"]);
+    }
+}
