@@ -45,7 +45,9 @@ pub(crate) fn judge_alerts(observed: &Observed, now: Duration, checks: &mut Chec
     for (name, task) in observed.expected.iter().filter(|(name, _)| &*name.topic != DELETED_TOPIC) {
         let at = since_start(name.at);
         let is_missed = is_missed(observed, name);
-        let suffix = excuse(observed, task, at, at);
+        // A `deadman` that has lost its state needs two counts of a host.
+        let delay = if &*name.topic == DEADMAN_TOPIC { DEADMAN_INTERVAL } else { Duration::ZERO };
+        let suffix = excuse(observed, task, at, at + delay);
         checks.irregular.add(&format!("missed{}", suffix.unwrap_or_default()), is_missed.into());
         if suffix.is_none() {
             checks.require("missed", now, !is_missed, || {

@@ -292,7 +292,9 @@ fn only_members_that_know_their_zones_keep_all_tasks_when_one_is_lost() {
         let mut world = World::formed(1, 6, settings);
         world.run(12 * SECOND);
         world.define_tasks(20);
-        [0, 2, 4].into_iter().for_each(|n| world.kill(n));
+        for n in [0, 2, 4] {
+            world.kill(n);
+        }
         let left = [1, 3, 5].into_iter().flat_map(|n| world.nodes[n].runner.tasks.keys());
         assert_eq!(left.collect::<BTreeSet<_>>().len() == 20, keeps_all, "{zones} zones");
     }
