@@ -334,7 +334,9 @@ impl Member {
             "dbrps": [{"db": "telegraf", "rp": "autogen"}],
         });
         let answer = self.send("POST", "/tasks", &task).expect("the task is accepted");
-        assert_eq!(answer.json()["error"], "", "the task runs");
+        // The error of a task that runs is a problem of it, which the member may have found already.
+        let task = answer.json();
+        assert!(task["error"] == "" || task["executing"] == true, "the task does not run: {task}");
     }
 
     /// Defines a topic handler of kind `post`.

@@ -3,6 +3,7 @@
 //! A hash of their values is part of the pod template, so a change rolls the pods. Members reload all other files.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, Secret};
@@ -50,8 +51,8 @@ impl Reconciler<'_> {
         let mut hashes = Vec::new();
         for reference in &references {
             let place = (reference.kind, reference.name);
-            if !contents.contains_key(&place) {
-                contents.insert(place, self.read_content(reference).await?);
+            if let Entry::Vacant(entry) = contents.entry(place) {
+                entry.insert(self.read_content(reference).await?);
             }
             hashes.push(reference.hash_in(contents[&place].as_ref())?);
         }
