@@ -17,6 +17,7 @@ spec:
           restartPolicy: Never
           securityContext:
             runAsNonRoot: true
+            # On OpenShift, leave out these two.
             runAsUser: 65532
             fsGroup: 65532
             seccompProfile: {type: RuntimeDefault}

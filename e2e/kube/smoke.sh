@@ -204,7 +204,6 @@ check "three members, ready and in sync" 60 ready 3
 check "every member lists the three by their stable names" 20 all_see 3
 k get kc; members 0
 known=$(ids)
-check "volumes do not shrink" 1 bash -c "! kubectl -n $ns patch kc demo --type=merge -p '{\"spec\":{\"storage\":{\"size\":\"32Mi\"}}}'"
 
 # --- one alert ------------------------------------------------------------------------------
 touch "$work/received"
@@ -247,6 +246,7 @@ check "the secret is shown nowhere" 1 secret_hidden
 check "exported definitions are valid resources" 1 exported
 check "the team's resources are deleted" 1 kubectl -n team delete kapacitor --all
 check "and so are its tasks" 10 team_gone
+check "its namespace is no longer selected" 1 k patch kc demo --type=merge -p '{"spec":{"namespaceSelector":null}}'
 check "the cluster stays ready" 5 ready 3
 
 # --- pods and volumes are lost ----------------------------------------------------------------

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use alert::{HandlerSpec, Level};
+use alert::{AnonymousTopic, HandlerSpec, Level};
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
@@ -49,7 +49,13 @@ pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> A
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
     // The list lags behind changes by up to a minute for this kind, so the states have checked the sections themselves.
     for problem in problems.own().into_iter().filter(|it| it.kind != SECTION) {
-        by_subject.entry(problem.subject.clone()).or_default().push(problem);
+        // The handlers in a script are part of its task.
+        let topic = problem.subject.rsplit_once(" of topic ").map(|(_, topic)| topic);
+        let task = topic.and_then(AnonymousTopic::task_of).map(|id| format!("task {id}"));
+        by_subject
+            .entry(task.unwrap_or_else(|| problem.subject.clone()))
+            .or_default()
+            .push(problem);
     }
     for state in &mut managed {
         let DefinitionKey { kind, id, topic } = &state.key;

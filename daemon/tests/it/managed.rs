@@ -122,27 +122,31 @@ async fn a_definition_that_does_not_work_has_a_fault_until_it_is_corrected() {
         task("good", SCRIPT, json!({})),
         task("typo", "stream|from()|where(lambda: \"valeu\" > 1.0)", json!({})),
         task("inline", "stream|from()|alert().crit(lambda: FALSE).slack()", json!({})),
+        task("dead", "stream|from()|alert().crit(lambda: TRUE).tcp('127.0.0.1:1')", json!({})),
         handler("slack", "slack", json!({})),
         handler("closed", "tcp", json!({"address": "127.0.0.1:1"})),
     ]);
     assert!(change(&member, changes).await.is_empty());
     let mut expect = json!({
-        "good": null, "typo": null, "closed": null, "inline": "not-configured", "slack": "not-configured",
+        "good": null, "typo": null, "closed": null, "dead": null, "inline": "not-configured", "slack": "not-configured",
     });
     assert_eq!(faults(&member).await, expect, "a missing service shows at once");
 
     member.write("cpu value=90 1\ncpu value=91 2\ncpu value=92 3").await;
     expect["typo"] = "failing".into();
     expect["closed"] = "cannot-deliver".into();
+    expect["dead"] = "cannot-deliver".into();
     until("the failures show", async || same(&faults(&member).await, &expect)).await;
 
     let changes = json!([
         task("typo", SCRIPT, json!({})),
+        task("dead", SCRIPT, json!({})),
         handler("closed", "log", json!({"path": member.path("alerts.log")})),
     ]);
     assert!(change(&member, changes).await.is_empty());
     expect["typo"] = Json::Null;
     expect["closed"] = Json::Null;
+    expect["dead"] = Json::Null;
     until("the failures are gone", async || same(&faults(&member).await, &expect)).await;
 }
 

@@ -122,10 +122,10 @@ impl Reconciler<'_> {
         subscribed.retain(|member| member.state != MemberState::Stopped);
         let former: Vec<_> = influxdbs.extract_if(.., |it| has_left(&self.cluster, it)).collect();
         for mut influxdb in former {
-            let Err(failure) = self.drop_from(&influxdb, &subscribed).await else {
-                snapshot.sync_subscriptions().await;
-                continue;
-            };
+            let dropped = self.drop_from(&influxdb, &subscribed).await;
+            snapshot.sync_subscriptions().await;
+            let Err(mut failure) = dropped else { continue };
+            failure.message += ". It has left the spec; nothing is to be dropped if it has only got another address";
             if failure.is_hopeless(influxdb.failing_since.get_or_insert(Time(Timestamp::now()))) {
                 self.report_orphans(&failure, &subscribed).await;
             } else {

@@ -67,12 +67,15 @@ impl Selection {
         let labels = labels.unwrap_or_default();
         let mut namespaces =
             spec.namespace_selector.clone().and_then(|it| parse("namespaceSelector", it));
-        let mut keys = spec.namespace_selector.iter().flat_map(label_keys);
-        if !options.namespaces.is_empty()
-            && let Some(key) = keys.find(|key| *key != NAME_LABEL)
+        // The tasks of a namespace that the operator does not see would be deleted.
+        let watched = &options.namespaces;
+        if !watched.is_empty()
+            && spec.namespace_selector.as_ref().is_some_and(|it| !names_only(it, watched))
         {
             mistake = Some(format!(
-                "spec.namespaceSelector cannot match {key}: with watchNamespaces in the operator's chart, use {NAME_LABEL}"
+                "spec.namespaceSelector must name namespaces by {NAME_LABEL}, and only those in watchNamespaces of the \
+                 operator's chart: {}",
+                watched.join(", ")
             ));
         }
         // Otherwise any team could create a cluster that receives the Secrets of all others.
@@ -279,9 +282,15 @@ impl Entry {
     }
 }
 
-fn label_keys(selector: &LabelSelector) -> impl Iterator<Item = &String> {
-    let expressions = selector.match_expressions.iter().flatten().map(|it| &it.key);
-    selector.match_labels.iter().flat_map(BTreeMap::keys).chain(expressions)
+/// True if a selector lists namespaces by their names, and all of them are among `namespaces`.
+fn names_only(selector: &LabelSelector, namespaces: &[String]) -> bool {
+    let labels = selector.match_labels.iter().flatten();
+    let labels = labels.map(|(key, name)| key == NAME_LABEL && namespaces.contains(name));
+    let expressions = selector.match_expressions.iter().flatten().map(|it| {
+        let mut names = it.values.iter().flatten();
+        it.key == NAME_LABEL && it.operator == "In" && names.all(|name| namespaces.contains(name))
+    });
+    labels.chain(expressions).reduce(|a, b| a && b).unwrap_or(false)
 }
 
 fn add_prefix(prefix: &str, topics: &mut Value) {

@@ -144,14 +144,20 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
 #[test]
 fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
     let by_name = "{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: a}}}";
+    let listed = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [a, b]}]}}";
     for (spec, watched, expect) in [
         ("{taskSelector: {matchExpressions: [{key: a, operator: Is}]}}", None, true),
         (SHARED, None, false),
         (SHARED, Some("ops"), true),
-        (by_name, Some("ops"), false),
+        (by_name, Some("a"), false),
+        (by_name, Some("ops"), true),
+        (listed, Some("a"), true),
+        (listed, Some("a,b"), false),
+        ("{namespaceSelector: {}}", Some("ops"), true),
+        ("{}", Some("ops"), false),
     ] {
-        let options =
-            Options { namespaces: watched.map(str::to_owned).into_iter().collect(), ..options() };
+        let namespaces = watched.into_iter().flat_map(|it| it.split(',')).map(str::to_owned);
+        let options = Options { namespaces: namespaces.collect(), ..options() };
         let mistake = Selection::of(&cluster("ops", spec), &options).mistake;
         assert_eq!(mistake.is_some(), expect, "{spec}: {mistake:?}");
     }

@@ -22,10 +22,12 @@ fn objects_that_were_changed_by_hand_are_set_back() {
     let cluster = Cluster::apply(&space, TWO);
     cluster.await_sync(2, SOON);
     let pods = uids(&cluster);
-    for (kind, name, field, change) in [
+    let changes = [
         ("networkpolicy", "demo", "spec", json!({"ingress": [{}]})),
         ("service", "demo", "spec", json!({"selector": {"app": "other"}})),
+        ("service", "demo", "spec", json!({"ports": [{"name": "http", "port": 80}]})),
         ("pdb", "demo", "spec", json!({"maxUnavailable": 2})),
+        ("pdb", "demo", "spec", json!({"maxUnavailable": null, "minAvailable": 0})),
         ("configmap", "demo-config", "data", json!({"kapacitor.conf": ""})),
         (
             "statefulset",
@@ -33,10 +35,11 @@ fn objects_that_were_changed_by_hand_are_set_back() {
             "spec",
             json!({"updateStrategy": {"rollingUpdate": {"partition": 9}}}),
         ),
-    ] {
+    ];
+    for (number, (kind, name, field, change)) in changes.into_iter().enumerate() {
         let before = space.get(kind, name)[field].clone();
         patch(&space, kind, name, &json!({ field: change }));
-        cluster.annotate(&format!("changed={kind}"));
+        cluster.annotate(&format!("change={number}"));
         until(SOON, &format!("the {kind} is set back"), || {
             let now = space.get(kind, name)[field].clone();
             if now == before { Ok(()) } else { Err(now.to_string()) }
