@@ -42,16 +42,15 @@ struct FiringCounts {
 }
 
 pub(super) async fn list(app: AppState, problems: Extension<Arc<Problems>>) -> ApiResult {
-    let (handlers, firing) = app.member.look(|it| (handlers(it), count_firing(it))).await?;
+    let look = |it: &Member| (handlers(it), inline_handlers(it), count_firing(it));
+    let (handlers, inline, firing) = app.member.look(look).await?;
     let mut managed = app.tasks.managed();
     let sections = app.services.sections();
     managed.extend(handlers.iter().filter_map(|json| handler_state(json, &sections)));
     let mut by_subject = BTreeMap::<String, Vec<Problem>>::new();
     // The list lags behind changes by up to a minute for this kind, so the states have checked the sections themselves.
     for problem in problems.own().into_iter().filter(|it| it.kind != SECTION) {
-        // The handlers in a script are part of its task.
-        let topic = problem.subject.rsplit_once(" of topic ").map(|(_, topic)| topic);
-        let task = topic.and_then(AnonymousTopic::task_of).map(|id| format!("task {id}"));
+        let task = inline.get(&problem.subject).cloned();
         by_subject
             .entry(task.unwrap_or_else(|| problem.subject.clone()))
             .or_default()
@@ -106,6 +105,16 @@ fn fault_of(problem: &Problem) -> Option<Fault> {
 fn handlers(member: &Member) -> Vec<model::Str> {
     let specs = member.specs().iter().filter(|(key, _)| matches!(key, SpecKey::Handler { .. }));
     specs.filter_map(|(_, state)| state.value.clone()).collect()
+}
+
+/// The handlers that the scripts have now, each with its task, as the subjects of problems.
+fn inline_handlers(member: &Member) -> BTreeMap<String, String> {
+    let subjects = member.deliveries().filter_map(|(name, _)| {
+        let task = AnonymousTopic::task_of(&name.topic)?;
+        member.handlers_of(&name.topic).find(|it| it.name().handler == name.handler)?;
+        Some((format!("handler {} of topic {}", name.handler, name.topic), format!("task {task}")))
+    });
+    subjects.collect()
 }
 
 fn count_firing(member: &Member) -> FiringCounts {
