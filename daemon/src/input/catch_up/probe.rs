@@ -39,14 +39,17 @@ impl Prober {
         let mut open = BTreeSet::new();
         // Older points than these times were written before a task read the database.
         let mut watched_since = BTreeMap::<Dbrp, Time>::new();
+        let mut looked = clock::now();
         loop {
             ticks.tick().await;
+            // A task that is new now may have run since the last look.
+            let last_looked = std::mem::replace(&mut looked, clock::now());
             while let Some(Ok(dbrp)) = probes.try_join_next() {
                 open.remove(&dbrp);
             }
             let mut dbrps = self.ingest.wanted_dbrps();
             dbrps.retain(|dbrp| self.reader.subscriptions.includes(dbrp));
-            let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or_else(clock::now);
+            let since = |dbrp: &Dbrp| watched_since.get(dbrp).copied().unwrap_or(last_looked);
             watched_since = dbrps.iter().map(|dbrp| (dbrp.clone(), since(dbrp))).collect();
             let due = self.ingest.write_log.write().watch(clock::elapsed(), &dbrps);
             for dbrp in due.into_iter().filter(|dbrp| open.insert(dbrp.clone())) {
