@@ -14,12 +14,12 @@ mod duration;
 #[cfg(test)]
 mod examples;
 mod influxdb;
-#[cfg(test)]
-mod manual;
 mod monitoring;
 mod network;
 mod pod;
 mod reference;
+#[cfg(test)]
+mod reference_page;
 #[cfg(test)]
 mod rules;
 mod service;
