@@ -136,11 +136,12 @@ impl Shared {
     }
 
     fn selects(&self, selection: &Selection, definition: &Definition) -> bool {
-        let name = &definition.namespace;
-        selection.selects(definition, || {
-            let key = ObjectKey { namespace: String::new(), name: name.clone() };
-            let only_name = || [(selection::NAME_LABEL.to_owned(), name.clone())].into();
-            self.namespaces.get(&key).unwrap_or_else(|| Arc::new(only_name()))
-        })
+        selection.selects(definition, || self.labels_of(&definition.namespace))
+    }
+
+    fn labels_of(&self, namespace: &str) -> Arc<Labels> {
+        let key = ObjectKey { namespace: String::new(), name: namespace.to_owned() };
+        let only_name = || [(selection::NAME_LABEL.to_owned(), namespace.to_owned())].into();
+        self.namespaces.get(&key).unwrap_or_else(|| Arc::new(only_name()))
     }
 }

@@ -29,6 +29,8 @@ pub(crate) struct Selection {
     labels: Selector,
     /// `None` selects no other namespace.
     namespaces: Option<Selector>,
+    /// False if the operator's chart does not allow the cluster to select other namespaces.
+    is_shared: bool,
     databases: BTreeMap<String, Vec<String>>,
     /// The name of an entry of `spec.influxdb`, by namespace.
     influxdbs: BTreeMap<String, String>,
@@ -65,7 +67,7 @@ impl Selection {
         };
         let labels = spec.task_selector.clone().and_then(|it| parse("taskSelector", it));
         let labels = labels.unwrap_or_default();
-        let mut namespaces =
+        let namespaces =
             spec.namespace_selector.clone().and_then(|it| parse("namespaceSelector", it));
         // The tasks of a namespace that the operator does not see would be deleted.
         let watched = &options.namespaces;
@@ -79,7 +81,8 @@ impl Selection {
             ));
         }
         // Otherwise any team could create a cluster that receives the Secrets of all others.
-        if !options.shared_cluster_namespaces.contains(&namespace) && namespaces.take().is_some() {
+        let is_shared = options.shared_cluster_namespaces.contains(&namespace);
+        if !is_shared && namespaces.is_some() {
             mistake = Some(format!(
                 "spec.namespaceSelector is not allowed: add {namespace} to sharedClusterNamespaces in the operator's chart"
             ));
@@ -98,10 +101,20 @@ impl Selection {
         }
         let databases = spec.namespace_databases.clone();
         let limit = spec.namespace_limit as usize;
-        Self { namespace, labels, namespaces, databases, influxdbs, limit, mistake }
+        Self { namespace, labels, namespaces, is_shared, databases, influxdbs, limit, mistake }
     }
 
     pub(super) fn selects(
+        &self,
+        definition: &Definition,
+        namespace_labels: impl FnOnce() -> Arc<Labels>,
+    ) -> bool {
+        (self.is_shared || definition.namespace == self.namespace)
+            && self.asks_for(definition, namespace_labels)
+    }
+
+    /// True if the selectors match a resource, even if the cluster is not allowed to have it.
+    pub(super) fn asks_for(
         &self,
         definition: &Definition,
         namespace_labels: impl FnOnce() -> Arc<Labels>,

@@ -15,10 +15,10 @@ use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::runtime::events::EventType;
 use serde_json::json;
 
-use super::Shared;
 use super::cache::ObjectKey;
 use super::resource::Definition;
 use super::selection::Selection;
+use super::{Labels, Shared};
 use crate::context::{Context, shorten};
 use crate::crd::DefinitionStatus;
 use crate::metrics::DefinitionReadiness;
@@ -151,7 +151,9 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
         let verdicts = selecting.map(|(key, _)| Some((key, reports.get(key)?.get(&revision)?)));
         let verdict = match (definition.checked.get(), verdicts.collect::<Option<Vec<_>>>()) {
             (Some(Err(mistake)), _) => DefinitionReason::InvalidSpec.because(mistake),
-            (Some(Ok(_)), Some(verdicts)) => combine(&verdicts),
+            (Some(Ok(_)), Some(verdicts)) => combine(&verdicts).unwrap_or_else(|| {
+                unselected(&clusters, &definition, &shared.labels_of(&definition.namespace))
+            }),
             // This generation is not checked yet, or a cluster has not reported on it.
             _ => continue,
         };
@@ -167,20 +169,33 @@ fn outdated(shared: &Shared) -> Vec<(Arc<Definition>, DefinitionStatus)> {
     queue.into_iter().map(|(_, write)| write).collect()
 }
 
+/// The verdict on a resource that no cluster selects. A cluster that has lost the right to select it still runs it.
+pub(super) fn unselected(
+    clusters: &[(ObjectKey, Selection)],
+    definition: &Definition,
+    namespace_labels: &Arc<Labels>,
+) -> Verdict {
+    let mut asking =
+        clusters.iter().filter(|(_, it)| it.asks_for(definition, || namespace_labels.clone()));
+    match asking.find_map(|(key, it)| Some((key, it.mistake.as_ref()?))) {
+        Some((cluster, mistake)) => DefinitionReason::Pending
+            .because(format!("cluster {cluster}: the cluster has a mistake: {mistake}")),
+        None => DefinitionReason::NotSelected.because(NOT_SELECTED),
+    }
+}
+
 /// The worst verdict, with the counts of all.
-pub(super) fn combine(verdicts: &[(&ObjectKey, &Verdict)]) -> Verdict {
-    let Some((cluster, worst)) = verdicts.iter().max_by_key(|(_, it)| it.reason) else {
-        return DefinitionReason::NotSelected.because(NOT_SELECTED);
-    };
+pub(super) fn combine(verdicts: &[(&ObjectKey, &Verdict)]) -> Option<Verdict> {
+    let (cluster, worst) = verdicts.iter().max_by_key(|(_, it)| it.reason)?;
     let all = || verdicts.iter().map(|(_, verdict)| verdict);
-    Verdict {
+    Some(Verdict {
         reason: worst.reason,
         message: format!("cluster {cluster}: {}", worst.message),
         running: all().map(|it| it.running).sum(),
         members: all().map(|it| it.members).sum(),
         firing: all().map(|it| it.firing).sum(),
         error: all().map(|it| it.error.clone()).find(|it| !it.is_empty()).unwrap_or_default(),
-    }
+    })
 }
 
 pub(super) fn next(

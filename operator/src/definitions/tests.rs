@@ -142,6 +142,22 @@ fn only_a_cluster_in_a_shared_namespace_selects_other_namespaces() {
 }
 
 #[test]
+fn a_resource_names_the_cluster_that_may_not_select_it() {
+    let task = &resources(&["Task a/cpu -"])[0];
+    let cluster = cluster("private", SHARED);
+    let clusters = [(ObjectKey::of(&cluster), Selection::of(&cluster, &options()))];
+    for (label, reason, text) in [
+        ("shared", DefinitionReason::Pending, "add private to sharedClusterNamespaces"),
+        ("other", DefinitionReason::NotSelected, "no KapacitorCluster selects"),
+    ] {
+        let labels = Arc::new(Labels::from([("alerts".to_owned(), label.to_owned())]));
+        let verdict = status::unselected(&clusters, task, &labels);
+        assert_eq!(verdict.reason, reason);
+        assert!(verdict.message.contains(text), "{}", verdict.message);
+    }
+}
+
+#[test]
 fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
     let by_name = "{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: a}}}";
     let listed = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [a, b]}]}}";
@@ -331,7 +347,7 @@ fn a_status_changes_only_with_its_verdict() {
     for (verdict, expect) in [
         (failing(""), ["True", "True", "False", "False"]),
         (DefinitionReason::Pending.because(""), ["True", "False", "True", "False"]),
-        (status::combine(&[]), ["False", "False", "True", "False"]),
+        (DefinitionReason::NotSelected.because("why"), ["False", "False", "True", "False"]),
         (DefinitionReason::CannotDeliver.because(""), ["True", "False", "False", "True"]),
         (DefinitionReason::NotRunning.because(""), ["True", "False", "False", "True"]),
         (DefinitionReason::InvalidSpec.because(""), ["False", "False", "False", "True"]),
