@@ -33,7 +33,7 @@ pub struct Progress {
     pub is_passed_on: bool,
 }
 
-/// Passes on an event that others may lack. Sent if no other member is known to be sending it, or on leaving.
+/// Passes on an event that others may lack. Sent if it is not done soon, or on leaving.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Offer {
     pub event: Arc<Event>,

@@ -42,6 +42,8 @@ pub(crate) struct Queue {
     pub(crate) sending: Option<Sending>,
     /// Events up to here were offered to other members.
     pub(crate) offered: Position,
+    /// Events up to here were offered only to the worker.
+    pub(crate) offered_to_worker: Position,
     /// The members that were offered an event. They may be unable to hear the one that sends it.
     pub(crate) offered_to: BTreeSet<MemberId>,
     /// Events up to here were handed over, because this member is leaving.
@@ -92,6 +94,7 @@ impl Queue {
             worker: None,
             sending: None,
             offered: Position::FIRST,
+            offered_to_worker: Position::FIRST,
             offered_to: BTreeSet::new(),
             handed_over: Position::FIRST,
             timer: None,

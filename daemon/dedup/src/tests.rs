@@ -245,6 +245,18 @@ fn the_first_member_is_offered_an_event_that_it_missed_and_sends_it() {
 }
 
 #[test]
+fn a_member_that_is_busy_sending_is_offered_the_events_that_it_missed() {
+    let mut world = World::new(3);
+    world.receiver = |_| (Duration::from_secs(2), true);
+    for (at, members) in [(1, &[0, 1, 2][..]), (2, &[1, 2]), (3, &[2]), (4, &[0, 1, 2])] {
+        world.raise(members, "a", at);
+        world.run(Duration::from_millis(400));
+    }
+    world.run(3 * DELAY);
+    assert_eq!((world.times(), world.senders()), (vec![1, 2, 3, 4], vec![0; 4]));
+}
+
+#[test]
 fn a_member_that_cannot_hear_the_sender_learns_from_the_one_that_made_the_offer() {
     let mut world = World::new(3);
     world.cut = Some((0, 2));

@@ -15,7 +15,7 @@ use crate::done::{MAX_DONE, Positions};
 use crate::message::{Message, Offerer, Progress};
 use crate::queue::{Next, Queue, QueueId, Sending, Waiting};
 
-/// An event is offered to other members after this time, unless one of them is known to be sending it.
+/// An event is offered to other members if it is not done after this time.
 pub const OFFER_AFTER: Duration = Duration::from_millis(250);
 /// A delivery that takes longer than this is reported to the others, and again every quarter of `delay-per-member`.
 const REPORT_AFTER: Duration = Duration::from_millis(100);
@@ -253,6 +253,7 @@ impl Dedup {
             // A new member has not been offered anything yet. If a member is gone, its successor sends at once, and the
             // members after that give it one delay to do so.
             queue.offered = Position::FIRST;
+            queue.offered_to_worker = Position::FIRST;
             queue.handed_over = Position::FIRST;
             queue.last_activity = now;
         }
@@ -479,15 +480,22 @@ impl Dedup {
         self.outputs.push_back(Output::Stop { queue: id, handler: handler_name(queue) });
     }
 
-    /// Offers the events that have waited long enough, unless another member is sending them. Returns the time of the
-    /// next offer.
+    /// Offers the events that have waited long enough. If another member is sending the queue, only that one gets them:
+    /// it may lack one, and would skip it. Returns the time of the next offer.
     fn offer(&mut self, id: QueueId, order: &[MemberId]) -> Option<Duration> {
         let Config { me, redundancy, .. } = self.config;
-        let queue = self.queues.get_mut(&id).filter(|q| q.other_worker(me, order).is_none())?;
+        let queue = self.queues.get_mut(&id)?;
+        let worker = queue.other_worker(me, order);
+        let offered = if worker.is_some() { queue.offered_to_worker } else { queue.offered };
         let limit = if redundancy == 0 { usize::MAX } else { redundancy };
-        for (position, waiting) in queue.events.range((Excluded(queue.offered), Unbounded)) {
+        for (position, waiting) in queue.events.range((Excluded(offered), Unbounded)) {
             if waiting.since + OFFER_AFTER > self.now {
                 return Some(waiting.since + OFFER_AFTER);
+            }
+            if let Some(worker) = worker {
+                self.outputs.push_back(Output::Send(worker, queue.offer(waiting)));
+                queue.offered_to_worker = *position;
+                continue;
             }
             for to in order.iter().filter(|member| **member != me).take(limit) {
                 self.outputs.push_back(Output::Send(*to, queue.offer(waiting)));
