@@ -248,7 +248,7 @@ impl Reconciler<'_> {
         let params = PatchParams::apply(MANAGER).force();
         let written = api.patch(&name, &params, &Patch::Apply(&patch)).await;
         let is_invalid = matches!(&written, Err(kube::Error::Api(status)) if status.code == 422);
-        if is_invalid && live.is_some() && self.replace_spec(&patch).await.is_ok() {
+        if is_invalid && live.is_some() && self.replace_spec(&patch).await.unwrap_or(false) {
             return Err(Reason::Updating.because(format!("setting {kind} {name} back")));
         }
         let written = written.map_err(failed_to(format!("apply {kind} {name}")))?;
@@ -257,7 +257,8 @@ impl Reconciler<'_> {
     }
 
     /// Applying keeps the fields of others, and these can contradict ours, as a port with another number does.
-    async fn replace_spec<K: Object>(&self, object: &K) -> kube::Result<()> {
+    /// Returns false if that changes nothing: the mistake is then our own, such as an invalid label.
+    async fn replace_spec<K: Object>(&self, object: &K) -> kube::Result<bool> {
         let operations = json!([
             {"op": "test", "path": "/metadata/resourceVersion", "value": object.resource_version()},
             {"op": "replace", "path": "/spec", "value": json!(object)["spec"]},
@@ -265,7 +266,8 @@ impl Reconciler<'_> {
         let patch = Patch::<()>::Json(serde_json::from_value(operations).expect("a JSON patch"));
         let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..Default::default() };
         let api = self.context.api::<K>(&self.names.namespace);
-        api.patch(&object.name_any(), &params, &patch).await.map(drop)
+        let replaced = api.patch(&object.name_any(), &params, &patch).await?;
+        Ok(replaced.resource_version() != object.resource_version())
     }
 
     pub(super) async fn merge<K: Object>(&self, name: &str, patch: Value) -> kube::Result<()> {

@@ -62,7 +62,7 @@ impl Selection {
         let namespace = cluster.namespace().unwrap_or_default();
         let mut mistake = None;
         let mut parse = |field: &str, selector: LabelSelector| {
-            let parsed = Selector::try_from(selector);
+            let parsed = parse_selector(selector);
             parsed.map_err(|error| mistake = Some(format!("spec.{field}: {error}"))).ok()
         };
         let labels = spec.task_selector.clone().and_then(|it| parse("taskSelector", it));
@@ -293,6 +293,34 @@ impl Entry {
             }
         }
     }
+}
+
+/// Refuses what no label can be, as Kubernetes does. Such a selector would match nothing, and so delete all tasks.
+fn parse_selector(selector: LabelSelector) -> Result<Selector, String> {
+    let labels = selector.match_labels.iter().flatten();
+    let expressions = selector.match_expressions.iter().flatten();
+    let mut keys = labels.clone().map(|(key, _)| key).chain(expressions.clone().map(|it| &it.key));
+    let listed = expressions.flat_map(|it| it.values.iter().flatten());
+    let mut values = labels.map(|(_, value)| value).chain(listed);
+    let is_key = |key: &str| match key.split_once('/') {
+        Some((prefix, name)) => prefix.split('.').all(is_label_name) && is_label_name(name),
+        None => is_label_name(key),
+    };
+    let key = keys.find(|key| !is_key(key));
+    if let Some(text) = key.or(values.find(|value| !value.is_empty() && !is_label_name(value))) {
+        return Err(format!(
+            "{text:?} is invalid in a label: use at most 63 letters and digits, with '-', '_' or '.' between them"
+        ));
+    }
+    Selector::try_from(selector).map_err(|error| error.to_string())
+}
+
+fn is_label_name(text: &str) -> bool {
+    let is_alphanumeric = |c: char| c.is_ascii_alphanumeric();
+    text.len() <= 63
+        && text.starts_with(is_alphanumeric)
+        && text.ends_with(is_alphanumeric)
+        && text.chars().all(|c| is_alphanumeric(c) || "-_.".contains(c))
 }
 
 /// True if a selector lists namespaces by their names, and all of them are among `namespaces`.

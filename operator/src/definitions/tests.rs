@@ -163,6 +163,15 @@ fn a_selector_that_cannot_work_is_a_mistake_and_not_an_empty_selection() {
     let listed = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [a, b]}]}}";
     for (spec, watched, expect) in [
         ("{taskSelector: {matchExpressions: [{key: a, operator: Is}]}}", None, true),
+        ("{taskSelector: {matchLabels: {'a b': c}}}", None, true),
+        ("{taskSelector: {matchLabels: {a: 'b, c'}}}", None, true),
+        ("{taskSelector: {matchLabels: {example.com/a_b: ''}}}", None, false),
+        ("{namespaceSelector: {matchExpressions: [{key: a/, operator: Exists}]}}", None, true),
+        (
+            "{namespaceSelector: {matchExpressions: [{key: a, operator: In, values: ['*']}]}}",
+            None,
+            true,
+        ),
         (SHARED, None, false),
         (SHARED, Some("ops"), true),
         (by_name, Some("a"), false),

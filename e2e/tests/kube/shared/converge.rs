@@ -50,6 +50,21 @@ fn objects_that_were_changed_by_hand_are_set_back() {
 }
 
 #[test]
+fn a_label_that_cannot_exist_is_a_mistake() {
+    let Some(space) = Space::new("label") else { return };
+    let cluster = Cluster::apply(&space, TWO);
+    for (field, value, says) in [
+        ("service", json!({"labels": {"a b": "c"}}), "failed to apply Service demo"),
+        ("taskSelector", json!({"matchLabels": {"a b": "c"}}), "spec.taskSelector"),
+    ] {
+        cluster.await_sync(2, SOON);
+        patch(&space, "kc", "demo", &json!({"spec": {field: value}}));
+        cluster.await_message("Stalled", "True", says);
+        patch(&space, "kc", "demo", &json!({"spec": {field: null}}));
+    }
+}
+
+#[test]
 fn a_deleted_secret_of_keys_is_put_back() {
     let Some(space) = Space::new("keys") else { return };
     let cluster = Cluster::apply(&space, TWO);
