@@ -1,11 +1,12 @@
 //! The effects that a task produces, and the responses to its requests.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use model::{Duration, Point, Str};
+use model::{Duration, Point, Str, Time};
 
 use crate::series::Series;
+use crate::task::{FailedMessages, Failure};
 use crate::udf::ToAgent;
 
 /// Identifies a request until it is answered. Unique within one run of a task.
@@ -94,6 +95,38 @@ pub struct WriteCounters {
     pub written: AtomicU64,
     /// Failed writes, including those that were retried.
     pub errors: AtomicU64,
+    outcomes: Mutex<Outcomes>,
+}
+
+#[derive(Debug, Default)]
+struct Outcomes {
+    count: u64,
+    refused: FailedMessages,
+}
+
+impl WriteCounters {
+    /// InfluxDB has accepted some points of a write, or another member is writing them.
+    pub fn note_accepted(&self) {
+        self.outcomes().count += 1;
+    }
+
+    /// InfluxDB has refused all points of a write, and a retry would not help.
+    pub fn note_refused(&self, error: &str, now: Time) {
+        let Outcomes { count, refused } = &mut *self.outcomes();
+        *count += 1;
+        refused.add(*count, now);
+        refused.error = format!("InfluxDB refuses its points: {error}");
+    }
+
+    /// Returns a failure if InfluxDB refuses every write.
+    pub(crate) fn failure(&self, node: &Str) -> Option<Failure> {
+        let outcomes = self.outcomes();
+        outcomes.refused.failure(node, outcomes.count)
+    }
+
+    fn outcomes(&self) -> MutexGuard<'_, Outcomes> {
+        self.outcomes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// A node's request to the host.

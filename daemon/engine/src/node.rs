@@ -64,7 +64,7 @@ use crate::plan::Lookback;
 use crate::size::Measurement;
 use crate::snapshot::codec::{Decoded, Decoder};
 use crate::snapshot::{Resumption, SavedFields};
-use crate::task::Settings;
+use crate::task::{Failure, Settings};
 use crate::udf::FromAgent;
 
 /// All kinds of nodes, in the order of the manual.
@@ -338,6 +338,11 @@ pub(crate) trait RunningNode: Send {
     /// Statistics specific to this kind of node.
     fn counters(&self) -> Vec<(&'static str, i64)> {
         Vec::new()
+    }
+
+    /// For `influxDBOut`, which is called `node`: a failure that only the host can see.
+    fn failure(&self, _node: &Str) -> Option<Failure> {
+        None
     }
 
     /// True for a window that has not emitted a full period yet.

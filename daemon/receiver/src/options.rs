@@ -73,6 +73,18 @@ impl Options {
         }
     }
 
+    /// Fails if the string is neither empty nor an HTTP or HTTPS URL. The error does not contain it.
+    pub(crate) fn check_url(&self, name: &str) -> Result<(), String> {
+        // A value from a file often ends with a line break, which the HTTP client ignores.
+        let url = self.text(name).trim().to_ascii_lowercase();
+        let is_url =
+            matches!(url.split_once("://"), Some(("http" | "https", rest)) if !rest.is_empty());
+        if is_url || self.text(name).is_empty() {
+            return Ok(());
+        }
+        Err(format!("{name} must start with http:// or https://, followed by a host"))
+    }
+
     pub fn texts(&self, name: &str) -> Vec<&str> {
         let list = self.get(name).and_then(Value::as_array);
         list.into_iter().flatten().filter_map(Value::as_str).collect()

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::schema::{ConfigSection, KeyRule};
+use crate::schema::{ConfigSection, KeyRule, KeyType};
 use crate::{HandlerKind, KINDS, Options};
 
 /// The elements of all handler sections, by section name.
@@ -103,6 +103,10 @@ fn check(section: &ConfigSection, elements: &[Options], at: usize) -> Result<(),
     for key in section.keys {
         match key.rule {
             Some(KeyRule::Required(error)) => element.need(key.name, error)?,
+            Some(KeyRule::RequiredUrl(error)) if matches!(key.kind, KeyType::Secret(_)) => {
+                element.need(key.name, error)?;
+                element.check_url(key.name)?;
+            }
             Some(KeyRule::RequiredUrl(error)) => element.need_url(key.name, error)?,
             _ => {}
         }

@@ -192,6 +192,8 @@ fn options_are_strict() {
         ),
         ("pigeon", json!({}), "unsupported action kind \"pigeon\""),
         ("tcp", json!({}), "tcp address must not be empty"),
+        ("tcp", json!({"address": "nope"}), "tcp address must have the form HOST:PORT"),
+        ("tcp", json!({"address": "host:port"}), "tcp address must have the form HOST:PORT"),
         ("exec", json!({"args": ["x"]}), "exec prog must not be empty"),
         (
             "exec",
@@ -209,6 +211,27 @@ fn options_are_strict() {
     ] {
         assert_eq!(parse(kind, options).err(), Some(error.to_owned()));
     }
+}
+
+#[test]
+fn a_url_that_cannot_work_is_refused_without_being_shown() {
+    let options = [
+        ("post", "url"),
+        ("slack", "url"),
+        ("teams", "channel-url"),
+        ("bigpanda", "url"),
+        ("servicenow", "url"),
+    ];
+    for (kind, name) in options {
+        for url in ["not a url", "hooks.example.com/secret", "ftp://host", "https://"] {
+            let error = format!("{name} must start with http:// or https://, followed by a host");
+            assert_eq!(parse(kind, json!({name: url})).err(), Some(error), "{kind}: {url}");
+        }
+        for url in ["http://host", "HTTPS://host/path\n"] {
+            assert_eq!(parse(kind, json!({name: url})).err(), None, "{kind}: {url}");
+        }
+    }
+    assert_eq!(parse("post", json!({"url": "{{ index .Tags \"url\" }}"})).err(), None);
 }
 
 #[test]
@@ -341,7 +364,7 @@ fn sections_say_which_element_is_meant_and_what_is_wrong() {
     let sections = |elements: &[Value]| {
         Sections(BTreeMap::from([("slack", elements.iter().map(element).collect())]))
     };
-    let on = |workspace: &str, default: bool| json!({"enabled": true, "workspace": workspace, "default": default, "url": "u"});
+    let on = |workspace: &str, default: bool| json!({"enabled": true, "workspace": workspace, "default": default, "url": "http://u"});
     let two = sections(&[on("a", true), on("b", false)]);
     let choose = |sections: &Sections, workspace: &str| {
         let action = parse("slack", json!({"workspace": workspace})).expect("valid");
@@ -363,4 +386,8 @@ fn sections_say_which_element_is_meant_and_what_is_wrong() {
     assert_eq!(choose(&none, ""), Err("no [[slack]] is marked as the default".to_owned()));
     assert_eq!(errors(&[on("a", true), on("a", false)]), ["1: duplicate workspace \"a\""]);
     assert_eq!(errors(&[json!({"enabled": true, "default": true})]), ["0: must specify url"]);
+    assert_eq!(
+        errors(&[json!({"enabled": true, "default": true, "url": "hooks.slack.com/secret"})]),
+        ["0: url must start with http:// or https://, followed by a host"]
+    );
 }

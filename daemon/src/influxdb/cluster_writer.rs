@@ -123,6 +123,7 @@ impl WriteGate {
             self.write_buffered(&task);
             return self.writer.write(&task, write);
         }
+        write.counters.note_accepted();
         self.bytes += write.lines.len();
         self.buffered.entry(task).or_default().push_back((Instant::now(), write));
         self.expire();

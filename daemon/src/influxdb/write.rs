@@ -20,6 +20,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::InfluxDbs;
+use crate::system::clock;
 
 /// Limit for all queues together, in bytes.
 pub(crate) const MAX_WAITING: usize = 64 << 20;
@@ -271,6 +272,14 @@ impl Writer {
         };
         for item in items {
             *bytes -= item.bytes();
+            if let Item::Lines { write, .. } = &item {
+                match &result {
+                    Err(failure) if dropped >= write.points => {
+                        write.counters.note_refused(&failure.why, clock::now());
+                    }
+                    _ => write.counters.note_accepted(),
+                }
+            }
             match &result {
                 Err(failure) if dropped > 0 => {
                     dropped -= queue.lose(database, &item, dropped, &failure.why);

@@ -4,14 +4,14 @@ use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::routing::{get, post};
 use serde_json::{Value as Json, json};
 
 use crate::cluster::{all_run_the_task, cluster_with};
 use crate::daemon::{Daemon, alerts_in, same, task, until};
 
-/// An InfluxDB that accepts everything and has one measurement.
+/// An InfluxDB that has one measurement, and accepts all points except those for the database `nodb`.
 #[derive(Clone, Default)]
 pub(crate) struct Influx {
     lines: Arc<Mutex<Vec<String>>>,
@@ -22,7 +22,10 @@ pub(crate) struct Influx {
 impl Influx {
     /// Starts the server and returns its URL.
     pub(crate) async fn start(&self) -> String {
-        let write = async |State(all): State<Influx>, body: String| {
+        let write = async |State(all): State<Influx>, uri: Uri, body: String| {
+            if uri.query().is_some_and(|query| query.contains("db=nodb")) {
+                return StatusCode::NOT_FOUND;
+            }
             all.lines.lock().expect("no panic").extend(body.lines().map(str::to_owned));
             StatusCode::NO_CONTENT
         };

@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::daemon::{ALERT, Daemon, same, until};
+use crate::influxdb::Influx;
 
 const SCRIPT: &str = "var limit = 1.0\nvar by = ['a']\n\
                       stream|from().groupBy(by)|alert().crit(lambda: \"value\" > limit).topic('cpu')";
@@ -148,6 +149,40 @@ async fn a_definition_that_does_not_work_has_a_fault_until_it_is_corrected() {
     expect["closed"] = Json::Null;
     expect["dead"] = Json::Null;
     until("the failures are gone", async || same(&faults(&member).await, &expect)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_task_fails_while_influxdb_refuses_all_its_points() {
+    let urls = format!("[\"{}\"]", Influx::default().start().await);
+    let member = Daemon::with(&[
+        ("[[influxdb]]", "enabled", "true"),
+        ("[[influxdb]]", "disable-subscriptions", "true"),
+        ("[[influxdb]]", "urls", &urls),
+    ])
+    .await;
+    let writing_to = |id: &str, database: &str| {
+        let script = format!("stream|from()|influxDBOut().database('{database}').buffer(1)");
+        task(id, &script, json!({}))
+    };
+    let are = async |expect: Json| same(&faults(&member).await, &expect);
+    change(&member, json!([writing_to("good", "telegraf"), writing_to("lost", "nodb")])).await;
+    member.write("cpu value=1 1\ncpu value=2 2\ncpu value=3 3").await;
+    until("the failure shows", async || are(json!({"good": null, "lost": "failing"})).await).await;
+    change(&member, json!([writing_to("lost", "telegraf")])).await;
+    until("the failure is gone", async || are(json!({"good": null, "lost": null})).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handler_with_an_impossible_address_is_rejected() {
+    let member = Daemon::start().await;
+    let handler = |kind: &str, options: Json| json!({"handler": {"id": kind, "topic": "team.cpu", "kind": kind, "options": options}});
+    let changes = json!([
+        handler("post", json!({"url": "not a url"})),
+        handler("tcp", json!({"address": "nope"})),
+        task("inline", "stream|from()|alert().post('example.com/hook')", json!({})),
+    ]);
+    assert_eq!(change(&member, changes).await.len(), 3);
+    assert_eq!(faults(&member).await, json!({}));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,6 +14,7 @@ use tick::Signature;
 
 use super::{NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure};
 use crate::ClockStep;
+use crate::Failure;
 use crate::effect::{Destination, Effect, Write, WriteCounters};
 use crate::graph::{Out, Sending};
 use crate::message::{GroupedPoint, PointView, views, with_tags};
@@ -252,8 +253,12 @@ impl RunningNode for InfluxDbOutNode {
         self.finish(out);
     }
 
+    fn failure(&self, node: &Str) -> Option<Failure> {
+        self.counters.failure(node)
+    }
+
     fn counters(&self) -> Vec<(&'static str, i64)> {
-        let WriteCounters { written, errors } = &*self.counters;
+        let WriteCounters { written, errors, .. } = &*self.counters;
         let value = |counter: &AtomicU64| counter.load(Ordering::Relaxed) as i64;
         vec![("points_written", value(written)), ("write_errors", value(errors))]
     }

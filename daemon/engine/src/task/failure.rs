@@ -53,6 +53,11 @@ impl FailedMessages {
         let is_lasting = self.first == 1 || self.until.since(self.since).to_std() >= LASTING;
         (done > 0 && self.last == done && is_lasting).then(|| self.last - self.first + 1)
     }
+
+    pub(crate) fn failure(&self, node: &Str, done: u64) -> Option<Failure> {
+        let messages = self.count(done)?;
+        Some(Failure { node: node.clone(), messages, error: self.error.clone(), at: self.until })
+    }
 }
 
 impl Task {
@@ -60,10 +65,7 @@ impl Task {
     pub fn failure(&self) -> Option<Failure> {
         self.graph.slots.iter().find_map(|slot| {
             let info = &slot.info;
-            let messages = info.failed.count(info.done())?;
-            let error = info.failed.error.clone();
-            let at = info.failed.until;
-            Some(Failure { node: info.name.clone(), messages, error, at })
+            info.failed.failure(&info.name, info.done()).or_else(|| slot.node.failure(&info.name))
         })
     }
 }

@@ -197,7 +197,7 @@ fn functions_refuse_what_they_cannot_take_and_odd_numbers_never_panic() {
         ("barrier().period(-1s)", "period must be greater than zero"),
         ("httpPost().endpoint('a').endpoint('b')", "httpPost expects 0 or 1 endpoints, got 2"),
         (
-            "alert().post('a').header('Authenticate', 'x')",
+            "alert().post('http://a').header('Authenticate', 'x')",
             "invalid post: cannot set 'authenticate' header",
         ),
         ("kapacitorLoopback().database('x')", "must specify a retention policy"),

@@ -17,6 +17,7 @@ pub(super) static BIGPANDA: HandlerKind = HandlerKind {
         text("secondary-property", "secondaryProperty"),
         values("attributes", "attribute"),
     ],
+    check: |options| options.check_url("url"),
     section: Some(ConfigSection::table("bigpanda", "Alerts to BigPanda.").with(keys! {
         [ENABLED, GLOBAL, STATE_CHANGES_ONLY, INSECURE_SKIP_VERIFY]
         /// API endpoint.

@@ -26,7 +26,7 @@ pub(super) static DISCORD: HandlerKind = HandlerKind {
             /// Name of this element, used in scripts and handlers.
             "workspace" = Text("");
             /// Webhook URL.
-            "url" = Secret(""), Required("Must specify the Discord channel webhook URL");
+            "url" = Secret(""), RequiredUrl("Must specify the Discord channel webhook URL");
             /// Add the event time to the message.
             "timestamp" = Bool(false);
             /// Sender name.

@@ -70,6 +70,9 @@ fn check(options: &Options) -> Result<(), String> {
         return refuse("Either URL or endpoint must be non-empty");
     }
     is_url(AlertData::check_template("url", options.text("url"), Mode::TextWithJson))?;
+    if !options.text("url").starts_with("{{") {
+        options.check_url("url")?;
+    }
     if options.map("headers").any(|(name, _)| name.eq_ignore_ascii_case("authenticate")) {
         return refuse("cannot set 'authenticate' header");
     }

@@ -23,6 +23,7 @@ pub(super) static SERVICENOW: HandlerKind = HandlerKind {
         template("messageKey", "messageKey"),
         values("additional_info", "additionalInfo"),
     ],
+    check: |options| options.check_url("url"),
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL, STATE_CHANGES_ONLY]

@@ -20,6 +20,7 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
         option("token", Form::Text),
     ],
     replaces_section: Some("url"),
+    check: |options| options.check_url("url"),
     section: Some(ConfigSection {
         may_be_table: true,
         keys: keys! {
@@ -30,7 +31,7 @@ pub(super) static SLACK: HandlerKind = HandlerKind {
             /// Name of this element, used in scripts and handlers.
             "workspace" = Text("");
             /// Webhook URL.
-            "url" = Secret(""), Required("must specify url");
+            "url" = Secret(""), RequiredUrl("must specify url");
             /// Authentication token.
             "token" = Secret("");
             /// Default channel.

@@ -10,7 +10,7 @@ pub(super) static TALK: HandlerKind = HandlerKind {
     section: Some(ConfigSection::table("talk", "Alerts to Talk.").with(keys! {
         [ENABLED]
         /// Webhook URL.
-        "url" = Secret(""), Required("must specify url");
+        "url" = Secret(""), RequiredUrl("must specify url");
         /// Sender name.
         "author_name" = Text("");
     })),

@@ -3,7 +3,7 @@
 use tick::{ArgType, Signature};
 
 use crate::parameter::text;
-use crate::{Context, HandlerKind, HandlerRequest, Script};
+use crate::{Context, HandlerKind, HandlerRequest, Options, Script};
 
 pub(super) static TCP: HandlerKind = HandlerKind {
     script: Some(Script {
@@ -12,10 +12,17 @@ pub(super) static TCP: HandlerKind = HandlerKind {
         go_type: "TcpHandler",
     }),
     options: &[text("address", "address")],
-    // As in the original, an invalid address only fails when it is used.
-    check: |options| options.need("address", "tcp address must not be empty"),
+    check,
     ..HandlerKind::sender("tcp", render)
 };
+
+fn check(options: &Options) -> Result<(), String> {
+    options.need("address", "tcp address must not be empty")?;
+    match options.text("address").rsplit_once(':') {
+        Some((_, port)) if port.parse::<u16>().is_ok() => Ok(()),
+        _ => Err("tcp address must have the form HOST:PORT".to_owned()),
+    }
+}
 
 fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
     let address = c.text("address").to_owned();

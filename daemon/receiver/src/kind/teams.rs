@@ -12,11 +12,12 @@ use crate::{
 pub(super) static TEAMS: HandlerKind = HandlerKind {
     script: Some(Script::plain("teams", "TeamsHandler")),
     options: &[text("channel-url", "channelURL")],
+    check: |options| options.check_url("channel-url"),
     section: Some(ConfigSection {
         keys: keys! {
             [ENABLED, GLOBAL, STATE_CHANGES_ONLY]
             /// Webhook URL of the default channel.
-            "channel-url" = Secret(""), Required("must specify Teams channel webhook URL");
+            "channel-url" = Secret(""), RequiredUrl("must specify Teams channel webhook URL");
         },
         ..ConfigSection::table("teams", "Alerts to Microsoft Teams.")
     }),
