@@ -13,6 +13,7 @@ mod report;
 mod run;
 mod script;
 mod sentence;
+mod sideload;
 mod suite;
 mod suites;
 mod verdict;

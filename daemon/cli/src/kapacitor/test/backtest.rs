@@ -4,9 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use alert::Level;
 use client::{Address, Login};
+use engine::NoSideloads;
 use influx::{Client, Settings};
 use model::{Duration, Str, Time};
 
@@ -158,7 +160,7 @@ impl Rule {
     fn start(name: &str, script: &Script, start: Time) -> Result<Self, String> {
         Ok(Self {
             name: name.to_owned(),
-            simulation: Simulation::start(script, &[], start, None)?,
+            simulation: Simulation::start(script, &[], Arc::new(NoSideloads), start, None)?,
             start,
             counts: BTreeMap::new(),
             first: Vec::new(),

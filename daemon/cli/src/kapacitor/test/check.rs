@@ -14,7 +14,7 @@ use super::reach::{self, InputSummary};
 use super::run::{LogLine, Simulation};
 use super::script::Script;
 use super::sentence::When;
-use super::suite::{Named, Test};
+use super::suite::{Named, Suite, Test};
 use super::verdict::{self, TimelineRow};
 use crate::kapacitor::dbrp;
 
@@ -41,10 +41,10 @@ impl Verdict {
 
 /// Fails if the test itself is invalid.
 pub(super) fn check(
+    suite: &Suite,
     test: &Test,
     script: &Script,
     handlers: &[HandlerSpec],
-    start: Option<Time>,
     folder: &Path,
 ) -> Result<Verdict, String> {
     if test.is_empty() {
@@ -52,7 +52,7 @@ pub(super) fn check(
             "the test has neither `points` nor `alerts`: add one of them, or `until`".to_owned()
         );
     }
-    let start = start.unwrap_or_else(|| START.parse().expect("a time"));
+    let start = suite.start.unwrap_or_else(|| START.parse().expect("a time"));
     let mut given = InputSummary::default();
     let mut points = Vec::new();
     let mut length = test.until.unwrap_or_default();
@@ -78,7 +78,8 @@ pub(super) fn check(
     length = test.acknowledge.iter().map(|it| it.at).fold(length, Duration::max);
     let checks = checks(test, script, start, &mut length)?;
 
-    let mut simulation = Simulation::start(script, handlers, start, Some(answers))?;
+    let sideloads = Arc::new(suite.sideload.with(&test.sideload));
+    let mut simulation = Simulation::start(script, handlers, sideloads, start, Some(answers))?;
     for (number, planned) in (1..).zip(&test.silences) {
         simulation.add_silence(planned.to_silence(number, start)?);
     }

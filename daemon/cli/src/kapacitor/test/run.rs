@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use alert::{Event, HandlerSpec};
 use engine::{
-    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, TaskStats, Token, World,
-    Write,
+    Answer, Destination, Effect, LogLevel, NodeRequest, Query, Resource, Sideloads, TaskStats,
+    Token, World, Write,
 };
 use model::line_protocol::{Interner, Precision, parse};
 use model::{Duration, Point, Str, Time};
@@ -63,10 +63,11 @@ impl Simulation {
     pub(super) fn start(
         script: &Script,
         handlers: &[HandlerSpec],
+        sideloads: Arc<dyn Sideloads>,
         start: Time,
         answers: Option<Answers>,
     ) -> Result<Self, String> {
-        let (player, receivers) = script.start(handlers, start)?;
+        let (player, receivers) = script.start(handlers, sideloads, start)?;
         let host = TestHost {
             start,
             receivers,

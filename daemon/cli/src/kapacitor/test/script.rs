@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use alert::HandlerSpec;
 use client::task::DbRp;
-use engine::{Definition, Filter, Functions, Inhibitors, Plan, Settings};
+use engine::{Definition, Filter, Functions, Inhibitors, Plan, Settings, Sideloads};
 use model::{Duration, Str, Time};
 use receiver::{Options, Sections};
 use replay::{Player, Receivers};
@@ -13,6 +13,7 @@ use serde_yaml::Value as Yaml;
 use tick::ast::{ExprKind, LinkTarget, Program, StatementKind};
 use tick::{Lambda, Pattern, TaskType, Value, Var, VarType};
 
+use super::sideload::SideloadFiles;
 use super::suite::Vars;
 
 /// A task that can be started many times.
@@ -63,16 +64,18 @@ impl Script {
             ..Settings::new(task.into(), dbrps)
         };
         let script = Self { plan, settings };
-        script.start(&[], Time(0)).map(|_| script)
+        script.start(&[], Arc::new(SideloadFiles::default()), Time(0)).map(|_| script)
     }
 
     /// Starts the script at `now`. `handlers` are topic handlers, in addition to those in the script.
     pub(super) fn start(
         &self,
         handlers: &[HandlerSpec],
+        sideloads: Arc<dyn Sideloads>,
         now: Time,
     ) -> Result<(Player, Receivers), String> {
-        let settings = Settings { inhibitors: Inhibitors::default(), ..self.settings.clone() };
+        let settings =
+            Settings { inhibitors: Inhibitors::default(), sideloads, ..self.settings.clone() };
         let player = Player::start(&self.plan, &settings, now)?;
         let inline = player.task().handlers().into_iter().flat_map(|(_, specs)| specs);
         let receivers = Receivers::new(handlers.iter().cloned().chain(inline));
@@ -243,11 +246,6 @@ mod tests {
             ("stream|fromm()", "{}", "fromm"),
             ("var a = 5", "{}", "has neither, or both"),
             ("stream|log()\nbatch|query('SELECT v FROM d.r.m')|log()", "{}", "or both"),
-            (
-                "stream|from()|sideload().source('file:///x')",
-                "{}",
-                "sideload is not available here",
-            ),
         ] {
             let error = plan(script, vars).err().expect(script);
             assert!(error.contains(expect), "{script}: {error}");

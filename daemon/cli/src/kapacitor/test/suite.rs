@@ -16,6 +16,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::line::Line;
 use super::sentence::{self, When};
+use super::sideload::SideloadFiles;
 use crate::kapacitor::dbrp;
 
 /// A test file.
@@ -32,6 +33,9 @@ pub(super) struct Suite {
     /// Values for the `var`s of the script.
     #[serde(default)]
     pub(super) vars: Vars,
+    /// The files that `sideload` nodes read.
+    #[serde(default)]
+    pub(super) sideload: SideloadFiles,
     /// Files that define topic handlers.
     #[serde(default)]
     pub(super) handlers: Vec<PathBuf>,
@@ -49,6 +53,9 @@ pub(super) struct Test {
     /// These override the vars of the file.
     #[serde(default)]
     pub(super) vars: Vars,
+    /// These replace the files of the same path in [`Suite::sideload`].
+    #[serde(default)]
+    pub(super) sideload: SideloadFiles,
     /// Input points, by database.
     #[serde(default)]
     pub(super) points: Named<Source>,

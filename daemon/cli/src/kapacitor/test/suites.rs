@@ -89,7 +89,7 @@ impl Suites {
             let start = Instant::now();
             let result = self
                 .script(&suite, test, folder)
-                .and_then(|script| check(test, &script, &handlers, suite.start, folder));
+                .and_then(|script| check(&suite, test, &script, &handlers, folder));
             // If this name is not found, the search for the next one starts from the same line.
             let mut rest = names.clone();
             let line = rest.find(|(_, name)| test.name.starts_with(name)).map(|(line, _)| line);
