@@ -97,6 +97,8 @@ pub(crate) struct Slot {
 pub(crate) struct NodeInfo {
     pub(crate) id: usize,
     pub(crate) name: Str,
+    /// The line of the script; 0 if it has none.
+    line: u32,
     children: Vec<Link>,
     watchers: Vec<usize>,
     /// How far ahead of the clock its data may be.
@@ -141,6 +143,7 @@ impl Slot {
         let info = NodeInfo {
             id: planned.id,
             name: planned.name.clone(),
+            line: planned.pos.line,
             children: planned.children.clone(),
             watchers: planned.watchers.clone(),
             lead: Duration(lead.0.saturating_add(planned.lead.0)),
@@ -369,7 +372,10 @@ impl Out<'_> {
         self.info.failed.add(self.info.last_message(), self.context.now);
         if self.info.logged < LOGGED_ERRORS_PER_CALL {
             self.info.logged += 1;
-            self.info.failed.error = text.to_string();
+            self.info.failed.error = match self.info.line {
+                0 => text.to_string(),
+                line => format!("line {line}: {text}"),
+            };
             self.log(LogLevel::Error, Str::default(), self.info.failed.error.clone());
         }
     }

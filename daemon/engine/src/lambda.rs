@@ -4,10 +4,11 @@ use jiff::tz::TimeZone;
 use model::{Str, Time};
 use tick::Lambda;
 use tick::ast::{BinaryOp, Expr, ExprKind};
-use tick::lambda::{Compiled, Env, EvalError, Found, PointScope, Scope};
-pub(crate) use tick::lambda::{Expected, FunctionState, LValue};
+use tick::lambda::{Compiled, Env, Found, PointScope, Scope};
+pub(crate) use tick::lambda::{EvalError, Expected, FunctionState, LValue};
 use tick::limit::Work;
 
+use crate::advice;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::task::Settings;
@@ -53,7 +54,32 @@ impl Expression {
     ) -> Option<bool> {
         let env = Env { now: out.now(), zone: &self.zone, seed: self.seed, work: &Work::default() };
         let result = self.code.test(state, &scope(point), &env);
-        result.map_err(|error| out.error(format_args!("{context}: {error}"))).ok()
+        result.map_err(|error| self.report(&error, point, context, out)).ok()
+    }
+
+    /// Reports why there is no result for a point, unless it is only the first one for `rate`.
+    #[cold]
+    pub(crate) fn report(
+        &self,
+        error: &EvalError,
+        point: PointView<'_>,
+        context: &str,
+        out: &mut Out<'_>,
+    ) {
+        if *error != EvalError::FirstReading {
+            let error = advice::for_lambda(error, self.references(), point);
+            out.error(format_args!("{context}: {error}"));
+        }
+    }
+
+    /// True if it calls `rate`.
+    pub(crate) fn has_counters(&self) -> bool {
+        self.code.has_counters()
+    }
+
+    /// Shows a point to `rate`, although the lambda may not be evaluated for it.
+    pub(crate) fn read_counters(&self, point: PointView<'_>, state: &mut FunctionState) {
+        self.code.read_counters(state, &scope(point));
     }
 }
 
@@ -82,6 +108,10 @@ impl Scope for ExtendedScope<'_> {
 
     fn time(&self) -> Option<Time> {
         self.point.time()
+    }
+
+    fn counter_id(&self, field: &str) -> u64 {
+        self.point.counter_id(field)
     }
 
     fn names(&self) -> Vec<String> {

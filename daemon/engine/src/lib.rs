@@ -11,6 +11,7 @@
 //! Start with [`Plan::build`] and [`Task`]. The kinds of nodes are listed in `node.rs`.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod advice;
 mod effect;
 mod graph;
 mod group;
@@ -38,7 +39,7 @@ pub use effect::{
 pub use graph::Sending;
 pub use inhibit::{Inhibitor, Inhibitors};
 pub use node::Edge;
-pub use node::alert::{AlertOutline, JudgedField, JudgedValues};
+pub use node::alert::{AlertOutline, JudgedField, JudgedValues, PendingAlert};
 pub use node::deadman::DeadmanTexts;
 pub use node::query::{PastQueries, UserQuery};
 pub use plan::{Definition, Plan, PlanError};

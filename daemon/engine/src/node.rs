@@ -360,6 +360,11 @@ pub(crate) trait RunningNode: Send {
         None
     }
 
+    /// For `alert`: the alerts that wait because of `.for()`.
+    fn pending_alerts(&self) -> Vec<alert::PendingAlert> {
+        Vec::new()
+    }
+
     /// For `httpOut` with this name: the JSON body of `GET …/tasks/ID/NAME`.
     fn served(&self, _name: &str) -> Option<String> {
         None

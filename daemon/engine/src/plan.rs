@@ -10,6 +10,7 @@ use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
 use model::{Duration, Str, Time};
+use tick::ast::Pos;
 use tick::{Diagnostic, Inputs, TaskType, Var};
 
 use self::builder::PlanBuilder;
@@ -51,6 +52,12 @@ pub struct Definition<'a> {
 #[error("{0}")]
 pub struct PlanError(pub Diagnostic);
 
+impl PlanError {
+    fn at(Pos { line, column }: Pos, message: String) -> Self {
+        Self(Diagnostic { message, line, column })
+    }
+}
+
 /// An edge to a child.
 #[derive(Clone, Copy)]
 pub(crate) struct Link {
@@ -65,6 +72,8 @@ pub(crate) struct PlannedNode {
     /// `eval2`
     pub(crate) name: Str,
     pub(crate) kind: &'static NodeKind,
+    /// The position of its chain call; line 0 if the script has none.
+    pub(crate) pos: Pos,
     pub(crate) definition: Box<dyn NodeDefinition>,
     /// The edge that its children get.
     pub(crate) provides: Edge,
@@ -127,8 +136,7 @@ impl Plan {
         let inputs = Inputs { task_type, vars, allow_missing: template };
         let mut builder = PlanBuilder::new(functions);
         let vars = Arc::new(tick::evaluate(&program, inputs, &mut builder).map_err(PlanError)?);
-        let invalid = |message| PlanError(Diagnostic { message, line: 0, column: 0 });
-        let (nodes, order) = builder.finish(deadman).map_err(invalid)?;
+        let (nodes, order) = builder.finish(deadman)?;
         let dbrps = program.dbrps().into();
         Ok(Self { task_type, vars, dbrps, nodes: nodes.into(), order: order.into() })
     }

@@ -3,6 +3,7 @@
 //! The text lists what each `httpPost` sent (`o <row>`, named after the last part of its URL),
 //! followed by other effects and the errors of nodes.
 
+mod advice;
 mod alerts;
 mod chains;
 mod clock;
@@ -17,10 +18,12 @@ mod mistakes;
 mod nodes;
 mod outline;
 mod pace;
+mod pending;
 mod query;
 mod recorded;
 mod silence;
 mod snapshots;
+mod trends;
 mod udf;
 mod window_tags;
 

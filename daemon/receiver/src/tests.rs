@@ -231,7 +231,7 @@ fn a_url_that_cannot_work_is_refused_without_being_shown() {
             assert_eq!(parse(kind, json!({name: url})).err(), None, "{kind}: {url}");
         }
     }
-    assert_eq!(parse("post", json!({"url": "{{ index .Tags \"url\" }}"})).err(), None);
+    assert_eq!(parse("post", json!({"url": "{{ .Message }}"})).err(), None);
 }
 
 #[test]

@@ -165,7 +165,7 @@ mod tests {
         let name = kind.into();
         let kind = kind.to_owned();
         let children = children.to_vec();
-        NodeOutline { name, kind, children, watchers: Vec::new(), activity: None }
+        NodeOutline { name, kind, line: 0, children, watchers: Vec::new(), activity: None }
     }
 
     #[test]
@@ -194,8 +194,7 @@ mod tests {
             ("window", 9, 2, 0, ("", "9 in")),
             ("eval", 9, 2, 7, ("critical", "7 errors")),
         ] {
-            let activity =
-                NodeActivity { received, emitted, errors, alerts: None, last_error: None };
+            let activity = NodeActivity { received, emitted, errors, ..NodeActivity::default() };
             let (tone, text) =
                 assess(&NodeOutline { activity: Some(activity), ..node(kind, &[1]) });
             assert_eq!((tone, &*text), expect, "{kind}");

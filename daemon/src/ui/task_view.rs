@@ -1,4 +1,4 @@
-//! `/ui/task?id=…`: the graph of a task, beside its last error, its vars and its script.
+//! `/ui/task?id=…`: the graph of a task, beside its pending alerts, its last error, its vars and its script.
 
 use std::sync::LazyLock;
 
@@ -12,8 +12,8 @@ use serde_json::Value as Json;
 use super::filter::AlertFilter;
 use super::graph::graph;
 use super::layout::{self, Tab, card};
-use super::tasks_view::{runs_on, source, state_badge};
-use super::text::{LINE, NAME, PARAGRAPH, cut, moment};
+use super::tasks_view::{pending_count, runs_on, source, state_badge};
+use super::text::{LINE, NAME, PARAGRAPH, cut, moment, number};
 use super::{PageResult, inspect_task};
 use crate::access::auth::permissions::{Caller, Needs};
 use crate::api::AppState;
@@ -81,11 +81,16 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
         div #columns .columns .graph-first {
             div { @if !nodes.is_empty() { (card("Nodes", &graph(nodes))) } }
             div {
+                (pending_alerts(nodes))
                 @if let Some((time, text, node)) = latest {
                     section #last-error .card .padded {
                         h2 { "Last error" }
                         p { code .error { (cut(text, PARAGRAPH)) } }
-                        p .meta { "In " b { (node) } " at " (moment(time)) }
+                        // The script below is formatted, so its lines have other numbers.
+                        @if let Some(line) = source_line(&task.script, node).filter(|_| shows_script) {
+                            pre { code { (highlight(&cut(line, LINE))) } }
+                        }
+                        p .meta { "In " b { (node.name) } " at " (moment(time)) }
                     }
                 }
                 @if !vars.is_empty() && shows_script {
@@ -109,12 +114,40 @@ pub(super) async fn show(app: AppState, caller: Extension<Caller>, params: Param
 }
 
 /// The time, text and node of the latest error.
-fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &str)> {
+fn latest_error(nodes: &[NodeOutline]) -> Option<(Time, &str, &NodeOutline)> {
     let errors = nodes.iter().filter_map(|node| {
         let (time, text) = node.activity.as_ref()?.last_error.as_ref()?;
-        Some((*time, &**text, &*node.name))
+        Some((*time, &**text, node))
     });
-    errors.max()
+    errors.max_by_key(|(time, ..)| *time)
+}
+
+fn source_line<'a>(script: &'a str, node: &NodeOutline) -> Option<&'a str> {
+    script.lines().nth((node.line as usize).checked_sub(1)?).map(str::trim)
+}
+
+/// The alerts that wait because of `.for()`.
+fn pending_alerts(nodes: &[NodeOutline]) -> Markup {
+    let shown = nodes.iter().filter_map(|node| node.activity.as_ref()).flat_map(|it| &it.pending);
+    let total = pending_count(nodes);
+    let more = total.saturating_sub(shown.clone().count());
+    let rows = html! {
+        ul #pending .rows {
+            @for alert in shown {
+                li .row {
+                    div .line {
+                        span .state { span .badge { "PENDING" } }
+                        span .what {
+                            span .title { (cut(&alert.id, LINE)) }
+                            span .meta { span { "becomes " (alert.level.name()) " at " (moment(alert.due)) } }
+                        }
+                    }
+                }
+            }
+            @if more > 0 { li .more { "and " (number(more as u64)) " more" } }
+        }
+    };
+    html! { @if total > 0 { (card("Pending alerts", &rows)) } }
 }
 
 /// The value of a var, as a script would write it.

@@ -1,5 +1,6 @@
 //! `/ui/tasks`: all tasks, failing ones first.
 
+use engine::NodeOutline;
 use futures::future::join_all;
 use maud::{Markup, html};
 
@@ -50,6 +51,7 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
     let sources = activities().filter(|(kind, _)| ["stream", "query"].contains(kind));
     let received: u64 = sources.map(|(_, activity)| activity.emitted).sum();
     let errors: u64 = activities().map(|(_, activity)| activity.errors).sum();
+    let pending = pending_count(&inspection.nodes);
     let unit = if task.kind == TaskKind::Stream { "point" } else { "query result" };
     Some(html! {
         li .row id=(element_id(id)) {
@@ -64,11 +66,16 @@ async fn row(app: &App, id: &str) -> Option<Markup> {
                 }
                 span .age {
                     @if !inspection.nodes.is_empty() { (count(received as usize, unit)) }
+                    @if pending > 0 { ", " (count(pending, "pending alert")) }
                     @if errors > 0 { ", " (count(errors as usize, "error")) }
                 }
             }
         }
     })
+}
+
+pub(super) fn pending_count(nodes: &[NodeOutline]) -> usize {
+    nodes.iter().filter_map(|node| node.activity.as_ref()).map(|it| it.pending_count).sum()
 }
 
 pub(super) fn state_badge(task: &TaskDefinition, inspection: &TaskInspection) -> Markup {

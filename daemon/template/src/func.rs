@@ -3,6 +3,7 @@
 mod compare;
 mod element;
 pub(crate) mod escape;
+mod humanize;
 mod verb;
 
 use crate::datum::Datum;
@@ -51,6 +52,9 @@ const FUNCTIONS: &[Function] = &[
     function("printf", AtLeast(1), |args| {
         verb::sprintf(args[0].as_str()?, &args[1..]).map(Datum::text)
     }),
+    function("humanize", Exactly(1), |args| humanize::number(&args[0]).map(Datum::text)),
+    function("humanizeBytes", Exactly(1), |args| humanize::bytes(&args[0]).map(Datum::text)),
+    function("humanizeDuration", Exactly(1), |args| humanize::duration(&args[0]).map(Datum::text)),
     function("json", Exactly(1), |args| Ok(Datum::text(json::compact(&args[0])? + "\n"))),
     function("jsonCompact", Exactly(1), |args| json::compact(&args[0]).map(Datum::text)),
 ];

@@ -3,6 +3,7 @@
 //! The evaluator checks names, operators and arguments against the engine's tables, so a [`Builder`]
 //! only gets arguments that match its [`Signature`]s.
 
+use crate::ast::Pos;
 use crate::program::TaskType;
 use crate::value::{NodeRef, Value};
 
@@ -104,6 +105,7 @@ pub trait Builder {
         parent: NodeRef,
         name: &'static str,
         args: Vec<Value>,
+        pos: Pos,
     ) -> Result<NodeRef, CallError>;
 
     /// `node.name(args)`: sets a property. Returns the target of the next link: the node itself,
@@ -121,6 +123,7 @@ pub trait Builder {
         parent: NodeRef,
         name: &str,
         args: Vec<Value>,
+        pos: Pos,
     ) -> Result<NodeRef, CallError>;
 
     /// True if the node is a user-defined function that declares an option with this name.

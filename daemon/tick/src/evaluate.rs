@@ -232,14 +232,14 @@ impl Evaluator<'_> {
             }
             (ChainOp::Chain, Some(signature), _) => {
                 call::check(signature, &called, &args, link.pos)?;
-                self.builder.chain(node, signature.name, args)
+                self.builder.chain(node, signature.name, args, link.pos)
             }
             (ChainOp::Property, _, Some(signature)) => {
                 call::check(signature, &called, &args, link.pos)?;
                 self.builder.property(node, signature.name, args)
             }
             (ChainOp::Dynamic, ..) if self.builder.has_dynamic(name) => {
-                self.builder.dynamic(node, name, args)
+                self.builder.dynamic(node, name, args, link.pos)
             }
             _ => {
                 let exists = [

@@ -4,7 +4,7 @@
 //! with the [`FunctionState`] of the point's group. Types are dynamic: a field may change its type
 //! between points. A mismatch is an [`EvalError`] for that point only, worded like Kapacitor's.
 //!
-//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `choose`.
+//! Each family of functions has a file: `convert`, `math`, `text`, `clock`, `stateful`, `rate`, `choose`.
 
 mod check;
 mod choose;
@@ -16,6 +16,7 @@ mod evaluate;
 mod function;
 mod math;
 mod operator;
+mod rate;
 mod scope;
 mod stateful;
 #[cfg(test)]
@@ -86,14 +87,20 @@ pub(crate) fn check_call(call: &Call) -> Result<(), String> {
 #[error("{0}")]
 pub struct CompileError(pub String);
 
-/// The reason a lambda failed for a point. The node drops the point and logs the error.
+/// The reason a lambda has no result for a point.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct EvalError(Box<str>);
+pub enum EvalError {
+    /// The node drops the point and logs the error.
+    #[error("{0}")]
+    Failed(Box<str>),
+    /// The node skips the point silently.
+    #[error("rate needs an earlier point")]
+    FirstReading,
+}
 
 impl From<String> for EvalError {
     fn from(text: String) -> Self {
-        Self(text.into())
+        Self::Failed(text.into())
     }
 }
 
@@ -106,6 +113,8 @@ pub struct Compiled {
     is_condition: bool,
     is_stateful: bool,
     references: Arc<[Arc<str>]>,
+    /// The fields in calls of `rate`.
+    counters: Arc<[Arc<str>]>,
 }
 
 impl Compiled {
@@ -124,12 +133,14 @@ impl Compiled {
         let is_condition = root.kind() == Some(LKind::Bool);
         let is_stateful = root.is_stateful();
         let names: BTreeSet<_> = lambda.expr.references().map(|(name, _)| name.clone()).collect();
+        let counters: BTreeSet<_> = rate::counters(&lambda.expr).collect();
         Ok(Self {
             root,
             expected,
             is_condition,
             is_stateful,
             references: names.into_iter().collect(),
+            counters: counters.into_iter().cloned().collect(),
         })
     }
 
@@ -140,7 +151,26 @@ impl Compiled {
 
     /// True if results depend on earlier evaluations. Otherwise the [`FunctionState`] is unused.
     pub fn is_stateful(&self) -> bool {
-        self.is_stateful
+        self.is_stateful || self.has_counters()
+    }
+
+    /// True if it calls `rate`.
+    pub fn has_counters(&self) -> bool {
+        !self.counters.is_empty()
+    }
+
+    /// Shows a point to `rate`, although the lambda may not be evaluated for it.
+    pub fn read_counters(&self, state: &mut FunctionState, scope: &impl Scope) {
+        let _ = self.rates(state, scope);
+    }
+
+    #[inline]
+    fn rates(
+        &self,
+        state: &mut FunctionState,
+        scope: &impl Scope,
+    ) -> Result<rate::Rates<'_>, EvalError> {
+        if self.has_counters() { rate::read(&self.counters, state, scope) } else { Ok(Vec::new()) }
     }
 
     /// Evaluates the lambda, and checks that the result has the expected type.
@@ -153,7 +183,8 @@ impl Compiled {
         if self.is_stateful {
             check::all(&self.root, scope)?;
         }
-        let value = Evaluation { state, scope, env }.eval(&self.root)?;
+        let rates = &self.rates(state, scope)?;
+        let value = Evaluation { state, scope, env, rates }.eval(&self.root)?;
         let kind = value.kind();
         let fits = match self.expected {
             Expected::Bool => kind == LKind::Bool,
@@ -174,7 +205,8 @@ impl Compiled {
         if self.is_stateful {
             check::all(&self.root, scope)?;
         }
-        let mut evaluation = Evaluation { state, scope, env };
+        let rates = &self.rates(state, scope)?;
+        let mut evaluation = Evaluation { state, scope, env, rates };
         if self.is_condition {
             return evaluation.truth(&self.root);
         }

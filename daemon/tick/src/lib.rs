@@ -11,6 +11,7 @@
 //! - [`lambda`] compiles the lambdas of the nodes, and evaluates them for each point.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod advice;
 pub mod ast;
 mod builder;
 mod diagnostic;
@@ -31,7 +32,7 @@ pub use ast::Lambda;
 pub use builder::{ArgType, Builder, CallError, Description, Shape, Signature};
 pub use diagnostic::Diagnostic;
 pub use evaluate::{Inputs, evaluate};
-pub use format::format;
+pub use format::{format, format_file};
 pub use parser::{parse, parse_lambda, parse_lambda_within};
 pub use pattern::Pattern;
 pub use program::{TaskType, unknown_var};

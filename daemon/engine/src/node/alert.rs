@@ -1,7 +1,7 @@
 //! `alert`: determines the level of each group and raises events on its topics.
 //!
-//! This file has the definition. `levels` evaluates the conditions, `history` decides when an event
-//! fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
+//! This file has the definition. `levels` evaluates the conditions, `pending` delays levels, `level_history`
+//! decides when an event fires, `text` renders its templates, `handlers` has the inline handlers, `forward` adds to the
 //! forwarded data, `outage` covers `deadman` during an InfluxDB outage, `states`, `inhibition` and
 //! `judged` hold the state of each alert id, and `run` ties them together.
 
@@ -12,6 +12,7 @@ mod judged;
 mod level_history;
 mod levels;
 mod outage;
+mod pending;
 mod run;
 mod states;
 mod text;
@@ -26,8 +27,9 @@ use tick::{ArgType, Lambda, Shape, Signature};
 use self::forward::Additions;
 use self::handlers::InlineHandler;
 pub use self::judged::{JudgedField, JudgedValues};
-use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext};
-use crate::plan::fingerprint;
+pub use self::pending::PendingAlert;
+use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::plan::{Lookback, fingerprint};
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |_| Ok(Box::new(Alert::new())),
@@ -43,6 +45,10 @@ const PROPERTIES: &[Property<Alert>] = &[
     Property::Lambda("infoReset", |node| &mut node.resets[0]),
     Property::Lambda("warnReset", |node| &mut node.resets[1]),
     Property::Lambda("critReset", |node| &mut node.resets[2]),
+    Property::Custom(Signature::method("for", &[ArgType::Duration]), |node, args| {
+        node.delay = Some(args.duration(0));
+        node.state_changes_only = true;
+    }),
     Property::Text("id", |node| node.id.get_or_insert_default()),
     Property::Text("message", |node| node.message.get_or_insert_default()),
     Property::Text("details", |node| node.details.get_or_insert_default()),
@@ -112,6 +118,8 @@ pub(crate) struct Alert {
     /// Conditions and reset conditions for INFO, WARNING and CRITICAL.
     conditions: [Option<Lambda>; 3],
     resets: [Option<Lambda>; 3],
+    /// `.for()`
+    delay: Option<Duration>,
     /// Templates; `None` selects the default.
     pub(crate) id: Option<Str>,
     message: Option<Str>,
@@ -244,7 +252,15 @@ impl NodeDefinition for Alert {
         !self.handlers.is_empty()
     }
 
+    fn lookback(&self) -> Lookback {
+        self.delay.filter(|delay| delay.0 > 0).map_or(Lookback::None, Lookback::Condition)
+    }
+
     fn validate(&self) -> Result<(), String> {
+        ensure(
+            self.delay.is_none_or(|delay| delay.0 >= 0),
+            "the duration of for must not be negative",
+        )?;
         if !self.topic.is_empty() {
             // Handlers can be defined only for topics with such a name.
             model::check_name("topic ID", &self.topic, "-.:_")?;

@@ -5,8 +5,6 @@
 //! `keep`, only the results remain; `keep()` also keeps all old fields, and `keep(names…)` keeps exactly
 //! the named values. New tags do not change the group.
 
-use std::error::Error;
-
 use model::{Batch, BatchPoint, Fields, Str, Tags, Time, Value};
 use tick::limit::{MAX_TOGETHER, Work};
 use tick::{ArgType, Lambda, Signature};
@@ -15,7 +13,7 @@ use super::{
     NodeDefinition, NodeKind, Property, RunningNode, StartContext, Step, Transform, ensure,
 };
 use crate::graph::Out;
-use crate::lambda::{Expected, Expression, FunctionState, LValue};
+use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::PointView;
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -85,6 +83,21 @@ struct EvalNode {
     results: Vec<(Str, LValue)>,
 }
 
+const CONTEXT: &str = "error evaluating expression";
+
+/// The reason why a point is dropped.
+enum Failure {
+    /// The error of the step with this index.
+    Lambda(usize, EvalError),
+    Other(String),
+}
+
+impl From<String> for Failure {
+    fn from(error: String) -> Self {
+        Self::Other(error)
+    }
+}
+
 impl Transform for EvalNode {
     /// One state for each expression, kept across batches.
     type State = Vec<FunctionState>;
@@ -97,7 +110,10 @@ impl Transform for EvalNode {
             Ok(new) => return Step::Replace(new),
             // A quiet `eval` does not even count errors.
             Err(_) if out.is_quiet() => {}
-            Err(error) => out.error(format_args!("error evaluating expression: {error}")),
+            Err(Failure::Lambda(step, error)) => {
+                self.steps[step].expression.report(&error, point, CONTEXT, out);
+            }
+            Err(Failure::Other(error)) => out.error(format_args!("{CONTEXT}: {error}")),
         }
         Step::Drop
     }
@@ -111,13 +127,18 @@ impl EvalNode {
         states: &mut [FunctionState],
         point: PointView<'_>,
         now: Time,
-    ) -> Result<BatchPoint, Box<dyn Error>> {
+    ) -> Result<BatchPoint, Failure> {
         let Self { steps, results, .. } = self;
         results.clear();
         let mut bytes = string_bytes(point);
         let work = Work::default();
-        for (step, state) in steps.iter().zip(states) {
-            let value = step.expression.evaluate(point, results, now, &work, state)?;
+        // A lambda without a result must not hide the point from the `rate` of a later one.
+        for (step, state) in steps.iter().zip(&mut *states) {
+            step.expression.read_counters(point, state);
+        }
+        for (i, (step, state)) in steps.iter().zip(states).enumerate() {
+            let value = step.expression.evaluate(point, results, now, &work, state);
+            let value = value.map_err(|error| Failure::Lambda(i, error))?;
             if let LValue::Str(text) = &value {
                 // The limit for a single string does not bound the memory of many.
                 bytes += text.len();

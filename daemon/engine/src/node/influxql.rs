@@ -5,6 +5,7 @@
 //! field. Points with another type or without the field are skipped with an error.
 
 mod aggregate;
+mod forecast;
 mod holt_winters;
 mod reduce;
 mod running;
@@ -23,6 +24,9 @@ use super::{
     Args, Constructor, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode,
     StartContext, Transform, ensure,
 };
+use crate::advice;
+use crate::graph::Out;
+use crate::message::PointView;
 use crate::plan::Lookback;
 
 /// The maximum window of `movingAverage`.
@@ -62,8 +66,16 @@ pub(super) static KINDS: &[NodeKind] = &[
         define(Running::MovingAverage(args.int(1) as usize), args)
     }),
     simple("cumulativeSum", SAME, |args| define(Running::CumulativeSum, args)),
-    forecast("holtWinters", |args| define(HoltWinters::parse(args, false)?, args)),
-    forecast("holtWintersWithFit", |args| define(HoltWinters::parse(args, true)?, args)),
+    NodeKind {
+        wants: Some(Edge::Batch),
+        ..kind(
+            Signature::method("forecast", &[ArgType::String, ArgType::Duration]),
+            STREAM,
+            |args| define(Aggregate::Forecast(args.duration(1)), args),
+        )
+    },
+    seasonal("holtWinters", |args| define(HoltWinters::parse(args, false)?, args)),
+    seasonal("holtWintersWithFit", |args| define(HoltWinters::parse(args, true)?, args)),
 ];
 
 const fn kind(signature: Signature, provides: Provides, define: Constructor) -> NodeKind {
@@ -90,7 +102,7 @@ const fn ranking(name: &'static str, define: Constructor) -> NodeKind {
 }
 
 /// `holtWinters('field', 10, 4, 1m)`
-const fn forecast(name: &'static str, define: Constructor) -> NodeKind {
+const fn seasonal(name: &'static str, define: Constructor) -> NodeKind {
     const ARGS: &[ArgType] = &[ArgType::String, ArgType::Int, ArgType::Int, ArgType::Duration];
     NodeKind { label: "holtWinters", ..kind(Signature::method(name, ARGS), BATCH, define) }
 }
@@ -175,25 +187,33 @@ struct Call {
 }
 
 impl Call {
-    /// Returns the field's value. `expected` is the type of the earlier values; the first one sets it.
+    /// Returns the field's value, or reports an error. `expected` is the type of the earlier values; the first one sets it.
     fn input<'a>(
         &self,
-        fields: &'a Fields,
+        point: PointView<'a>,
         expected: &mut Option<ValueKind>,
-    ) -> Result<&'a Value, String> {
+        out: &mut Out<'_>,
+    ) -> Option<&'a Value> {
         let Self { field, label, .. } = self;
-        let missing = || format!("field {field} missing from point cannot aggregate");
-        let value = fields.get(field).ok_or_else(missing)?;
+        let Some(value) = point.fields.get(field) else {
+            let advice = advice::for_missing(field, point);
+            out.error(format_args!("field {field} missing from point cannot aggregate{advice}"));
+            return None;
+        };
         let kind = value.kind();
         match *expected {
             Some(expected) if expected == kind => {}
             Some(expected) => {
-                return Err(format!("field {field} has wrong type: got {kind} exp {expected}"));
+                out.error(format_args!("field {field} has wrong type: got {kind} exp {expected}"));
+                return None;
             }
             None if self.supports(kind) => *expected = Some(kind),
-            None => return Err(format!("cannot apply {label} to {kind} field")),
+            None => {
+                out.error(format_args!("cannot apply {label} to {kind} field {field:?}"));
+                return None;
+            }
         }
-        Ok(value)
+        Some(value)
     }
 
     fn supports(&self, kind: ValueKind) -> bool {

@@ -13,10 +13,11 @@ use tick::{Lambda, Signature};
 use super::{
     Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
+use crate::advice;
 use crate::effect::{Answer, NodeRequest, Resource, Scale};
 use crate::graph::{Out, Sending};
 use crate::group::Groups;
-use crate::lambda::{Expected, Expression, FunctionState, LValue};
+use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::GroupedPoint;
 use crate::snapshot::codec::codec;
 use crate::snapshot::saves;
@@ -208,7 +209,10 @@ impl K8sAutoscaleNode {
         let wanted = match self.replicas.evaluate(view, extra.as_slice(), out.now(), &work, state) {
             Ok(LValue::Int(wanted)) => Ok(wanted),
             Ok(other) => Err(format!("expected an int, got {}", other.kind())),
-            Err(error) => Err(error.to_string()),
+            Err(EvalError::FirstReading) => return,
+            Err(error) => {
+                Err(advice::for_lambda(&error, self.replicas.references(), view).to_string())
+            }
         };
         let wanted = wanted.map_err(|e| format!("failed to evaluate the replicas expression: {e}"));
         let max = if *max > 0 { *max } else { i64::from(i32::MAX) };

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use model::Duration;
+use tick::ast::Pos;
 use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
 use super::fingerprint::Calls;
-use super::{Link, PlannedNode};
+use super::{Link, PlanError, PlannedNode};
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
 use crate::node::udf::{self, UdfCall};
@@ -59,11 +60,13 @@ pub(super) struct PlanBuilder<'a> {
     numbers: usize,
     /// The node that each [`NodeRef`] stands for and, if it is an alert, the part.
     objects: Vec<(usize, AlertPart)>,
+    /// The position of the current chain call.
+    pos: Pos,
 }
 
 impl<'a> PlanBuilder<'a> {
     pub(super) fn new(functions: &'a Functions) -> Self {
-        Self { functions, nodes: Vec::new(), numbers: 0, objects: Vec::new() }
+        Self { functions, nodes: Vec::new(), numbers: 0, objects: Vec::new(), pos: Pos::default() }
     }
 
     /// Adds a node as the child of its parents, or as a watcher of the first. Returns its id.
@@ -89,6 +92,7 @@ impl<'a> PlanBuilder<'a> {
             id,
             name: format!("{}{}", kind.label, self.numbers - 1).into(),
             kind,
+            pos: self.pos,
             lead: Duration(inherited.saturating_add(definition.lead().0)),
             definition,
             provides,
@@ -126,8 +130,9 @@ impl<'a> PlanBuilder<'a> {
         }
         let kind = kinds().find(|kind| kind.signature.name == name).ok_or("unknown node")?;
         let edge = self.nodes[parent].provides;
-        let error =
-            format!("cannot {}{} {} edge", name[..1].to_uppercase(), &name[1..], edge.name());
+        let hint = if edge == Edge::Stream { " (chain it to a |window())" } else { "" };
+        let (initial, rest) = name.split_at(1);
+        let error = format!("cannot {}{rest} {} edge{hint}", initial.to_uppercase(), edge.name());
         ensure(kind.wants.is_none_or(|wants| wants == edge), error)?;
         let others = args.iter().filter_map(|arg| match arg {
             Value::Node(node) => Some(self.id(*node)),
@@ -170,23 +175,26 @@ impl<'a> PlanBuilder<'a> {
     pub(super) fn finish(
         mut self,
         deadman: Option<(f64, Duration)>,
-    ) -> Result<(Vec<PlannedNode>, Vec<usize>), String> {
+    ) -> Result<(Vec<PlannedNode>, Vec<usize>), PlanError> {
+        self.pos = Pos::default();
         if let Some(((threshold, interval), root)) = deadman.zip(self.nodes.first()) {
             let queries = root.children.iter().map(|child| child.node).collect();
             for source in if root.provides == Edge::Stream { vec![0] } else { queries } {
-                self.add_deadman(source, &[Value::Float(threshold), Value::Duration(interval)])?;
+                self.add_deadman(source, &[Value::Float(threshold), Value::Duration(interval)])
+                    .map_err(|error| PlanError::at(Pos::default(), error))?;
             }
         }
         let order = order(&self.nodes);
         // A few `union` nodes are enough to multiply the paths exponentially.
         let mut paths = vec![1; self.nodes.len()];
-        for PlannedNode { id, name, definition, parents, .. } in
+        for PlannedNode { id, name, definition, parents, pos, .. } in
             order.iter().map(|id| &self.nodes[*id])
         {
-            definition.validate()?;
+            let invalid = |error| PlanError::at(*pos, error);
+            definition.validate().map_err(invalid)?;
             paths[*id] = parents.iter().map(|parent| paths[*parent]).sum::<usize>().max(1);
             let error = format_args!("{name} gets each point more than {MAX_PATHS} times");
-            ensure(paths[*id] <= MAX_PATHS, error)?;
+            ensure(paths[*id] <= MAX_PATHS, error).map_err(invalid)?;
         }
         Ok((self.nodes, order))
     }
@@ -227,7 +235,9 @@ impl tick::Builder for PlanBuilder<'_> {
         parent: NodeRef,
         name: &'static str,
         args: Vec<Value>,
+        pos: Pos,
     ) -> Result<NodeRef, CallError> {
+        self.pos = pos;
         let id = self.add_call(self.id(parent), name, &args).map_err(CallError::Calling)?;
         self.nodes[id].calls.add(name, &args);
         self.nodes[id].is_nondeterministic = is_nondeterministic(&args);
@@ -263,7 +273,9 @@ impl tick::Builder for PlanBuilder<'_> {
         parent: NodeRef,
         name: &str,
         args: Vec<Value>,
+        pos: Pos,
     ) -> Result<NodeRef, CallError> {
+        self.pos = pos;
         let PlannedNode { id, kind, .. } = self.nodes[self.id(parent)];
         let error = format!("no method or property {name:?} on {}", kind.go_type);
         ensure(kind.accepts_children(), error).map_err(CallError::Plain)?;

@@ -14,6 +14,8 @@ pub(crate) enum Lookback {
     None,
     Time(Duration),
     Points(i64),
+    /// A condition has to hold for this long.
+    Condition(Duration),
     /// The node counts in this field for how long a condition has held, in this unit or else in points. The
     /// thresholds of alerts tell how far that matters.
     Streak {
@@ -50,6 +52,8 @@ impl Plan {
             Lookback::None => 0,
             Lookback::Time(time) => time.0,
             Lookback::Points(count) => count.saturating_mul(interval.0),
+            // One more point begins that time, and `rate` needs the one before it.
+            Lookback::Condition(time) => time.0.saturating_add(interval.0.saturating_mul(2)),
             Lookback::Streak { field, unit } => {
                 let thresholds = self.all::<Alert>().flat_map(|alert| alert.thresholds(&field));
                 let highest = thresholds.reduce(f64::max).unwrap_or(f64::INFINITY).max(0.0);

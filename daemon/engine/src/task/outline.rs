@@ -4,8 +4,11 @@ use model::{Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::Task;
-use crate::node::alert::JudgedValues;
+use crate::node::alert::{JudgedValues, PendingAlert};
 use crate::plan::Plan;
+
+/// Maximum number of pending alerts that a node lists.
+const MAX_PENDING: usize = 20;
 
 /// A node and its edges. Edges are indexes in the list of nodes, and always lead to a later node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,6 +17,9 @@ pub struct NodeOutline {
     pub name: Str,
     /// `eval`
     pub kind: String,
+    /// The line of the script; 0 if it has none.
+    #[serde(default)]
+    pub line: u32,
     pub children: Vec<usize>,
     /// The `stats` nodes that count its output.
     pub watchers: Vec<usize>,
@@ -32,6 +38,12 @@ pub struct NodeActivity {
     pub alerts: Option<u64>,
     /// The wall-clock time and the text of the last error. `None` for a node with `.quiet()`.
     pub last_error: Option<(Time, String)>,
+    /// The number of alerts that wait because of `.for()`.
+    #[serde(default)]
+    pub pending_count: usize,
+    /// The first of them to be due.
+    #[serde(default)]
+    pub pending: Vec<PendingAlert>,
 }
 
 impl Plan {
@@ -40,6 +52,7 @@ impl Plan {
         let nodes = self.nodes.iter().map(|node| NodeOutline {
             name: node.name.clone(),
             kind: node.kind.label.to_owned(),
+            line: node.pos.line,
             children: node.children.iter().map(|child| child.node).collect(),
             watchers: node.watchers.clone(),
             activity: None,
@@ -54,7 +67,13 @@ impl Task {
         let mut nodes = self.plan.outline();
         for (node, slot) in nodes.iter_mut().zip(&self.graph.slots) {
             let alerts = slot.node.counters().into_iter().find(|it| it.0 == "alerts_triggered");
+            let mut pending = slot.node.pending_alerts();
+            let pending_count = pending.len();
+            pending.sort_unstable_by(|a, b| (a.due, &a.id).cmp(&(b.due, &b.id)));
+            pending.truncate(MAX_PENDING);
             node.activity = Some(NodeActivity {
+                pending_count,
+                pending,
                 received: slot.info.collected,
                 emitted: slot.info.emitted,
                 errors: slot.info.errors,

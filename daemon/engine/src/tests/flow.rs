@@ -27,7 +27,7 @@ fn a_window_gives_a_mean_per_group() {
             o {"name":"m","tags":{"h":"a"},"columns":["time","mean"],"values":[["1970-01-01T00:00:10Z",1.5]]}
             o {"name":"m","tags":{"h":"b"},"columns":["time","mean"],"values":[["1970-01-01T00:00:11Z",5]]}
             o {"name":"m","tags":{"h":"b"},"columns":["time","mean"],"values":[["1970-01-01T00:00:21Z",6]]}
-            Error mean3 field v missing from point cannot aggregate
+            Error mean3 line 1: field v missing from point cannot aggregate (the point has w)
         "#]],
     );
 }

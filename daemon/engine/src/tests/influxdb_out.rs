@@ -70,7 +70,7 @@ fn points_of_windows_keep_their_tags_and_need_a_database() {
         "|window().periodCount(2).everyCount(2)|influxDBOut()",
         LINES,
         expect![[r#"
-            Error influxdb_out3 these points have no database: set one with .database('NAME')
+            Error influxdb_out3 line 1: these points have no database: set one with .database('NAME')
             stop
         "#]],
     );

@@ -228,7 +228,7 @@ fn a_point_from_the_future_moves_no_nodes_time() {
             expect![[r#"
                 o {"name":"m","columns":["time","count"],"values":[["1970-01-01T00:00:10Z",1]]}
                 o {"name":"m","columns":["time","count"],"values":[["1970-01-01T00:00:20Z",1]]}
-                Error window2 dropped data of m,h=a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
+                Error window2 line 1: dropped data of m,h=a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
             "#]],
         ),
         (
@@ -238,7 +238,7 @@ fn a_point_from_the_future_moves_no_nodes_time() {
             expect![[r#"
                 o {"name":"a","columns":["time","l.v","r.v"],"values":[["1970-01-01T00:00:01Z",1,3]]}
                 o {"name":"a","columns":["time","l.v","r.v"],"values":[["1970-01-01T00:00:02Z",4,5]]}
-                Error join4 dropped data of a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
+                Error join4 line 2: dropped data of a: its time 1971-01-01T00:00:00Z is 8760h0m0s ahead of this member's clock
             "#]],
         ),
         (

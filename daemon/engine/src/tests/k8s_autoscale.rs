@@ -73,10 +73,10 @@ fn a_point_that_wants_another_count_sets_it_within_bounds() {
             read "far" default/statefulsets/db
             set 3 "far" default/statefulsets/db
             Info log3 {"name":"m","tags":{"app":"db","k":"statefulsets","r":"db"},"columns":["time","new","old"],"values":[["1970-01-01T00:00:01Z",3,2]]}
-            Error k8s_autoscale2 invalid resource or namespace name ""
-            Error k8s_autoscale2 invalid resource or namespace name "a/../b"
-            Error k8s_autoscale2 failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: left reference value "rps" is missing value
-            Error k8s_autoscale2 failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: invalid math operator / for type string
+            Error k8s_autoscale2 line 1: invalid resource or namespace name ""
+            Error k8s_autoscale2 line 1: invalid resource or namespace name "a/../b"
+            Error k8s_autoscale2 line 1: failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: left reference value "rps" is missing value (did you mean "app"?)
+            Error k8s_autoscale2 line 1: failed to evaluate the replicas expression: Failed to handle 1 argument: Failed to handle 1 argument: invalid math operator / for type string ("rps" is a string)
             drops, decreases, increases: 0 0 1
         "#]],
     );
@@ -97,10 +97,10 @@ fn the_count_is_read_again_after_a_while_and_after_a_failure() {
             set 5 "" default/deployments/web
             Info log3 {"name":"m","tags":{"kind":"deployments","namespace":"default","resource":"web"},"columns":["time","new","old"],"values":[["1970-01-01T00:00:12Z",5,4]]}
             read "" default/deployments/web
-            Error k8s_autoscale2 failed to read the scale of default/deployments/web: away
+            Error k8s_autoscale2 line 1: failed to read the scale of default/deployments/web: away
             read "" default/deployments/web
             set 7 "" default/deployments/web
-            Error k8s_autoscale2 failed to set the scale of default/deployments/web: denied
+            Error k8s_autoscale2 line 1: failed to set the scale of default/deployments/web: denied
             read "" default/deployments/web
             set 7 "" default/deployments/web
             drops, decreases, increases: 0 0 1

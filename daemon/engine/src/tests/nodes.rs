@@ -30,8 +30,8 @@ fn from_joins_conditions_and_counts_errors() {
         &["m,h=a v=1i 1", "m,h=a v=2i 2", "m,h=b v=3i 3", "m v=4i 4", "m,h=a v=\"x\" 5"],
         expect![[r#"
             Info log2 {"name":"m","tags":{"h":"a"},"columns":["time","v"],"values":[["1970-01-01T00:00:00.000000002Z",2]]}
-            Error from1 error while evaluating WHERE expression: left reference value "h" is missing value
-            Error from1 error while evaluating WHERE expression: mismatched type to binary operator. got string > int. see bool(), int(), float(), string(), duration()
+            Error from1 line 1: error while evaluating WHERE expression: left reference value "h" is missing value (the point has v)
+            Error from1 line 1: error while evaluating WHERE expression: mismatched type to binary operator. got string > int. see bool(), int(), float(), string(), duration() ("h" is a tag, which is always a string, "v" is a string)
         "#]],
     );
 }
@@ -75,8 +75,8 @@ fn eval_keeps_what_it_is_told() {
         (
             ".keep('nothing')",
             expect![[r#"
-            Error eval2 error evaluating expression: cannot keep field "nothing", field does not exist
-        "#]],
+                Error eval2 line 1: error evaluating expression: cannot keep field "nothing", field does not exist
+            "#]],
         ),
     ] {
         check(&format!("{eval}{rest}|httpPost('x/o')"), lines, expect);
@@ -182,11 +182,11 @@ fn selectors_keep_the_point_and_aggregates_the_group() {
         (
             "count('nothing')",
             expect![[r#"
-            o {"name":"m","tags":{"h":"a"},"columns":["time","count"],"values":[["1970-01-01T00:00:11Z",0]]}
-            Error count4 field nothing missing from point cannot aggregate
-            Error count4 field nothing missing from point cannot aggregate
-            Error count4 field nothing missing from point cannot aggregate
-        "#]],
+                o {"name":"m","tags":{"h":"a"},"columns":["time","count"],"values":[["1970-01-01T00:00:11Z",0]]}
+                Error count4 line 1: field nothing missing from point cannot aggregate (the point has v, w)
+                Error count4 line 1: field nothing missing from point cannot aggregate (the point has v, w)
+                Error count4 line 1: field nothing missing from point cannot aggregate (the point has v, w)
+            "#]],
         ),
         ("mean('nothing').quiet()", expect![[""]]),
     ] {
@@ -204,7 +204,7 @@ fn aggregates_of_a_stream_take_points_of_one_time_together() {
         expect![[r#"
             o {"name":"m","columns":["time","sum"],"values":[["1970-01-01T00:00:00.000000001Z",3]]}
             o {"name":"m","columns":["time","sum"],"values":[["1970-01-01T00:00:00.000000002Z",12]]}
-            Error sum2 field v has wrong type: got float64 exp int64
+            Error sum2 line 1: field v has wrong type: got float64 exp int64
         "#]],
     );
 }
@@ -225,7 +225,7 @@ fn states_start_anew_with_each_batch() {
             o {"name":"m","columns":["time","d","state_count","v"],"values":[["1970-01-01T00:01:30Z",1.5,2,3]]}
             o {"name":"m","columns":["time","d","state_count","v"],"values":[["1970-01-01T00:01:40Z",-1,-1,1]]}
             o {"name":"m","columns":["time","d","state_count","v"],"values":[["1970-01-01T00:02:00Z",0,1,2]]}
-            Error state_count2 error while evaluating expression: left reference value "v" is missing value
+            Error state_count2 line 1: error while evaluating expression: left reference value "v" is missing value (the point has w)
         "#]],
     );
     check(

@@ -114,10 +114,10 @@ fn each_series_becomes_a_batch_and_a_failure_an_error() {
         text.extend(shown.flat_map(|line| [line, "\n"]));
     }
     expect![[r#"
-        Error query1 it is away
+        Error query1 line 1: it is away
         Info log3 {"name":"m","tags":{"host":"a"},"columns":["time","count"],"values":[["2001-09-09T01:50:00Z",2]]}
         Info log3 {"name":"m","tags":{"host":"b"},"columns":["time","count"],"values":[["2001-09-09T01:50:00Z",2]]}
-        Error query1 it is away
+        Error query1 line 1: it is away
         Info log3 {"name":"m","tags":{"host":"a"},"columns":["time","count"],"values":[["2001-09-09T01:49:00Z",2]]}
         Info log3 {"name":"m","tags":{"host":"b"},"columns":["time","count"],"values":[["2001-09-09T01:49:00Z",2]]}
     "#]]

@@ -27,6 +27,9 @@ const KNOWN: &[(&str, &str)] = &[
     ("mistake__lambda_outside_dup", "a call that can never work is refused"),
     ("mistake__lambda_unknown_function", "a call that can never work is refused"),
     ("mistake__compound_duration", "1h30m is a duration"),
+    ("lambda__int_float_add_error", "arithmetic may mix integers and floats"),
+    ("mistake__float_field_plus_int", "arithmetic may mix integers and floats"),
+    ("mistake__int_field_plus_float", "arithmetic may mix integers and floats"),
     ("mistake__dbrp_both", "the task's DBRPs are the daemon's"),
     ("from__one_named_one_open", "the original delivers twice, a bug"),
 ];

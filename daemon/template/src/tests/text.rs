@@ -114,3 +114,22 @@ fn json_is_a_function_of_text_templates_only_when_enabled() {
         &[("{{ json . }}", "template: message:1: function \"json\" not defined")],
     );
 }
+
+#[test]
+fn numbers_sizes_and_durations_are_humanized() {
+    check_all(
+        Mode::Text,
+        &[
+            ("{{ humanize 0 }} {{ humanize 999 }} {{ humanize 1234567 }}", "0 999 1.235M"),
+            ("{{ humanize 0.25 }} {{ humanize -1500.0 }} {{ humanize `12e3` }}", "250m -1.5k 12k"),
+            ("{{ humanize `NaN` }} {{ humanize `inf` }} {{ humanize 1e30 }}", "NaN inf 1000000Y"),
+            ("{{ humanizeBytes 1023 }}, {{ humanizeBytes 1610612736 }}", "1023 B, 1.5 GiB"),
+            ("{{ .Duration | humanizeDuration }}", "1h 1m 39s"),
+            ("{{ humanizeDuration 86404 }}, {{ humanizeDuration -90 }}", "1d 0h 0m 4s, -1m 30s"),
+            ("{{ humanizeDuration 0 }} {{ humanizeDuration 1.5 }}", "0s 1.5s"),
+            ("{{ humanizeDuration 0.25 }} {{ index .Fields `t` | humanize }}", "250ms 35.5"),
+        ],
+    );
+    let error = super::render(Mode::Text, "{{ humanize .Name }}");
+    assert!(error.ends_with(r#"error calling humanize: "kiln" is not a number"#), "{error}");
+}

@@ -1,9 +1,9 @@
 //! Looks up methods and checks their arguments, with the same error messages for all nodes.
 
-use crate::Diagnostic;
 use crate::ast::{ChainOp, Pos};
 use crate::builder::{ArgType, Description, Shape, Signature};
 use crate::value::Value;
+use crate::{Diagnostic, advice};
 
 /// `time(length [, offset])`
 pub(super) const TIME: Signature =
@@ -76,6 +76,9 @@ pub(super) fn unknown(
     let object = kind.go_type;
     let Some((other, _)) = exists.into_iter().find(|(other, found)| *found && *other != op) else {
         let error = Diagnostic::at(pos, format!("no method or property {name:?} on {object}"));
+        if let Some(advice) = advice::for_promql(name) {
+            return error.with_hint(advice);
+        }
         let tables = match op {
             ChainOp::Chain => kind.chains,
             ChainOp::Property => kind.properties,

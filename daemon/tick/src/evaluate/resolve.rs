@@ -11,9 +11,22 @@ use crate::value::Value;
 
 impl Evaluator<'_> {
     pub(super) fn resolve_lambda(&self, expr: &Expr) -> Result<Lambda, Diagnostic> {
-        let resolved = self.resolve(expr)?;
+        let resolved = self.resolve(expr).map_err(|error| self.with_quoting_hint(error, expr))?;
         Budget::of_lambda().spend_expression(&resolved, expr.pos)?;
         Ok(Lambda { expr: Arc::new(resolved) })
+    }
+
+    /// An unknown name in a lambda is usually a field.
+    fn with_quoting_hint(&self, error: Diagnostic, lambda: &Expr) -> Diagnostic {
+        let pos = Pos { line: error.line, column: error.column };
+        let unknown = lambda.walk().find_map(|expr| match &expr.kind {
+            ExprKind::Identifier(name) if expr.pos == pos => Some(&**name),
+            _ => None,
+        });
+        match unknown.filter(|name| !self.scope.contains_key(*name)) {
+            None | Some("true" | "false") => error,
+            Some(name) => error.with_hint(format!("a field or tag needs double quotes: {name:?}")),
+        }
     }
 
     /// Returns a copy of the tree without identifiers and comments.

@@ -138,7 +138,13 @@ fn binary(op: BinaryOp, left: Box<Node>, right: Box<Node>) -> Result<Node, Strin
     if let (Some(l), Some(r)) = (left.kind(), right.kind())
         && operator::result(op, l, r).is_none()
     {
-        return Err(operator::mismatch(op, l, r));
+        let error = operator::mismatch(op, l, r);
+        return Err(match (&*left, r) {
+            (Node::Literal(LValue::Str(name)), LKind::Int | LKind::Float) if op.is_comparison() => {
+                format!("{error} (a field needs double quotes: {name:?})")
+            }
+            _ => error,
+        });
     }
     let stateful = left.is_stateful() || right.is_stateful();
     if !op.is_logical() {

@@ -19,6 +19,7 @@ pub(super) struct Evaluation<'a, S> {
     pub(super) state: &'a mut FunctionState,
     pub(super) scope: &'a S,
     pub(super) env: &'a Env<'a>,
+    pub(super) rates: &'a [(&'a str, f64)],
 }
 
 impl<S: Scope> Evaluation<'_, S> {
@@ -58,7 +59,8 @@ impl<S: Scope> Evaluation<'_, S> {
             Node::Nested { root, state } => {
                 // The state is plain numbers, so it stays valid after a panic.
                 let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-                Evaluation { state: &mut state, scope: self.scope, env: self.env }.eval(root)
+                let Self { scope, env, rates, .. } = *self;
+                Evaluation { state: &mut state, scope, env, rates }.eval(root)
             }
         }
     }
@@ -139,6 +141,11 @@ impl<S: Scope> Evaluation<'_, S> {
         if !function.accepts(&args) {
             let kinds: Vec<LKind> = args.iter().map(LValue::kind).collect();
             return Err(check::invalid_call(function, &kinds, source, self.scope));
+        }
+        if matches!(function.body, Body::Rate)
+            && let Some((_, rate)) = self.rates.iter().find(|it| Some(it.0) == nodes[0].reference())
+        {
+            return Ok(LValue::Float(*rate));
         }
         let result = function.call(&args, self.state, self.env).and_then(|value| match &value {
             LValue::Str(text) => check_length(text.len()).map(|()| value),

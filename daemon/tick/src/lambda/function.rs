@@ -3,7 +3,8 @@
 use jiff::civil::DateTime;
 
 use super::stateful::{FunctionState, Memory};
-use super::{Env, LKind, LValue, choose, clock, convert, math, stateful, text};
+use super::{Env, LKind, LValue, choose, clock, convert, math, rate, stateful, text};
+use crate::advice;
 use crate::ast::Call;
 
 #[derive(Debug)]
@@ -26,6 +27,8 @@ pub(super) enum Body {
     Stateful(fn(&[LValue], &mut Memory, &Env<'_>) -> Outcome),
     /// `if`: the argument that it does not select may fail or be missing.
     Choice,
+    /// `rate`: its result is computed before the evaluation.
+    Rate,
     Float(fn(f64) -> f64),
     Floats(fn(f64, f64) -> f64),
     Bessel(fn(i32, f64) -> f64),
@@ -50,7 +53,8 @@ pub(super) const fn function(
 }
 
 pub(super) fn all() -> impl Iterator<Item = &'static Function> {
-    let families = [convert::ALL, math::ALL, text::ALL, clock::ALL, stateful::ALL, choose::ALL];
+    let families =
+        [convert::ALL, math::ALL, text::ALL, clock::ALL, stateful::ALL, rate::ALL, choose::ALL];
     families.into_iter().flatten()
 }
 
@@ -64,10 +68,14 @@ pub(super) fn resolve(call: &Call, extra: &[(&str, LKind)]) -> Result<&'static F
         return Err(format!("function {name:?} takes no arguments"));
     }
     let Some(function) = all().find(|function| function.name == name) else {
+        if let Some(advice) = advice::for_promql(name) {
+            return Err(format!("undefined function: {name:?} ({advice})"));
+        }
         let near = model::nearest(name, extra.into_iter().chain(all().map(|known| known.name)));
         let hint = near.map(|near| format!(", did you mean {near:?}?")).unwrap_or_default();
         return Err(format!("undefined function: {name:?}{hint}"));
     };
+    rate::check_argument(call)?;
     if function.signatures.iter().all(|(kinds, _)| kinds.len() != count) {
         return Err(function.cannot_call_with(&format!("{count} arguments")));
     }

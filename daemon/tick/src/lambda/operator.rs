@@ -19,7 +19,9 @@ pub(super) fn result(op: B, left: K, right: K) -> Option<K> {
             (is_ordered || is_number(left) && is_number(right)).then_some(K::Bool)
         }
         (B::Plus | B::Minus | B::Times | B::Divide | B::Modulo, K::Int, K::Int) => Some(K::Int),
-        (B::Plus | B::Minus | B::Times | B::Divide, K::Float, K::Float) => Some(K::Float),
+        (B::Plus | B::Minus | B::Times | B::Divide, K::Int | K::Float, K::Int | K::Float) => {
+            Some(K::Float)
+        }
         (B::Plus, K::Str, K::Str) => Some(K::Str),
         (B::Plus | B::Minus, K::Duration, K::Duration)
         | (B::Times | B::Divide, K::Duration, K::Int | K::Float)
@@ -56,8 +58,8 @@ pub(super) fn apply(op: B, left: &V, right: &V, work: &Work) -> Result<V, String
             return Err("runtime error: integer divide by zero".to_owned());
         }
         (V::Int(a), _, V::Int(b)) => int(op, *a, *b),
-        (V::Int(a), _, V::Float(b)) => compare(op, (*a as f64).partial_cmp(b)),
-        (V::Float(a), _, V::Int(b)) => compare(op, a.partial_cmp(&(*b as f64))),
+        (V::Int(a), _, V::Float(b)) => float(op, *a as f64, *b),
+        (V::Float(a), _, V::Int(b)) => float(op, *a, *b as f64),
         (V::Str(a), B::Plus, V::Str(b)) => {
             work.spend(a.len() + b.len())?;
             check_length(a.len() + b.len())?;

@@ -1,6 +1,7 @@
 //! Scopes, which provide the values of references.
 
 use model::{Fields, Str, Tags, Time, Value};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::LValue;
 
@@ -28,6 +29,11 @@ pub trait Scope {
     /// All names, for messages.
     fn names(&self) -> Vec<String>;
 
+    /// Identifies a field of this series. Snapshots contain the result.
+    fn counter_id(&self, field: &str) -> u64 {
+        xxh3_64(field.as_bytes())
+    }
+
     /// Calls a function of [`super::Extra`].
     fn call(&self, _function: &str) -> Option<LValue> {
         None
@@ -54,6 +60,11 @@ impl Scope for PointScope<'_> {
 
     fn time(&self) -> Option<Time> {
         Some(self.time)
+    }
+
+    fn counter_id(&self, field: &str) -> u64 {
+        let parts = self.tags.iter().flat_map(|(key, value)| [key, value]);
+        parts.fold(xxh3_64(field.as_bytes()), |id, part| xxh3_64_with_seed(part.as_bytes(), id))
     }
 
     fn names(&self) -> Vec<String> {

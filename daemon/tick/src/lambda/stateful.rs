@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::function::{Body, Function, Outcome, Signature, function, invalid_arguments};
+use super::rate::{Reading, Readings};
 use super::{Env, LKind as K, LValue};
 
 /// The state of an expression for one group. As in Kapacitor, two calls of the same function in an
@@ -18,7 +19,10 @@ impl FunctionState {
 
     /// The memory that it owns beyond its own `size_of`.
     pub fn heap_bytes(&self) -> usize {
-        self.0.as_deref().map_or(0, size_of_val)
+        self.0.as_deref().map_or(0, |memory| {
+            // The nodes of a B-tree are about half full.
+            size_of_val(memory) + 2 * memory.readings.len() * size_of::<(u64, Reading)>()
+        })
     }
 
     pub(super) fn memory(&mut self) -> &mut Memory {
@@ -32,6 +36,7 @@ pub(super) struct Memory {
     sigma: Running,
     range: Option<(f64, f64)>,
     random: Option<u64>,
+    pub(super) readings: Readings,
 }
 
 /// The running mean and sum of squared deviations (Welford's algorithm).

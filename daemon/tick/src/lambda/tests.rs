@@ -164,7 +164,8 @@ fn type_errors_match_kapacitor() {
     check(&[
         (
             "'x' > 1",
-            "! mismatched type to binary operator. got string > int. see bool(), int(), float(), string(), duration()",
+            "! mismatched type to binary operator. got string > int. see bool(), int(), float(), string(), duration() \
+             (a field needs double quotes: \"x\")",
         ),
         ("1 < \"i\" < 3", "! invalid comparison operator < for type boolean"),
         ("1 =~ /x/", "! invalid comparison operator =~ for type int"),
@@ -420,7 +421,8 @@ fn function_names() -> Vec<&'static str> {
 
 #[test]
 fn every_function_of_kapacitor_is_known() {
-    let mut names = BTreeSet::new();
+    // The original lacks this one.
+    let mut names = BTreeSet::from(["rate"]);
     for word in KNOWN.split_whitespace() {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
         let found = function::all().find(|known| known.name == name);

@@ -101,6 +101,7 @@ impl Builder for Mock {
         parent: NodeRef,
         name: &'static str,
         args: Vec<Value>,
+        _: crate::ast::Pos,
     ) -> Result<NodeRef, CallError> {
         self.calls.push((format!("{}|{name}", parent.0), args.clone()));
         if name == "window" && self.describe(parent).go_type == "WindowNode" {
@@ -130,6 +131,7 @@ impl Builder for Mock {
         parent: NodeRef,
         name: &str,
         args: Vec<Value>,
+        _: crate::ast::Pos,
     ) -> Result<NodeRef, CallError> {
         self.calls.push((format!("{}@{name}", parent.0), args));
         Ok(self.make("UDFNode"))

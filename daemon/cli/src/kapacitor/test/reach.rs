@@ -167,6 +167,7 @@ fn errors(given: &InputSummary, log: &[LogLine], stats: &TaskStats) -> Vec<Strin
 
 /// Extracts the name of a missing field or tag from a node's error message.
 fn missing(text: &str) -> Option<&str> {
+    let text = text.split_once(" (did you mean ").map_or(text, |(error, _)| error);
     let after = |word| Some(text.split_once(word)?.1.split(' ').next().unwrap_or_default());
     let is_missing =
         text.contains(" missing ") || text.contains(" missing:") || text.ends_with(" not found");
@@ -234,6 +235,10 @@ mod tests {
             ("where2: error while evaluating expression: missing value: \"v\"", Some("v")),
             ("mean3: field v missing from point cannot aggregate", Some("v")),
             ("derivative2: cannot perform derivative: field v is missing from point", Some("v")),
+            (
+                "mean3: line 4: field v missing from point cannot aggregate (did you mean \"w\"?)",
+                Some("v"),
+            ),
             ("flatten2: tag host is missing from point", Some("host")),
             ("changeDetect2: expected field v not found", Some("v")),
             ("eval2: error evaluating expression: division by zero", None),

@@ -20,6 +20,16 @@ const CONTEXT: &str = "error evaluating expression for level";
 pub(super) struct Conditions {
     enter: [Option<Expression>; 3],
     reset: [Option<Expression>; 3],
+    /// One of them calls `rate`.
+    has_counters: bool,
+}
+
+/// The level that the conditions give to a point or a batch.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Judgement {
+    pub(super) level: Level,
+    /// For INFO, WARNING and CRITICAL: true if the condition had no result.
+    pub(super) undecided: [bool; 3],
 }
 
 /// The state of their functions in one group.
@@ -61,6 +71,8 @@ impl Conditions {
             conditions.reset[i] =
                 alert.resets[i].as_ref().map(|it| compile(it, "Reset")).transpose()?;
         }
+        let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
+        conditions.has_counters = all.any(Expression::has_counters);
         Ok(conditions)
     }
 
@@ -69,21 +81,41 @@ impl Conditions {
         self.enter.iter().rev().flatten().flat_map(Expression::references)
     }
 
-    /// Returns the level after a point. Returns `None` if the condition or reset of the current level
-    /// fails, so that the level stays. Any other condition that fails counts as false.
-    ///
-    /// If the current level's condition is false, it is evaluated twice: before and after the reset.
-    /// Stateful functions depend on that (recorded case `alert__stateful_condition`).
-    pub(super) fn next_level(
+    /// Like [`Self::next_level`], and tells which conditions had no result.
+    pub(super) fn judge(
         &self,
         point: PointView<'_>,
         current: Level,
         state: &mut ConditionState,
         out: &mut Out<'_>,
+    ) -> Option<Judgement> {
+        if self.has_counters {
+            let states = state.enter.iter_mut().chain(&mut state.reset);
+            for (condition, state) in self.enter.iter().chain(&self.reset).zip(states) {
+                condition.iter().for_each(|condition| condition.read_counters(point, state));
+            }
+        }
+        let mut undecided = [false; 3];
+        let level = self.next_level(point, current, state, &mut undecided, out)?;
+        Some(Judgement { level, undecided })
+    }
+
+    /// Returns the level after a point. Returns `None` if the condition or reset of the current level
+    /// fails, so that the level stays. Any other condition that fails counts as false.
+    ///
+    /// If the current level's condition is false, it is evaluated twice: before and after the reset.
+    /// Stateful functions depend on that (recorded case `alert__stateful_condition`).
+    fn next_level(
+        &self,
+        point: PointView<'_>,
+        current: Level,
+        state: &mut ConditionState,
+        undecided: &mut [bool; 3],
+        out: &mut Out<'_>,
     ) -> Option<Level> {
         // The condition of level number n has the index n - 1.
         let above = current as usize;
-        let higher = self.highest_true(above..self.enter.len(), point, state, out);
+        let higher = self.highest_true(above..self.enter.len(), point, state, undecided, out);
         if higher.is_some() || current == Level::Ok {
             return higher.or(Some(Level::Ok));
         }
@@ -96,7 +128,7 @@ impl Conditions {
         {
             return Some(current);
         }
-        self.highest_true(0..above, point, state, out).or(Some(Level::Ok))
+        self.highest_true(0..above, point, state, undecided, out).or(Some(Level::Ok))
     }
 
     fn highest_true(
@@ -104,10 +136,14 @@ impl Conditions {
         indexes: Range<usize>,
         point: PointView<'_>,
         state: &mut ConditionState,
+        undecided: &mut [bool; 3],
         out: &mut Out<'_>,
     ) -> Option<Level> {
-        let mut test =
-            |i: usize| self.enter[i].as_ref()?.test(point, &mut state.enter[i], CONTEXT, out);
+        let mut test = |i: usize| {
+            let result = self.enter[i].as_ref()?.test(point, &mut state.enter[i], CONTEXT, out);
+            undecided[i] = result.is_none();
+            result
+        };
         indexes.rev().find(|i| test(*i) == Some(true)).map(|i| Level::ALL[i + 1])
     }
 }

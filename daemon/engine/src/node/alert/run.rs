@@ -1,20 +1,22 @@
 //! The running alert node: keeps the level of each alert id and raises events.
 
+mod topics;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{
-    Annotations, Body, Data, EventOrigin, EventState, HandlerSpec, Level, Position, Positions,
-    Series, SeriesRow, ServerInfo, Source,
+    Body, Data, HandlerSpec, Level, Position, Positions, Series, SeriesRow, ServerInfo, Source,
 };
-use model::{Batch, Duration, Group, Str, Tags};
+use model::{Batch, Duration, Group, Str};
 
 use super::forward::Additions;
 use super::inhibition::Inhibition;
 use super::judged::{JudgedValues, ValueLog};
 use super::level_history::{LevelHistory, Rules};
-use super::levels::{ConditionState, Conditions};
+use super::levels::{ConditionState, Conditions, Judgement};
 use super::outage::OutageWatch;
+use super::pending::{Delay, PendingAlert};
 use super::states::{AlertState, Check, StateSlot, States};
 use super::text::{EventData, GroupTexts, TemplateData, Templates};
 use super::{Alert, handlers};
@@ -42,6 +44,7 @@ pub(super) struct AlertNode {
 pub(super) struct Evaluator {
     alert: Alert,
     conditions: Conditions,
+    delay: Option<Delay>,
     rules: Rules,
     pub(super) templates: Templates,
     /// Forwarded data gets additional tags or fields.
@@ -92,8 +95,10 @@ impl AlertNode {
             interval: alert.interval,
         };
         let outage = OutageWatch::start(&alert, start)?;
+        let is_used = alert.conditions.each_ref().map(Option::is_some);
         let evaluator = Evaluator {
             conditions,
+            delay: alert.delay.map(|duration| Delay { duration, is_used }),
             rules,
             templates,
             adds: alert.additions != Additions::default(),
@@ -156,6 +161,7 @@ impl RunningNode for AlertNode {
         let has_new_topic = !alert.topic.is_empty() && alert.topic != old.topic;
         for state in self.states.iter_mut().filter_map(|tracked| tracked.slot.as_mut()) {
             state.conditions.retain(&keeps);
+            state.pending.take_if(|_| alert.delay.is_none());
             state.history.adapt(rules, has_new_topic);
             state.inhibition.take_if(|_| alert.inhibits.is_empty());
         }
@@ -194,8 +200,8 @@ impl RunningNode for AlertNode {
             evaluator.end_no_data(point, out);
         }
         let slot = states.of(point, evaluator, out);
-        let Some(level) = evaluator.level(point, slot, point, out) else { return };
-        match evaluator.advance(slot, level, Subject { point, batch: None }, out) {
+        let Some(judgement) = evaluator.judge(point, slot, point, out) else { return };
+        match evaluator.advance(slot, judgement, Subject { point, batch: None }, out) {
             Some(event) if evaluator.adds => {
                 out.point(&grouped.with(evaluator.alert.additions.to_point(point, &event)));
             }
@@ -211,8 +217,11 @@ impl RunningNode for AlertNode {
         let slot = states.of(whole, evaluator, out);
         let mut lowest = None;
         let mut highest = Level::Ok;
+        let mut undecided = [true; 3];
         for point in views(batch) {
-            let Some(level) = evaluator.level(point, slot, whole, out) else { continue };
+            let Some(judgement) = evaluator.judge(point, slot, whole, out) else { continue };
+            undecided = std::array::from_fn(|i| undecided[i] && judgement.undecided[i]);
+            let level = judgement.level;
             lowest = Some(level.min(lowest.unwrap_or(level)));
             if level > highest {
                 highest = level;
@@ -223,7 +232,8 @@ impl RunningNode for AlertNode {
         let level = if evaluator.alert.all { lowest } else { highest };
         let time = if evaluator.alert.all || level == Level::Ok { batch.tmax } else { worst.time };
         let point = PointView { fields: worst.fields, time, ..whole };
-        match evaluator.advance(slot, level, Subject { point, batch: Some(batch) }, out) {
+        let judgement = Judgement { level, undecided };
+        match evaluator.advance(slot, judgement, Subject { point, batch: Some(batch) }, out) {
             Some(event) if evaluator.adds => {
                 out.batch(&evaluator.alert.additions.to_batch(batch, &event));
             }
@@ -263,6 +273,11 @@ impl RunningNode for AlertNode {
         Some(state.values.explain(&self.evaluator.alert.conditions))
     }
 
+    fn pending_alerts(&self) -> Vec<PendingAlert> {
+        let Some(delay) = &self.evaluator.delay else { return Vec::new() };
+        self.states.pending().filter_map(|pending| delay.describe(pending)).collect()
+    }
+
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
         Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.clone()))
     }
@@ -281,126 +296,11 @@ impl Evaluator {
         TemplateData { point, task, group, server, event: None, message: None }
     }
 
-    /// Reads the level of an alert id that is new or comes from the disk. The anonymous topic takes
-    /// precedence, and a topic that differs is updated.
-    pub(super) fn read_topics(
-        &self,
-        slot: &mut StateSlot,
-        point: PointView<'_>,
-        out: &mut Out<'_>,
-    ) {
-        if self.anonymous.is_none() && self.named.is_none() {
-            return;
-        }
-        let id = self.id(point);
-        let mut stored = |topic: &Option<Str>| self.claim(topic.as_ref()?, &id, point, out);
-        let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
-            (Some(own), Some(named)) if own.level != named.level => (Some(own), self.named.clone()),
-            (Some(own), _) => (Some(own), None),
-            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous.clone()),
-        };
-        let active = state.as_ref().filter(|state| state.level != Level::Ok);
-        let active = active.map(|state| (state.level, out.plausible(state.time)));
-        if let Some((topic, state)) = outdated.zip(state) {
-            out.effect(Effect::Restore { topic, id, state });
-        }
-        if active.is_some() {
-            slot.get_or_insert_with(|| self.new_state(point));
-        }
-        if let Some(state) = slot
-            && state.history.catch_up(&self.rules, active)
-        {
-            // It inhibits at once: its next event may be a long time away.
-            self.inhibit(state, active.is_some());
-        }
-    }
-
-    /// Reads the state of an id. An alert without origin, as after an import, becomes this node's, so that it ends
-    /// with the task.
-    fn claim(
-        &self,
-        topic: &Str,
-        id: &Str,
-        point: PointView<'_>,
-        out: &mut Out<'_>,
-    ) -> Option<EventState> {
-        let mut state = out.topic_state(topic, id)?;
-        if state.level != Level::Ok && state.origin.task.is_empty() {
-            state.origin = EventOrigin {
-                source: self.source.clone(),
-                task: self.task.clone(),
-                version: 0,
-                name: point.name.clone(),
-                group: GroupTexts::new(point.group).group,
-                tags: point.tags.clone(),
-                no_recoveries: self.alert.no_recoveries,
-                annotations: Annotations::default(),
-                window_tags: out.window_tags(point),
-            };
-            out.effect(Effect::Restore {
-                topic: topic.clone(),
-                id: id.clone(),
-                state: state.clone(),
-            });
-        }
-        Some(state)
-    }
-
-    /// Looks for an event in the topics that the state does not know. If its level is wrong, the next data sends
-    /// the right one. Returns the check that remains if the data is not yet past that event, and may still raise it.
-    pub(super) fn read_sent(
-        &self,
-        slot: &mut StateSlot,
-        point: PointView<'_>,
-        out: &mut Out<'_>,
-    ) -> Option<Check> {
-        let topic = self.anonymous.as_ref().or(self.named.as_ref())?;
-        let id = self.id(point);
-        // Several groups may share an id.
-        let has = |tags: &Tags, name: &Str, value: &Str| {
-            tags.get(name).map_or(value.is_empty(), |it| it == value)
-        };
-        let is_own = |origin: &EventOrigin| {
-            origin.source == self.source
-                && point.group.tags().iter().all(|(name, value)| has(&origin.tags, name, value))
-        };
-        let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
-        let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
-        if sent.level == published || self.positions.last(&id).is_some_and(|it| sent.time < it.time)
-        {
-            return None;
-        }
-        if point.time <= sent.time {
-            return Some(Check::Sent);
-        }
-        slot.get_or_insert_with(|| self.new_state(point)).history.set_published(sent.level);
-        None
-    }
-
-    /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of
-    /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
-    fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
-        let tags = &Tags::empty();
-        let group = &Group::none();
-        let point = PointView { group, tags, ..count };
-        let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
-        let id = self.id(point);
-        let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
-            sent.origin.source == self.source
-                && sent.origin.tags.is_empty()
-                && self.positions.last(&id).is_none_or(|own| own.time <= sent.time)
-        });
-        if is_orphan {
-            let mut slot = None;
-            self.read_topics(&mut slot, point, out);
-            self.advance(&mut slot, Level::Ok, Subject { point, batch: None }, out);
-        }
-    }
-
     fn new_state(&self, point: PointView<'_>) -> Box<AlertState> {
         let inhibits = !self.alert.inhibits.is_empty();
         Box::new(AlertState {
             conditions: ConditionState::default(),
+            pending: None,
             history: LevelHistory::new(&self.rules, None),
             texts: GroupTexts::new(point.group),
             inhibition: inhibits.then(|| Inhibition::new(point.tags.clone())),
@@ -419,46 +319,47 @@ impl Evaluator {
 
     /// Returns the level after a point, or `None` if it cannot be determined. Creates the state for
     /// `owner`, the point itself or its batch, once it is needed.
-    fn level(
+    fn judge(
         &self,
         point: PointView<'_>,
         slot: &mut StateSlot,
         owner: PointView<'_>,
         out: &mut Out<'_>,
-    ) -> Option<Level> {
+    ) -> Option<Judgement> {
         if let Some(state) = slot {
-            return self.conditions.next_level(
-                point,
-                state.history.level(),
-                &mut state.conditions,
-                out,
-            );
+            return self.conditions.judge(point, state.history.level(), &mut state.conditions, out);
         }
         let mut conditions = ConditionState::default();
-        let level = self.conditions.next_level(point, Level::Ok, &mut conditions, out)?;
-        if level != Level::Ok || !conditions.is_empty() {
+        let judgement = self.conditions.judge(point, Level::Ok, &mut conditions, out)?;
+        if judgement.level != Level::Ok || !conditions.is_empty() {
             slot.insert(self.new_state(owner)).conditions = conditions;
         }
-        Some(level)
+        Some(judgement)
     }
 
     /// Records the new level and raises the resulting event. Returns it if the data is to be forwarded.
     fn advance(
         &mut self,
         slot: &mut StateSlot,
-        level: Level,
+        judgement: Judgement,
         subject: Subject<'_>,
         out: &mut Out<'_>,
     ) -> Option<Arc<Body>> {
         let state = slot.as_mut()?;
         let time = out.plausible(subject.point.time);
         let current = state.history.level();
+        let mut level = judgement.level;
         match out.doubt() {
             Doubt::Incomplete if level != current => return None,
             Doubt::LowerBound if level < current => return None,
             _ => {}
         }
         let point = subject.point;
+        if let Some(delay) = &self.delay {
+            let end = subject.batch.map_or(time, |batch| out.plausible(batch.tmax));
+            let id = || self.id(point);
+            level = delay.apply(&mut state.pending, current, (judgement, end), id, out);
+        }
         let names = self.conditions.references();
         if state.inhibition.is_none() && !self.alert.inhibits.is_empty() {
             // An edit has added `inhibit`.
@@ -490,8 +391,8 @@ impl Evaluator {
             self.raise(Body { quiet: true, ..body }, out);
             state.history.mark_published(self.alert.no_recoveries);
         }
-        if change.previous == Level::Ok && state.history.is_settled() && state.conditions.is_empty()
-        {
+        let is_idle = state.conditions.is_empty() && state.pending.is_none();
+        if change.previous == Level::Ok && state.history.is_settled() && is_idle {
             *slot = None;
         }
         None

@@ -7,6 +7,7 @@ use super::inhibition::Inhibition;
 use super::judged::ValueLog;
 use super::level_history::LevelHistory;
 use super::levels::ConditionState;
+use super::pending::Pending;
 use super::run::Evaluator;
 use super::text::GroupTexts;
 use crate::graph::Out;
@@ -21,6 +22,7 @@ const MAX_IDS: usize = 100_000;
 #[derive(Clone)]
 pub(super) struct AlertState {
     pub(super) conditions: ConditionState,
+    pub(super) pending: Option<Box<Pending>>,
     pub(super) history: LevelHistory,
     pub(super) texts: GroupTexts,
     /// `None` if the node inhibits nothing.
@@ -28,7 +30,7 @@ pub(super) struct AlertState {
     pub(super) values: ValueLog,
 }
 
-codec!(AlertState { conditions, history, texts, inhibition, values });
+codec!(AlertState { conditions, pending, history, texts, inhibition, values });
 
 /// `None` while the alert is OK and its conditions have no state, which saves memory.
 pub(super) type StateSlot = Option<Box<AlertState>>;
@@ -135,6 +137,12 @@ impl States {
         let by_id = self.ids.iter().filter_map(move |(_, ids)| ids.get(id));
         let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
         all.filter_map(|tracked| tracked.slot.as_deref())
+    }
+
+    pub(super) fn pending(&self) -> impl Iterator<Item = &Pending> {
+        let by_id = self.ids.iter().flat_map(|(_, ids)| ids.values());
+        let all = self.groups.iter().map(|(_, tracked)| tracked).chain(by_id);
+        all.filter_map(|tracked| tracked.slot.as_ref()?.pending.as_deref())
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {

@@ -41,7 +41,7 @@ impl AggregateNode {
 
 impl Aggregator {
     fn add(&self, accumulator: &mut Accumulator, point: PointView<'_>, out: &mut Out<'_>) {
-        if let Some(value) = out.ok(self.call.input(point.fields, &mut accumulator.kind)) {
+        if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
             accumulator.add(self.function, value, point);
         }
     }
@@ -92,6 +92,10 @@ impl RunningNode for AggregateNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
+        // A line through the first few points would turn any noise into a steep trend.
+        if matches!(self.aggregator.function, Aggregate::Forecast(_)) && out.is_partial() {
+            return;
+        }
         // Results keep the measurement of the group's first batch.
         let fresh = || GroupState { name: batch.name.clone(), time: batch.tmax, open: None };
         let state = self.groups.entry(&batch.group, fresh);

@@ -2,11 +2,11 @@
 
 use std::cmp::Ordering::{Equal, Greater, Less};
 
-use model::{BatchPoint, Str, Tags, Time, Value, ValueKind};
+use model::{BatchPoint, Duration, Str, Tags, Time, Value, ValueKind};
 use rustc_hash::FxHashSet;
 
 use super::holt_winters::HoltWinters;
-use super::{add, order, subtract, total_order};
+use super::{add, forecast, order, subtract, total_order};
 use crate::message::PointView;
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
@@ -43,6 +43,8 @@ pub(super) enum Aggregate {
     /// Like `Top`, with the smallest values.
     Bottom(usize),
     HoltWinters(HoltWinters),
+    /// The value of the least-squares line, this long after the last point.
+    Forecast(Duration),
 }
 
 /// A point with the value of the function's field.
@@ -153,7 +155,10 @@ impl Accumulator {
                 self.mean += distance / self.count as f64;
                 self.squares += distance * (value - self.mean);
             }
-            Aggregate::Median | Aggregate::Mode | Aggregate::HoltWinters(_) => {
+            Aggregate::Median
+            | Aggregate::Mode
+            | Aggregate::HoltWinters(_)
+            | Aggregate::Forecast(_) => {
                 self.samples.push(sample());
             }
             Aggregate::Distinct => {
@@ -205,6 +210,7 @@ impl Accumulator {
                 keep_best(function, count, &mut samples);
                 Outcome::Many(samples)
             }
+            Aggregate::Forecast(ahead) => float(forecast::linear(&samples, ahead)?),
             Aggregate::HoltWinters(model) => {
                 Outcome::Many(model.forecast(&samples).unwrap_or_default())
             }

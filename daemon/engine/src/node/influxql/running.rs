@@ -73,7 +73,7 @@ impl Transform for RunningFunctionNode {
     type State = GroupState;
 
     fn apply(&mut self, state: &mut GroupState, point: PointView<'_>, out: &mut Out<'_>) -> Step {
-        match out.ok(self.call.input(point.fields, &mut state.kind)) {
+        match self.call.input(point, &mut state.kind, out) {
             Some(value) => {
                 state.result = state.step(self.function, value, point.time).zip(Some(point.time));
             }

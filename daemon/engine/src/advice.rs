@@ -1,0 +1,69 @@
+//! Adds to an error what the point has, so that a wrong name or type can be seen at once.
+//!
+//! The texts are computed only when they are displayed, because most errors are just counted.
+
+use std::fmt;
+
+use model::{Str, Value};
+
+use crate::message::PointView;
+
+/// Maximum number of names in a text.
+const SHOWN: usize = 8;
+
+/// Displays as ` (did you mean "value"?)`, or as ` (the point has a, b)`.
+pub(crate) fn for_missing<'a>(name: &'a str, point: PointView<'a>) -> impl fmt::Display {
+    fmt::from_fn(move |f| {
+        let fields = || point.fields.iter().map(|(name, _)| &**name);
+        let tags = point.tags.iter().map(|(key, _)| &**key);
+        match model::nearest(name, fields().chain(tags)) {
+            Some(near) if near != name => write!(f, " (did you mean {near:?}?)"),
+            _ => {
+                let more = if fields().count() > SHOWN { ", …" } else { "" };
+                let shown: Vec<_> = fields().take(SHOWN).collect();
+                write!(f, " (the point has {}{more})", shown.join(", "))
+            }
+        }
+    })
+}
+
+/// Explains the `error` of a lambda with these references: the one that is missing, or else their types.
+pub(crate) fn for_lambda<'a>(
+    error: &'a impl fmt::Display,
+    references: &'a [Str],
+    point: PointView<'a>,
+) -> impl fmt::Display {
+    fmt::from_fn(move |f| {
+        let error = error.to_string();
+        f.write_str(&error)?;
+        let is_missing = |name: &&Str| {
+            error.contains("missing")
+                && error.contains(&format!("{name:?}"))
+                && type_of(name, point).is_none()
+        };
+        if let Some(name) = references.iter().find(is_missing) {
+            return write!(f, "{}", for_missing(name, point));
+        }
+        let describe = |name: &Str| Some(format!("{name:?} is {}", type_of(name, point)?));
+        let types: Vec<_> = references.iter().filter_map(describe).take(SHOWN).collect();
+        if types.is_empty() { Ok(()) } else { write!(f, " ({})", types.join(", ")) }
+    })
+}
+
+fn type_of(name: &str, point: PointView<'_>) -> Option<&'static str> {
+    match point.fields.get(name) {
+        Some(value) => Some(type_name(value)),
+        None => point.tags.get(name).map(|_| "a tag, which is always a string"),
+    }
+}
+
+fn type_name(value: &Value) -> &'static str {
+    match value {
+        Value::Float(_) => "a float",
+        Value::Int(_) => "an integer",
+        Value::Str(_) => "a string",
+        Value::Bool(_) => "a boolean",
+        Value::Duration(_) => "a duration",
+        Value::Nil => "null",
+    }
+}

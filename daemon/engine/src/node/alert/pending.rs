@@ -1,0 +1,81 @@
+//! `.for()`: an alert enters a level only when it has been at that level, or above, for some time.
+
+use alert::Level;
+use model::{Duration, Str, Time};
+use serde::{Deserialize, Serialize};
+
+use super::levels::Judgement;
+use crate::graph::Out;
+use crate::snapshot::codec::codec;
+
+/// An alert whose condition has not held for long enough yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingAlert {
+    pub id: Str,
+    /// The next level that it will enter.
+    pub level: Level,
+    /// The time of the point with which it will do so at the earliest.
+    pub due: Time,
+}
+
+/// The levels that an alert waits for.
+#[derive(Clone)]
+pub(super) struct Pending {
+    id: Str,
+    /// For INFO, WARNING and CRITICAL: the time since which the conditions have given that level or a higher one.
+    since: [Option<Time>; 3],
+}
+
+codec!(Pending { id, since });
+
+/// The `.for()` of a node.
+pub(super) struct Delay {
+    pub(super) duration: Duration,
+    /// True for the levels that have a condition.
+    pub(super) is_used: [bool; 3],
+}
+
+impl Delay {
+    /// Returns the level of an alert that was at `current`, after data of this time. `id` renders its id.
+    pub(super) fn apply(
+        &self,
+        pending: &mut Option<Box<Pending>>,
+        current: Level,
+        (judgement, time): (Judgement, Time),
+        id: impl FnOnce() -> Str,
+        out: &Out<'_>,
+    ) -> Level {
+        let mut since = pending.as_ref().map_or([None; 3], |it| it.since);
+        let mut entered = judgement.level.min(current);
+        for (i, since) in since.iter_mut().enumerate() {
+            let level = Level::ALL[i + 1];
+            let holds = level <= judgement.level;
+            // A start is ahead if the clock has been set back.
+            let start = since.filter(|start| !out.is_ahead(*start));
+            *since = if level <= current || !self.is_used[i] {
+                None
+            } else if holds {
+                start.or(Some(time))
+            } else {
+                start.filter(|_| judgement.undecided[i])
+            };
+            if holds && since.is_some_and(|start| time.since(start) >= self.duration) {
+                entered = level;
+            }
+        }
+        since[..entered as usize].fill(None);
+        match pending {
+            _ if since == [None; 3] => *pending = None,
+            Some(pending) => pending.since = since,
+            None => *pending = Some(Box::new(Pending { id: id(), since })),
+        }
+        entered
+    }
+
+    pub(super) fn describe(&self, pending: &Pending) -> Option<PendingAlert> {
+        let levels = pending.since.iter().zip(&Level::ALL[1..]).rev();
+        let waiting = levels.filter_map(|(since, level)| Some(((*since)?, *level)));
+        let (since, level) = waiting.min_by_key(|(since, _)| *since)?;
+        Some(PendingAlert { id: pending.id.clone(), level, due: since.plus(self.duration) })
+    }
+}

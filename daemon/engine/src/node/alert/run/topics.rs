@@ -1,0 +1,130 @@
+//! Compares the state of an alert with what its topics remember.
+
+use alert::{Annotations, EventOrigin, EventState, Level};
+use model::{Group, Str, Tags};
+
+use super::{Evaluator, Subject};
+use crate::effect::Effect;
+use crate::graph::Out;
+use crate::message::PointView;
+use crate::node::alert::levels::Judgement;
+use crate::node::alert::states::{Check, StateSlot};
+use crate::node::alert::text::GroupTexts;
+
+impl Evaluator {
+    /// Reads the level of an alert id that is new or comes from the disk. The anonymous topic takes
+    /// precedence, and a topic that differs is updated.
+    pub(in crate::node::alert) fn read_topics(
+        &self,
+        slot: &mut StateSlot,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) {
+        if self.anonymous.is_none() && self.named.is_none() {
+            return;
+        }
+        let id = self.id(point);
+        let mut stored = |topic: &Option<Str>| self.claim(topic.as_ref()?, &id, point, out);
+        let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
+            (Some(own), Some(named)) if own.level != named.level => (Some(own), self.named.clone()),
+            (Some(own), _) => (Some(own), None),
+            (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous.clone()),
+        };
+        let active = state.as_ref().filter(|state| state.level != Level::Ok);
+        let active = active.map(|state| (state.level, out.plausible(state.time)));
+        if let Some((topic, state)) = outdated.zip(state) {
+            out.effect(Effect::Restore { topic, id, state });
+        }
+        if active.is_some() {
+            slot.get_or_insert_with(|| self.new_state(point));
+        }
+        if let Some(state) = slot
+            && state.history.catch_up(&self.rules, active)
+        {
+            // It inhibits at once: its next event may be a long time away.
+            self.inhibit(state, active.is_some());
+        }
+    }
+
+    /// Reads the state of an id. An alert without origin, as after an import, becomes this node's, so that it ends
+    /// with the task.
+    fn claim(
+        &self,
+        topic: &Str,
+        id: &Str,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<EventState> {
+        let mut state = out.topic_state(topic, id)?;
+        if state.level != Level::Ok && state.origin.task.is_empty() {
+            state.origin = EventOrigin {
+                source: self.source.clone(),
+                task: self.task.clone(),
+                version: 0,
+                name: point.name.clone(),
+                group: GroupTexts::new(point.group).group,
+                tags: point.tags.clone(),
+                no_recoveries: self.alert.no_recoveries,
+                annotations: Annotations::default(),
+                window_tags: out.window_tags(point),
+            };
+            out.effect(Effect::Restore {
+                topic: topic.clone(),
+                id: id.clone(),
+                state: state.clone(),
+            });
+        }
+        Some(state)
+    }
+
+    /// Looks for an event in the topics that the state does not know. If its level is wrong, the next data sends
+    /// the right one. Returns the check that remains if the data is not yet past that event, and may still raise it.
+    pub(in crate::node::alert) fn read_sent(
+        &self,
+        slot: &mut StateSlot,
+        point: PointView<'_>,
+        out: &mut Out<'_>,
+    ) -> Option<Check> {
+        let topic = self.anonymous.as_ref().or(self.named.as_ref())?;
+        let id = self.id(point);
+        // Several groups may share an id.
+        let has = |tags: &Tags, name: &Str, value: &Str| {
+            tags.get(name).map_or(value.is_empty(), |it| it == value)
+        };
+        let is_own = |origin: &EventOrigin| {
+            origin.source == self.source
+                && point.group.tags().iter().all(|(name, value)| has(&origin.tags, name, value))
+        };
+        let sent = out.topic_state(topic, &id).filter(|it| is_own(&it.origin))?;
+        let published = slot.as_ref().map_or(Level::Ok, |state| state.history.published());
+        if sent.level == published || self.positions.last(&id).is_some_and(|it| sent.time < it.time)
+        {
+            return None;
+        }
+        if point.time <= sent.time {
+            return Some(Check::Sent);
+        }
+        slot.get_or_insert_with(|| self.new_state(point)).history.set_published(sent.level);
+        None
+    }
+
+    /// Until a `deadman` gets its first point, it raises an alert without tags. Only the state that raised it knows of
+    /// it, and that state may be gone. So this ends the alert if it is still in the topics, now that there is a `count`.
+    pub(super) fn end_no_data(&mut self, count: PointView<'_>, out: &mut Out<'_>) {
+        let tags = &Tags::empty();
+        let group = &Group::none();
+        let point = PointView { group, tags, ..count };
+        let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
+        let id = self.id(point);
+        let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
+            sent.origin.source == self.source
+                && sent.origin.tags.is_empty()
+                && self.positions.last(&id).is_none_or(|own| own.time <= sent.time)
+        });
+        if is_orphan {
+            let mut slot = None;
+            self.read_topics(&mut slot, point, out);
+            self.advance(&mut slot, Judgement::default(), Subject { point, batch: None }, out);
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! `forecast`: continues the least-squares line through the points of a window.
+
+use model::Duration;
+
+use super::reduce::Sample;
+
+/// The value of the line `ahead` after the latest sample. `None` unless there are two different times.
+pub(super) fn linear(samples: &[Sample], ahead: Duration) -> Option<f64> {
+    // Seconds since 1970 would lose precision when squared.
+    let latest = samples.iter().map(|sample| sample.time).max()?;
+    let points = || {
+        samples
+            .iter()
+            .filter_map(|it| Some((it.time.since(latest).as_secs_f64(), it.value.as_float()?)))
+    };
+    let count = samples.len() as f64;
+    let mean_time = points().map(|(time, _)| time).sum::<f64>() / count;
+    let mean_value = points().map(|(_, value)| value).sum::<f64>() / count;
+    let variance: f64 = points().map(|(time, _)| (time - mean_time).powi(2)).sum();
+    let covariance: f64 =
+        points().map(|(time, value)| (time - mean_time) * (value - mean_value)).sum();
+    (variance > 0.0).then(|| mean_value + covariance / variance * (ahead.as_secs_f64() - mean_time))
+}

@@ -1,0 +1,46 @@
+//! The advice for common mistakes.
+
+use super::*;
+
+#[test]
+fn a_mistake_in_a_script_is_refused_with_advice() {
+    for (nodes, advice) in [
+        ("|where(lambda: idle < 10)", r#"(a field or tag needs double quotes: "idle")"#),
+        ("|where(lambda: 'idle' < 10)", r#"(a field needs double quotes: "idle")"#),
+        (
+            "|where(lambda: rate('n') > 1)",
+            r#"one field in double quotes, such as rate("requests")"#,
+        ),
+        ("|where(lambda: irate(\"n\") > 1)", r#"(write rate("field") in a lambda)"#),
+        ("|where(lambda: max_over_time(\"n\") > 1)", "(chain |max('field') to a |window())"),
+        ("|predict_linear('v', 4h)", "(chain |forecast('field', 4h) to a |window())"),
+        ("|avg('v')", "(chain |mean('field') to a |window())"),
+        (".by('host')", "(write .groupBy('tag') on |from())"),
+        ("|forecast('v', 4h)", "cannot Forecast stream edge (chain it to a |window())"),
+        ("|alert().for(600)", "(write 600s)"),
+        ("|alert().for(-1m)", "the duration of for must not be negative"),
+    ] {
+        let error = run(&format!("stream|from(){nodes}"), &[]);
+        assert!(error.trim_end().ends_with(advice), "{nodes}: {error}");
+    }
+}
+
+#[test]
+fn an_error_at_run_time_names_the_line_and_the_field() {
+    for (node, advice) in [
+        (r#"where(lambda: "valeu" > 1)"#, r#""valeu" is missing value (did you mean "value"?)"#),
+        (r#"alert().crit(lambda: "load" > 1)"#, "is missing value (the point has state, value)"),
+        (
+            r#"eval(lambda: "state" * "value").as('x')"#,
+            r#"("state" is a string, "value" is an integer)"#,
+        ),
+        (r#"where(lambda: "code" >= 500)"#, r#"("code" is a tag, which is always a string)"#),
+        (r#"eval(lambda: rate("valeu")).as('x')"#, r#"(did you mean "value"?)"#),
+        ("mean('valeu')", r#"cannot aggregate (did you mean "value"?)"#),
+        ("mean('state')", r#"cannot apply mean to string field "state""#),
+    ] {
+        let log =
+            run(&format!("stream\n|from()\n|{node}"), &["m,code=200 value=1i,state=\"up\" 1"]);
+        assert!(log.contains(" line 3: ") && log.trim_end().ends_with(advice), "{node}: {log}");
+    }
+}

@@ -1,0 +1,119 @@
+//! `.for()` on `alert`.
+
+use model::Duration;
+
+use super::*;
+
+const WARN_AND_CRIT: &str = r#".warn(lambda: "v" > 2).crit(lambda: "v" > 5)"#;
+
+fn started(before: &str, properties: &str) -> Bench {
+    let script = format!("stream|from().groupBy('host'){before}|alert(){properties}.topic('t')");
+    Bench::start(&script, &settings()).expect("a valid script")
+}
+
+/// Writes one digit each second, from this second on. `?` lacks the field, and a blank is no point at all.
+/// Returns for each second the first letter of the level that was sent, or `.`.
+fn play(bench: &mut Bench, first: usize, values: &str) -> String {
+    let step = |(second, value): (usize, char)| {
+        let field = if value == '?' { "other=1".to_owned() } else { format!("v={value}") };
+        if value != ' ' {
+            bench.write(&[&format!("m,host=a {field} {second}000000000")]);
+        }
+        bench.topics.raised.pop().map_or('.', |(_, body)| body.level.to_string().remove(0))
+    };
+    (first..).zip(values.chars()).map(step).collect()
+}
+
+#[test]
+fn a_level_is_entered_when_it_has_lasted_and_left_at_once() {
+    for (values, expected) in [
+        ("999999", "...C.."),
+        ("99990", "...CO"),
+        ("9990999", "......."),
+        ("3399999", "...W.C."),
+        ("39393939", "...W...."),
+        ("9999399990", "...CW...CO"),
+        ("99?9?0", "...C.O"),
+        ("9  9", "...C"),
+        ("999909999", "...CO...C"),
+    ] {
+        let mut bench = started("", &format!("{WARN_AND_CRIT}.for(3s)"));
+        assert_eq!(play(&mut bench, 1, values), expected, "{values}");
+    }
+}
+
+#[test]
+fn it_combines_with_other_properties() {
+    let crit = r#".crit(lambda: "v" > 5)"#;
+    for (before, properties, values, expected) in [
+        ("", format!("{crit}.for(0s)"), "990", "C.O"),
+        ("", format!("{crit}.for(2s).stateChangesOnly(2s)"), "9999999", "..C.C.C"),
+        ("", format!(r#"{crit}.critReset(lambda: "v" < 2).for(2s)"#), "9399930", "....C.O"),
+        (
+            "",
+            r#".warn(lambda: "v" > 2).crit(lambda: "gone" > 5).for(2s)"#.into(),
+            "330333",
+            ".....W",
+        ),
+        ("|window().periodCount(2).everyCount(1)", format!("{crit}.for(2s)"), "9009090", ".....C."),
+        (
+            "|window().periodCount(2).everyCount(1)",
+            format!("{crit}.all().for(2s)"),
+            "099990",
+            "....CO",
+        ),
+    ] {
+        let mut bench = started(before, &properties);
+        assert_eq!(play(&mut bench, 1, values), expected, "{before} {properties}");
+    }
+}
+
+#[test]
+fn the_wait_goes_on_after_a_restart_or_an_edit() {
+    let mut bench = started("", &format!("{WARN_AND_CRIT}.for(3s)"));
+    play(&mut bench, 1, "99");
+    for (edit, expected) in [(".for(3s).message('new')", ".C."), (".for(4s)", "..C"), ("", "CCC")] {
+        let mut edited = started("", &format!("{WARN_AND_CRIT}{edit}"));
+        edited.task.inherit(&bench.task, Time(0));
+        assert_eq!(play(&mut edited, 3, "999"), expected, "{edit}");
+    }
+    bench.restart(Duration(0));
+    assert_eq!(play(&mut bench, 3, "99"), ".C");
+}
+
+#[test]
+fn adding_it_does_not_end_an_alert() {
+    let mut old = started("", WARN_AND_CRIT);
+    assert_eq!(play(&mut old, 1, "9"), "C");
+    let mut edited = started("", &format!("{WARN_AND_CRIT}.for(1h)"));
+    edited.task.inherit(&old.task, Time(0));
+    assert_eq!(play(&mut edited, 2, "990"), "..O");
+}
+
+#[test]
+fn pending_alerts_are_listed_with_their_next_level() {
+    let mut bench = started("", &format!("{WARN_AND_CRIT}.for(3s)"));
+    for (second, value, expected) in [
+        (1, "3", "m:host=a WARNING 4"),
+        (2, "9", "m:host=a WARNING 4"),
+        (4, "9", "m:host=a CRITICAL 5"),
+        (5, "9", ""),
+        (6, "0", ""),
+        (7, "9", "m:host=a CRITICAL 10"),
+        (8, "0", ""),
+    ] {
+        play(&mut bench, second, value);
+        let activity = bench.task.outline().remove(2).activity.expect("it runs");
+        let show = |it: &crate::PendingAlert| {
+            format!("{} {} {}", it.id, it.level, it.due.0 / 1_000_000_000)
+        };
+        assert_eq!(activity.pending.iter().map(show).collect::<String>(), expected, "{second}");
+    }
+}
+
+#[test]
+fn a_new_task_reads_enough_history() {
+    let history = |properties: &str| started("", properties).task.lookback();
+    assert_eq!(history(WARN_AND_CRIT), Duration(0));
+    assert_eq!(history(&format!("{WARN_AND_CRIT}.for(10m)")), Duration::from_secs(12 * 60));
+}
