@@ -26,6 +26,8 @@ mod kapacitor;
 
 #[cfg(test)]
 mod fake_member;
+#[cfg(test)]
+mod library;
 
 pub use ctl::KAPACITORCTL;
 pub use kapacitor::KAPACITOR;

@@ -27,6 +27,7 @@ const TOP: &[&str] = &[
     "docs",
     "e2e",
     "examples",
+    "library",
     "operator",
     "release",
     "ruff.toml",

@@ -1,0 +1,1037 @@
+# Generated from templates/ and tasks/ by: UPDATE=1 cargo test -p cli library
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: certificate-expiry
+spec:
+  script: |
+    // A certificate expires soon, or has expired. Input: x509_cert.
+
+    // Critical when fewer days than this are left.
+    var days = 14
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('x509_cert')
+            .groupBy('host', 'source', 'common_name')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "common_name" }} at {{ index .Tags "source" }} from {{ index .Tags "host" }}')
+            .message('The certificate {{ index .Tags "common_name" }} at {{ index .Tags "source" }} {{ if gt (index .Fields "expiry") 0 }}expires in {{ index .Fields "expiry" | humanizeDuration }}{{ else }}has expired{{ end }}')
+            .crit(lambda: filter AND "expiry" < days * 86400)
+            .stateChangesOnly()
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: certificate-expiry
+spec:
+  template: certificate-expiry
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: cpu-high
+spec:
+  script: |
+    // The processors of a host are busy for a long time. Input: cpu.
+
+    // Critical below this percentage of idle time.
+    var idle = 10.0
+
+    // How long the condition must hold.
+    var hold = 10m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('cpu')
+            .groupBy('host', 'cpu')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "cpu" }}')
+            .message('The CPU of {{ index .Tags "host" }} is {{ index .Fields "usage_idle" | printf "%.0f" }} % idle')
+            .crit(lambda: filter AND "cpu" == 'cpu-total' AND "usage_idle" < idle)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: cpu-high
+spec:
+  template: cpu-high
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: disk-filling
+spec:
+  script: |
+    // A writable file system will be full soon if it keeps growing as it has. Input: disk.
+
+    // How far to look ahead.
+    var ahead = 4h
+
+    // Critical if the forecast is above this percentage of used space.
+    var crit = 99.0
+
+    // The trend is that of this period. The forecast must also hold for as long, so that one large file causes no alert.
+    var period = 1h
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('disk')
+            .groupBy('host', 'path', 'mode')
+        |window()
+            .period(period)
+            .every(5m)
+        |forecast('used_percent', ahead)
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
+            .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer expected to be{{ else }}will be{{ end }} full within ' + string(ahead))
+            .crit(lambda: filter AND "mode" != 'ro' AND "forecast" > crit)
+            .for(period)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: disk-filling
+spec:
+  template: disk-filling
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: disk-full
+spec:
+  script: |
+    // A writable file system is nearly full. Input: disk.
+
+    // Warns above this percentage of used space.
+    var warn = 90.0
+
+    // Critical above this percentage.
+    var crit = 95.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('disk')
+            .where(filter)
+            .groupBy('host', 'path')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
+            .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} is {{ index .Fields "used_percent" | printf "%.0f" }} % full, with {{ index .Fields "free" | humanizeBytes }} free')
+            .warn(lambda: "mode" != 'ro' AND "used_percent" > warn)
+            .crit(lambda: "mode" != 'ro' AND "used_percent" > crit)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: disk-full
+spec:
+  template: disk-full
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: disk-inodes
+spec:
+  script: |
+    // A writable file system is running out of inodes, so that no files can be created. Input: disk.
+
+    // Warns above this percentage of used inodes.
+    var warn = 90.0
+
+    // Critical above this percentage.
+    var crit = 95.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('disk')
+            .where(lambda: filter AND isPresent("inodes_total") AND "inodes_total" > 0)
+            .groupBy('host', 'path')
+        |eval(lambda: 100.0 * "inodes_used" / "inodes_total")
+            .as('percent')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
+            .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} uses {{ index .Fields "percent" | printf "%.0f" }} % of its inodes')
+            .warn(lambda: "mode" != 'ro' AND "percent" > warn)
+            .crit(lambda: "mode" != 'ro' AND "percent" > crit)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: disk-inodes
+spec:
+  template: disk-inodes
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: docker-restarting
+spec:
+  script: |
+    // A container keeps restarting. Input: docker, with container_state_include = ["running", "restarting"].
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 6m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('docker_container_status')
+            .where(lambda: "container_status" == 'restarting' AND filter)
+            .groupBy('host', 'container_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "container_name" }}')
+            .message('Container {{ index .Tags "container_name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}has stopped restarting{{ else }}keeps restarting{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: docker-restarting
+spec:
+  template: docker-restarting
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: docker-unhealthy
+spec:
+  script: |
+    // A container fails its HEALTHCHECK. Input: docker.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 4m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('docker_container_health')
+            .where(lambda: "health_status" == 'unhealthy' AND "container_status" == 'running' AND filter)
+            .groupBy('host', 'container_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "container_name" }}')
+            .message('Container {{ index .Tags "container_name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is healthy or gone{{ else }}is unhealthy{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: docker-unhealthy
+spec:
+  template: docker-unhealthy
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: host-down
+spec:
+  script: |
+    // A host that has sent points has stopped. Input: system.
+
+    // The alert comes one to two intervals after the last point.
+    var interval = 3m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('system')
+            .groupBy('host')
+        |deadman(0.0, interval, lambda: isPresent("host") AND filter)
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}')
+            .message('{{ index .Tags "host" }} {{ if eq .Level "OK" }}sends points again{{ else }}sends no points: the host or its Telegraf is down{{ end }}')
+            .stateChangesOnly()
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: host-down
+spec:
+  template: host-down
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: http-down
+spec:
+  script: |
+    // A URL does not respond, returns a server error, or fails the checks that Telegraf is told to make. Input: http_response.
+
+    // Critical from this status code on. With 400, client errors count, too.
+    var status = 500
+
+    // How long the condition must hold.
+    var hold = 2m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('http_response')
+            .where(filter)
+            .groupBy('host', 'method', 'server')
+        |default()
+            .field('http_response_code', 0)
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "method" }} {{ index .Tags "server" }} from {{ index .Tags "host" }}')
+            .message('{{ index .Tags "server" }} {{ if eq .Level "OK" }}works again{{ else }}fails{{ end }} from {{ index .Tags "host" }}: {{ if eq (index .Tags "result") "success" }}status {{ index .Tags "status_code" }}{{ else }}{{ index .Tags "result" }}{{ end }}')
+            .crit(lambda: "result_code" != 0 OR "http_response_code" >= status)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: http-down
+spec:
+  template: http-down
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: http-slow
+spec:
+  script: |
+    // A URL responds slowly. Input: http_response.
+
+    // Warns if the median response time is above this many seconds.
+    var warn = 2.0
+
+    // The period of the median.
+    var period = 5m
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('http_response')
+            .where(lambda: filter AND isPresent("response_time"))
+            .groupBy('host', 'method', 'server')
+        |window()
+            .period(period)
+            .every(1m)
+        |median('response_time')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "method" }} {{ index .Tags "server" }} from {{ index .Tags "host" }}')
+            .message('{{ index .Tags "server" }} responds in {{ index .Fields "median" | humanizeDuration }} from {{ index .Tags "host" }}')
+            .warn(lambda: "median" > warn)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: http-slow
+spec:
+  template: http-slow
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: influxdb-errors
+spec:
+  script: |
+    // InfluxDB 1.x answers many requests with a server error. Input: influxdb.
+    // If it cannot store Telegraf's points either, host-down reports that.
+
+    // Critical above this percentage of the requests.
+    var crit = 5.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('influxdb_httpd')
+            .groupBy('host', 'url')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
+            .message('InfluxDB on {{ index .Tags "host" }} {{ if eq .Level "OK" }}no longer fails{{ else }}fails{{ end }} more than ' + string(crit) + ' % of its requests ({{ index .Tags "url" }})')
+            .crit(lambda: filter AND 100.0 * rate("serverError") > crit * rate("req"))
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: influxdb-errors
+spec:
+  template: influxdb-errors
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-crash-loop
+spec:
+  script: |
+    // A container of a pod keeps crashing. Input: kube_inventory.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 10m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('kubernetes_pod_container')
+            .where(lambda: isPresent("state_reason") AND "state_reason" =~ /^(CrashLoopBackOff|Error|OOMKilled)$/ AND "phase" == 'Running' AND filter)
+            .groupBy('namespace', 'pod_name', 'container_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}/{{ index .Tags "container_name" }}')
+            .message('Container {{ index .Tags "container_name" }} of pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has stopped crashing or is gone{{ else }}keeps crashing{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-crash-loop
+spec:
+  template: kubernetes-crash-loop
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-deployment-down
+spec:
+  script: |
+    // A Deployment should have pods, but none is available. Input: kube_inventory.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 6m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('kubernetes_deployment')
+            .where(lambda: "replicas_available" == 0 AND "replicas_unavailable" > 0 AND filter)
+            .groupBy('namespace', 'deployment_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }}')
+            .message('Deployment {{ index .Tags "namespace" }}/{{ index .Tags "deployment_name" }} {{ if eq .Level "OK" }}is available, scaled to zero or gone{{ else }}has no available pod{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-deployment-down
+spec:
+  template: kubernetes-deployment-down
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-node-not-ready
+spec:
+  script: |
+    // A node is not ready, or its kubelet does not report. Input: kube_inventory.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 10m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('kubernetes_node')
+            .where(lambda: isPresent("condition") AND "condition" == 'Ready' AND "status" != 'True' AND filter)
+            .groupBy('node_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "node_name" }}')
+            .message('Node {{ index .Tags "node_name" }} {{ if eq .Level "OK" }}is ready or gone{{ else }}is not ready{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-node-not-ready
+spec:
+  template: kubernetes-node-not-ready
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: kubernetes-pod-pending
+spec:
+  script: |
+    // A pod does not start, for example because no node has room or its image is missing. Input: kube_inventory.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 14m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('kubernetes_pod_container')
+            .where(lambda: isPresent("phase") AND "phase" == 'Pending' AND filter)
+            .groupBy('namespace', 'pod_name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }}')
+            .message('Pod {{ index .Tags "namespace" }}/{{ index .Tags "pod_name" }} {{ if eq .Level "OK" }}has started or is gone{{ else }}does not start{{ end }}')
+            .warn(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: kubernetes-pod-pending
+spec:
+  template: kubernetes-pod-pending
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: memory-by-host
+spec:
+  script: |
+    // A host uses more memory than its own limit. Input: mem.
+    // The file HOST.yaml in the folder of limits has a line such as: memory_percent: 80
+
+    // The folder of limits. It must exist on each member.
+    var limits = 'file:///etc/kapacitor/limits'
+
+    // The limit in percent for hosts without a file.
+    var crit = 90.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('mem')
+            .groupBy('host')
+        |sideload()
+            .source(limits)
+            .order('{{ .host }}.yaml')
+            .field('memory_percent', crit)
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}')
+            .message('{{ index .Tags "host" }} uses {{ index .Fields "used_percent" | printf "%.0f" }} % of its memory; its limit is {{ index .Fields "memory_percent" | printf "%.0f" }} %')
+            .crit(lambda: filter AND "used_percent" > "memory_percent")
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: memory-by-host
+spec:
+  template: memory-by-host
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: false
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: memory-low
+spec:
+  script: |
+    // A host is running out of memory. Caches count as available. Input: mem.
+
+    // Warns below this percentage of available memory.
+    var warn = 10.0
+
+    // Critical below this percentage.
+    var crit = 5.0
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('mem')
+            .where(filter)
+            .groupBy('host')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}')
+            .message('{{ index .Tags "host" }} has {{ index .Fields "available" | humanizeBytes }} of memory available ({{ index .Fields "available_percent" | printf "%.0f" }} %)')
+            .warn(lambda: "available_percent" < warn)
+            .crit(lambda: "available_percent" < crit)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: memory-low
+spec:
+  template: memory-low
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: network-errors
+spec:
+  script: |
+    // A network interface keeps receiving or sending damaged packets. Input: net.
+
+    // Warns above this many errors for each good packet.
+    var ratio = 0.01
+
+    // How long the condition must hold.
+    var hold = 10m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('net')
+            .where(lambda: filter AND "interface" != 'all')
+            .groupBy('host', 'interface')
+        |eval(lambda: rate("err_in") + rate("err_out"), lambda: rate("packets_recv") + rate("packets_sent"))
+            .as('errors', 'packets')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "interface" }}')
+            .message('{{ index .Tags "interface" }} on {{ index .Tags "host" }} has {{ index .Fields "errors" | humanize }} errors and {{ index .Fields "packets" | humanize }} packets a second')
+            .warn(lambda: "errors" > ratio * "packets")
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: network-errors
+spec:
+  template: network-errors
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: false
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: ping-loss
+spec:
+  script: |
+    // A target loses packets, does not answer, or has a name that does not resolve. Input: ping.
+
+    // Warns above this percentage of lost packets.
+    var warn = 20.0
+
+    // How long the condition must hold.
+    var hold = 3m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('ping')
+            .where(filter)
+            .groupBy('host', 'url')
+        // A ping that cannot be sent has only a result code.
+        |default()
+            .field('percent_packet_loss', 100.0)
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
+            .message('{{ index .Tags "url" }} loses {{ index .Fields "percent_packet_loss" | printf "%.0f" }} % of the pings from {{ index .Tags "host" }}')
+            .warn(lambda: "percent_packet_loss" > warn)
+            .crit(lambda: "percent_packet_loss" >= 100.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: ping-loss
+spec:
+  template: ping-loss
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: postgresql-deadlocks
+spec:
+  script: |
+    // Transactions in a database keep failing because of deadlocks. Input: postgresql.
+
+    // Warns above this many deadlocks in the period.
+    var warn = 5
+
+    // The period in which deadlocks are counted.
+    var period = 10m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('postgresql')
+            .where(lambda: filter AND isPresent("deadlocks"))
+            .groupBy('host', 'server', 'db')
+        |difference('deadlocks')
+        // The counter falls when the statistics are reset.
+        |where(lambda: "difference" >= 0)
+        |window()
+            .period(period)
+            .every(1m)
+        |sum('difference')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "db" }} on {{ index .Tags "host" }}:{{ index .Tags "server" }}')
+            .message('The database {{ index .Tags "db" }} on {{ index .Tags "host" }} had {{ index .Fields "sum" }} deadlocks in ' + string(period))
+            .warn(lambda: "sum" > warn)
+            .stateChangesOnly()
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: postgresql-deadlocks
+spec:
+  template: postgresql-deadlocks
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: postgresql-down
+spec:
+  script: |
+    // Telegraf can no longer query a PostgreSQL server. Input: postgresql.
+
+    // The alert comes one to two intervals after the last point.
+    var interval = 3m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('postgresql')
+            .groupBy('host', 'server')
+        |deadman(0.0, interval, lambda: isPresent("server") AND filter)
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "server" }}')
+            .message('Telegraf on {{ index .Tags "host" }} {{ if eq .Level "OK" }}gets statistics again{{ else }}gets no statistics{{ end }} from PostgreSQL ({{ index .Tags "server" }})')
+            .stateChangesOnly()
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: postgresql-down
+spec:
+  template: postgresql-down
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: systemd-failed
+spec:
+  script: |
+    // A systemd unit has failed. Input: systemd_units.
+
+    // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
+    var interval = 2m
+
+    // How long the condition must hold. Keep it at least twice as long as the interval.
+    var hold = 4m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('systemd_units')
+            .where(lambda: "active" == 'failed' AND filter)
+            .groupBy('host', 'name')
+        |barrier()
+            .idle(10 * interval)
+            .delete(TRUE)
+        // Counting the bad points lets the alert end when the series is gone, too.
+        |stats(interval)
+            .align()
+        |derivative('emitted')
+            .nonNegative()
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "name" }}')
+            .message('{{ index .Tags "name" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer reported as failed{{ else }}has failed{{ end }}')
+            .crit(lambda: "emitted" > 0.0)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: systemd-failed
+spec:
+  template: systemd-failed
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: true

@@ -1,0 +1,2 @@
+template-id: disk-full
+dbrps: [telegraf.autogen]

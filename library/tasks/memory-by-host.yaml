@@ -1,0 +1,4 @@
+template-id: memory-by-host
+dbrps: [telegraf.autogen]
+# Remove the next line when the folder /etc/kapacitor/limits exists on each member.
+status: disabled

@@ -1,0 +1,23 @@
+script: ../templates/certificate-expiry.tick
+
+tests:
+- name: a certificate alerts once although its issuer is fine, and its renewal recovers
+  points:
+  - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=1 expiry=864000i every 1m for 1h
+  - x509_cert,host=a,source=https://shop:443,common_name=issuer,serial_number=7 expiry=86400000i every 1m for 1h
+  - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=2 expiry=7776000i at 1h
+  alerts:
+  - alert: CRITICAL certificate-expiry/shop at https://shop:443 from a at 0s
+    message: The certificate shop at https://shop:443 expires in 10d 0h 0m 0s
+  - OK certificate-expiry/shop at https://shop:443 from a at 1h
+
+- name: an expired certificate alerts
+  points:
+  - x509_cert,host=a,source=https://shop:443,common_name=shop expiry=-60i
+  alerts:
+  - alert: CRITICAL certificate-expiry/shop at https://shop:443 from a at 0s
+    message: The certificate shop at https://shop:443 has expired
+
+- name: a certificate with a month left does not alert
+  points:
+  - x509_cert,host=a,source=https://shop:443,common_name=shop expiry=2592000i every 1m for 1h

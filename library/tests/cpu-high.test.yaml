@@ -1,0 +1,28 @@
+script: ../templates/cpu-high.tick
+
+tests:
+- name: a busy host alerts after ten minutes, and recovers at once
+  points:
+  - cpu,cpu=cpu-total,host=a usage_idle=4.2 every 10s for 20m
+  - cpu,cpu=cpu0,host=a usage_idle=60 every 10s for 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=80 at 20m
+  alerts:
+  - alert: CRITICAL cpu-high/a:cpu-total at 10m
+    message: The CPU of a is 4 % idle
+    to: topic:alerts
+  - OK cpu-high/a:cpu-total at 20m
+
+- name: short peaks and one busy processor do not alert
+  points:
+  - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 9m
+  - cpu,cpu=cpu-total,host=a usage_idle=80 at 9m
+  - cpu,cpu=cpu-total,host=a usage_idle=1 at 10m every 10s for 9m
+  - cpu,cpu=cpu0,host=a usage_idle=0 every 10s for 1h
+
+- name: the filter leaves hosts out
+  vars: {filter: '"host" !~ /^build/'}
+  points:
+  - cpu,cpu=cpu-total,host=build1 usage_idle=1 every 10s for 20m
+  - cpu,cpu=cpu-total,host=a usage_idle=1 every 10s for 20m
+  alerts:
+  - CRITICAL cpu-high/a:cpu-total at 10m

@@ -1,0 +1,18 @@
+script: ../templates/disk-inodes.tick
+
+tests:
+- name: few free inodes warn, become critical, and recover
+  points:
+  - disk,host=a,mode=rw,path=/ inodes_used=920i,inodes_total=1000i every 10s for 10m
+  - disk,host=a,mode=rw,path=/ inodes_used=990i,inodes_total=1000i at 10m every 10s for 10m
+  - disk,host=a,mode=rw,path=/ inodes_used=100i,inodes_total=1000i at 20m
+  alerts:
+  - WARNING disk-inodes/a:/ at 5m
+  - alert: CRITICAL disk-inodes/a:/ at 15m
+    message: / on a uses 99 % of its inodes
+  - OK disk-inodes/a:/ at 20m
+
+- name: file systems without inodes and read-only images do not alert
+  points:
+  - disk,host=a,mode=rw,path=/boot/efi inodes_used=0i,inodes_total=0i every 10s for 10m
+  - disk,host=a,mode=ro,path=/image inodes_used=50i,inodes_total=50i every 10s for 10m

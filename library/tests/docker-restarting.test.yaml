@@ -1,0 +1,27 @@
+script: ../templates/docker-restarting.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 5s every 10s for 30m
+  - docker_container_status,host=a,container_name=web,container_status=running exitcode=0i at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL docker-restarting/a:web at 10m
+    message: Container web on a keeps restarting
+  - OK docker-restarting/a:web at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL docker-restarting/a:web at 10m
+  - OK docker-restarting/a:web at 32m
+
+- name: a few restarts and stopped containers do not alert
+  points:
+  - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 1m every 10s for 2m
+  - docker_container_status,host=a,container_name=web,container_status=running exitcode=0i at 3m every 10s for 6m
+  - docker_container_status,host=a,container_name=web,container_status=restarting exitcode=1i at 9m every 10s for 2m
+  - docker_container_status,host=a,container_name=web,container_status=running exitcode=0i at 11m every 10s for 30m
+  - docker_container_status,host=a,container_name=job,container_status=exited exitcode=1i every 10s for 40m

@@ -1,0 +1,28 @@
+script: ../templates/docker-unhealthy.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL docker-unhealthy/a:web at 8m
+    message: Container web on a is unhealthy
+  - OK docker-unhealthy/a:web at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL docker-unhealthy/a:web at 8m
+  - OK docker-unhealthy/a:web at 32m
+
+- name: short failures, starting and stopped containers do not alert
+  points:
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 1m every 10s for 2m
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 3m every 10s for 6m
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="unhealthy" at 9m every 10s for 2m
+  - docker_container_health,host=a,container_name=web,container_status=running health_status="healthy" at 11m every 10s for 30m
+  - docker_container_health,host=a,container_name=new,container_status=running health_status="starting" every 10s for 40m
+  - docker_container_health,host=a,container_name=old,container_status=exited health_status="unhealthy" every 10s for 40m

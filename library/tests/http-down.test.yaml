@@ -1,0 +1,25 @@
+script: ../templates/http-down.tick
+
+tests:
+- name: a server error alerts, and recovers
+  points:
+  - http_response,host=a,method=GET,server=https://shop,result=success,status_code=503 result_code=0i,http_response_code=503i every 10s for 5m
+  - http_response,host=a,method=GET,server=https://shop,result=success,status_code=200 result_code=0i,http_response_code=200i at 5m
+  alerts:
+  - alert: CRITICAL http-down/GET https://shop from a at 2m
+    message: 'https://shop fails from a: status 503'
+  - alert: OK http-down/GET https://shop from a at 5m
+    message: 'https://shop works again from a: status 200'
+
+- name: failures of different kinds are one alert
+  points:
+  - http_response,host=a,method=GET,server=https://shop,result=connection_failed result_code=3i every 10s for 1m
+  - http_response,host=a,method=GET,server=https://shop,result=timeout result_code=4i at 1m every 10s for 5m
+  alerts:
+  - alert: CRITICAL http-down/GET https://shop from a at 2m
+    message: 'https://shop fails from a: timeout'
+
+- name: one timeout and a login page do not alert
+  points:
+  - http_response,host=a,method=GET,server=https://shop,result=timeout result_code=4i
+  - http_response,host=a,method=GET,server=https://shop,result=success,status_code=401 result_code=0i,http_response_code=401i at 10s every 10s for 10m

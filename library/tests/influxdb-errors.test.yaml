@@ -1,0 +1,17 @@
+script: ../templates/influxdb-errors.tick
+
+tests:
+- name: a lasting share of errors alerts, and recovers
+  points:
+  - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=0..6000,serverError=0..600 every 10s for 10m
+  - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=6000,serverError=590 at 10m
+  alerts:
+  - alert: CRITICAL influxdb-errors/http://localhost:8086/debug/vars from a at 5m10s
+    message: InfluxDB on a fails more than 5 % of its requests (http://localhost:8086/debug/vars)
+  - OK influxdb-errors/http://localhost:8086/debug/vars from a at 10m
+
+- name: a few errors, a restart and an idle server do not alert
+  points:
+  - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=9000..15000,serverError=5000..5060 every 10s for 10m
+  - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=0..6000,serverError=0 at 10m every 10s for 10m
+  - influxdb_httpd,host=a,url=http://localhost:8086/debug/vars req=6000,serverError=0 at 20m every 10s for 10m

@@ -1,0 +1,28 @@
+script: ../templates/kubernetes-crash-loop.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 5s every 10s for 30m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL kubernetes-crash-loop/shop/cart-1/app at 14m
+    message: Container app of pod shop/cart-1 keeps crashing
+  - OK kubernetes-crash-loop/shop/cart-1/app at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL kubernetes-crash-loop/shop/cart-1/app at 14m
+  - OK kubernetes-crash-loop/shop/cart-1/app at 32m
+
+- name: a few crashes, finished jobs and the conditions of pods do not alert
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 1m every 10s for 2m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 3m every 10s for 6m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_reason="CrashLoopBackOff",state_code=2i at 9m every 10s for 2m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 11m every 10s for 30m
+  - kubernetes_pod_container,namespace=shop,pod_name=job,container_name=app,phase=Failed state_reason="Error",state_code=1i every 10s for 40m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,condition=Ready,status=True status_condition=1i every 10s for 40m

@@ -1,0 +1,28 @@
+script: ../templates/kubernetes-deployment-down.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL kubernetes-deployment-down/shop/cart at 10m
+    message: Deployment shop/cart has no available pod
+  - OK kubernetes-deployment-down/shop/cart at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL kubernetes-deployment-down/shop/cart at 10m
+  - OK kubernetes-deployment-down/shop/cart at 32m
+
+- name: short gaps, rollouts and Deployments without replicas do not alert
+  points:
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 1m every 10s for 2m
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 3m every 10s for 6m
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=0i,replicas_unavailable=2i at 9m every 10s for 2m
+  - kubernetes_deployment,namespace=shop,deployment_name=cart replicas_available=2i,replicas_unavailable=0i at 11m every 10s for 30m
+  - kubernetes_deployment,namespace=shop,deployment_name=search replicas_available=2i,replicas_unavailable=1i every 10s for 40m
+  - kubernetes_deployment,namespace=shop,deployment_name=off replicas_available=0i,replicas_unavailable=0i every 10s for 40m

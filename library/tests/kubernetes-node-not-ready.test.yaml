@@ -1,0 +1,28 @@
+script: ../templates/kubernetes-node-not-ready.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 5s every 10s for 30m
+  - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL kubernetes-node-not-ready/n1 at 14m
+    message: Node n1 is not ready
+  - OK kubernetes-node-not-ready/n1 at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL kubernetes-node-not-ready/n1 at 14m
+  - OK kubernetes-node-not-ready/n1 at 32m
+
+- name: reboots and other points about nodes do not alert
+  points:
+  - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 1m every 10s for 2m
+  - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i at 3m every 10s for 6m
+  - kubernetes_node,node_name=n1,condition=Ready,status=Unknown status_condition=2i at 9m every 10s for 2m
+  - kubernetes_node,node_name=n1,condition=Ready,status=True status_condition=1i at 11m every 10s for 30m
+  - kubernetes_node,node_name=n1,condition=DiskPressure,status=False status_condition=0i every 10s for 40m
+  - kubernetes_node node_count=3i every 10s for 40m

@@ -1,0 +1,27 @@
+script: ../templates/kubernetes-pod-pending.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 30m5s every 10s for 10m
+  alerts:
+  - alert: WARNING kubernetes-pod-pending/shop/cart-1 at 18m
+    message: Pod shop/cart-1 does not start
+  - OK kubernetes-pod-pending/shop/cart-1 at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - WARNING kubernetes-pod-pending/shop/cart-1 at 18m
+  - OK kubernetes-pod-pending/shop/cart-1 at 32m
+
+- name: normal starts and the conditions of pods do not alert
+  points:
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 1m every 10s for 2m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 3m every 10s for 6m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Pending state_code=3i at 9m every 10s for 2m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,phase=Running state_code=0i at 11m every 10s for 30m
+  - kubernetes_pod_container,namespace=shop,pod_name=cart-1,container_name=app,condition=Ready,status=True status_condition=1i every 10s for 40m

@@ -1,0 +1,27 @@
+script: ../templates/systemd-failed.tick
+
+tests:
+- name: alerts when it lasts, and recovers
+  points:
+  - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
+  - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 30m5s every 10s for 10m
+  alerts:
+  - alert: CRITICAL systemd-failed/a:nginx.service at 8m
+    message: nginx.service on a has failed
+  - OK systemd-failed/a:nginx.service at 32m
+
+- name: the alert ends when the series is gone
+  points:
+  - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 5s every 10s for 30m
+  until: 2h
+  alerts:
+  - CRITICAL systemd-failed/a:nginx.service at 8m
+  - OK systemd-failed/a:nginx.service at 32m
+
+- name: short failures and stopped units do not alert
+  points:
+  - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 1m every 10s for 2m
+  - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 3m every 10s for 6m
+  - systemd_units,host=a,name=nginx.service,active=failed active_code=3i at 9m every 10s for 2m
+  - systemd_units,host=a,name=nginx.service,active=active active_code=0i at 11m every 10s for 30m
+  - systemd_units,host=a,name=backup.service,active=inactive active_code=2i every 10s for 40m
