@@ -18,6 +18,7 @@ for pair; do
         install -D -m 755 -t "$work/kapacitor-$version-linux-$arch" "$programs/$name"
     done
     install -m 644 LICENSE "$work/kapacitor-$version-linux-$arch"
+    find library -type f -print0 | xargs -0 -I{} install -D -m 644 {} "$work/kapacitor-$version-linux-$arch/{}"
     archive "kapacitor-$version-linux-$arch"
     daemon/package/build.sh "$programs" "$files" "$arch" >/dev/null
     python3 release/sbom.py kapacitord "$version" "$arch" kapacitord cli >"$files/kapacitord-$version-$arch.cdx.json"
@@ -33,6 +34,7 @@ image kapacitord daemon/Containerfile
 image kapacitor-operator operator/Containerfile
 
 for crd in crds/*.yaml; do echo ---; cat "$crd"; done >"$files/kapacitor-crds-$version.yaml"
+install -m 644 library/kubernetes.yaml "$files/kapacitor-library-$version.yaml"
 cp -r charts "$work"
 package_charts
 finish "$out"

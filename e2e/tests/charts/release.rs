@@ -98,6 +98,7 @@ fn a_release_has_all_files_and_two_runs_give_the_same_bytes() {
         "kapacitor-V.tgz",
         "kapacitor-crds-V.yaml",
         "kapacitor-kustomize-V.tar.gz",
+        "kapacitor-library-V.yaml",
         "kapacitor-operator-V-amd64.cdx.json",
         "kapacitor-operator-V-arm64.cdx.json",
         "kapacitor-operator-V.oci.tar",
@@ -111,6 +112,14 @@ fn a_release_has_all_files_and_two_runs_give_the_same_bytes() {
     assert_eq!(checked.replace(VERSION, "V"), expected.map(|f| format!("{f}: OK\n")).concat());
     for (name, programs) in IMAGES {
         check_image(&first, name, programs);
+    }
+    for line in [
+        "tar -xzf out/kapacitor-*-amd64.tar.gz; diff -r $ROOT/library kapacitor-*-amd64/library",
+        "dpkg-deb -x out/kapacitor_*_amd64.deb deb; diff -r $ROOT/library deb/usr/share/kapacitor/library",
+        "diff $ROOT/library/kubernetes.yaml out/kapacitor-library-*.yaml",
+    ] {
+        let folder = first.parent().expect("a folder");
+        bash(folder, line).unwrap_or_else(|error| panic!("{line}: {error}"));
     }
 }
 

@@ -93,4 +93,10 @@ fn the_package_uses_the_paths_of_the_original() {
         let shown = shown.expect("it runs");
         assert!(shown.status.success(), "{}", String::from_utf8_lossy(&shown.stderr));
     }
+    let tested = Command::new(files.join("usr/bin/kapacitor"))
+        .arg("test")
+        .arg(files.join("usr/share/kapacitor/library"))
+        .output()
+        .expect("it runs");
+    assert!(tested.status.success(), "{tested:?}");
 }
