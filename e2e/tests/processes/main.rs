@@ -13,6 +13,7 @@ mod input;
 mod isolation;
 mod kafka;
 mod later_release;
+mod library;
 mod logins;
 mod member;
 mod memory;

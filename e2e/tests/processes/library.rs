@@ -1,0 +1,108 @@
+//! What a new user does first: following the tutorial, and installing the library of rules.
+
+use std::process::Command;
+use std::time::Duration;
+
+use e2e::program::{need, root};
+use e2e::{Member, Receiver, until};
+use serde_json::{Value as Json, json};
+
+const SOON: Duration = Duration::from_mins(1);
+
+/// The language and the text of each code block.
+fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
+    page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("a line"))
+}
+
+/// Runs the blocks of `sh`. A block of `text` is part of their output, and one of `slack` is part of a message.
+#[test]
+fn the_tutorial_leads_to_messages_in_slack() {
+    let (Some(kapacitor), Some(_)) = (need("kapacitor"), need("curl")) else { return };
+    let Some(member) = Member::start() else { return };
+    let slack = Receiver::start();
+    let folder = tempfile::tempdir().expect("a folder");
+    let page = std::fs::read_to_string(root().join("docs/tutorial.md")).expect("the page");
+    let page = page
+        .replace("http://localhost:9092", &member.url())
+        .replace("https://hooks.slack.com/", &slack.url("/"));
+    let programs = kapacitor.parent().expect("a folder").display();
+    let path = format!("{programs}:{}", std::env::var("PATH").expect("a PATH"));
+    let mut said = String::new();
+    for (language, text) in blocks(&page) {
+        match language {
+            "sh" => {
+                let output = Command::new("bash")
+                    .args(["-ec", text])
+                    .current_dir(folder.path())
+                    .env_clear()
+                    .env("PATH", &path)
+                    .env("KAPACITOR_URL", member.url())
+                    .output()
+                    .expect("bash runs");
+                assert!(output.status.success(), "{text}{output:?}");
+                said = String::from_utf8_lossy(&output.stdout).into_owned();
+            }
+            "text" => assert!(said.contains(text), "the page shows\n{text}but it printed\n{said}"),
+            "slack" => until(SOON, text, || {
+                let all = slack.received();
+                let bodies: Vec<_> =
+                    all.iter().map(|it| String::from_utf8_lossy(&it.body)).collect();
+                let has_it = bodies.iter().any(|body| body.contains(text.trim()));
+                if has_it { Ok(()) } else { Err(format!("{bodies:?}")) }
+            }),
+            _ => {}
+        }
+    }
+    assert_eq!(slack.count(), 2, "an alert and its recovery");
+}
+
+/// Applies a folder, and returns what the command printed.
+fn apply(member: &Member, folder: &str) -> String {
+    let said = member.cli(&["apply", folder]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    said.out
+}
+
+/// Waits until there are `count` tasks, of which only these do not run.
+fn all_run_except(member: &Member, count: usize, disabled: &[&str]) {
+    until(SOON, "the tasks run", || {
+        let list = member.json("/tasks?fields=executing&fields=error")?;
+        let tasks = list["tasks"].as_array().expect("a list");
+        let is_right = |task: &Json| {
+            let should_run = disabled.iter().all(|id| task["id"] != *id);
+            task["executing"] == should_run && task["error"] == ""
+        };
+        if tasks.len() == count && tasks.iter().all(is_right) {
+            Ok(())
+        } else {
+            Err(list.to_string())
+        }
+    });
+}
+
+#[test]
+fn one_command_installs_the_library_and_all_tasks_run() {
+    let Some(member) = need("kapacitor").and_then(|_| Member::start()) else { return };
+    let library = root().join("library");
+    let count = std::fs::read_dir(library.join("tasks")).expect("readable").count();
+    let library = library.to_string_lossy();
+    let said = apply(&member, &library);
+    assert!(said.contains(&format!("Created {}, changed 0", 2 * count)), "{said}");
+    assert_eq!(apply(&member, &library), "Nothing changes.\n");
+    all_run_except(&member, count, &["memory-by-host", "network-errors"]);
+
+    let limits = tempfile::tempdir().expect("a folder");
+    let source = format!("file://{}", limits.path().display());
+    let vars = json!({"vars": {"limits": {"type": "string", "value": source}}});
+    member.send("PATCH", "/tasks/memory-by-host", &vars).expect("changed");
+    let said = member.cli(&["enable", "memory-by-host", "network-errors"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    all_run_except(&member, count, &[]);
+
+    member.write("x509_cert,host=a,source=b,common_name=c expiry=60i").expect("written");
+    until(SOON, "a rule raises its alert", || {
+        let events = member.events("alerts")?;
+        let level = events.get("certificate-expiry/c at b from a");
+        if level.is_some_and(|it| it == "CRITICAL") { Ok(()) } else { Err(format!("{events:?}")) }
+    });
+}
