@@ -31,7 +31,6 @@ pub(crate) mod sideload;
 mod spread;
 mod templates;
 pub(crate) mod udf;
-mod vars;
 pub(crate) mod view;
 pub(crate) mod workers;
 
@@ -39,6 +38,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::definition::InvalidDefinition;
+use client::vars;
 use member::Input;
 use model::Str;
 use parking_lot::Mutex;
@@ -89,6 +90,12 @@ pub(crate) enum TaskError {
 }
 
 pub(crate) type TaskResult<T = ()> = Result<T, TaskError>;
+
+impl From<InvalidDefinition> for TaskError {
+    fn from(error: InvalidDefinition) -> Self {
+        Self::Invalid(error.message)
+    }
+}
 
 impl From<StoreError> for TaskError {
     fn from(error: StoreError) -> Self {

@@ -15,6 +15,7 @@ pub mod apply;
 pub mod backup;
 pub mod cluster;
 pub mod config;
+pub mod definition;
 pub mod download;
 pub mod folder;
 pub mod managed;
@@ -25,6 +26,7 @@ pub mod service_test;
 pub mod silence;
 pub mod task;
 pub mod topic;
+pub mod vars;
 
 #[cfg(test)]
 mod tests;

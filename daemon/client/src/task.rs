@@ -65,6 +65,8 @@ pub struct Template {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DbRp {
     pub db: String,
+    /// Empty for points that are written without a retention policy.
+    #[serde(default)]
     pub rp: String,
 }
 

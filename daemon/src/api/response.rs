@@ -63,6 +63,12 @@ impl From<Gone> for ApiError {
     }
 }
 
+impl From<client::definition::InvalidDefinition> for ApiError {
+    fn from(error: client::definition::InvalidDefinition) -> Self {
+        Self::bad(error.message)
+    }
+}
+
 impl From<TaskError> for ApiError {
     fn from(error: TaskError) -> Self {
         match error {

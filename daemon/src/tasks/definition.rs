@@ -1,35 +1,15 @@
 //! Tasks and templates as users define them and as they are stored.
 
+pub(crate) use client::definition::{
+    TASK_KEYS, TEMPLATE_KEYS, TaskKind, TaskRequest, TaskStatus, check_keys,
+};
+pub(crate) use client::task::DbRp as Dbrp;
 use model::Time;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Map, Value as Json};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{TaskError, TaskResult};
-
-/// A database and retention policy.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Dbrp {
-    pub(crate) db: String,
-    /// Empty for points that are written without a retention policy.
-    #[serde(default)]
-    pub(crate) rp: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum TaskStatus {
-    Disabled,
-    Enabled,
-}
-
-/// The kind of data that a task processes, or a recording contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum TaskKind {
-    Stream,
-    Batch,
-}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TaskDefinition {
@@ -142,68 +122,6 @@ pub(crate) struct TaskTemplate {
     /// The fields that a later release has added. They have no effect here, but an edit keeps them.
     #[serde(flatten)]
     pub(crate) later_fields: Map<String, Json>,
-}
-
-pub(crate) const TASK_KEYS: &[&str] =
-    &["id", "type", "dbrps", "script", "status", "vars", "template-id"];
-
-/// `vars` is ignored, but responses contain it.
-pub(crate) const TEMPLATE_KEYS: &[&str] = &["id", "type", "script", "vars"];
-
-/// Keys that only responses use. They are ignored, so that a response can be sent back as a request.
-const READ_ONLY_KEYS: [&str; 11] = [
-    "link",
-    "dot",
-    "executing",
-    "error",
-    "stats",
-    "created",
-    "modified",
-    "modified-by",
-    "last-enabled",
-    "index",
-    "members",
-];
-
-/// Rejects unknown keys in a definition: a typo would silently drop a setting.
-pub(crate) fn check_keys(fields: &Map<String, Json>, known: &[&str]) -> TaskResult {
-    let keys = fields.keys().map(String::as_str).filter(|key| !READ_ONLY_KEYS.contains(key));
-    model::unknown_key(keys, known).map_or(Ok(()), |error| Err(TaskError::Invalid(error)))
-}
-
-/// A request to create or change a task or template. Absent, empty and null fields are the same.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-pub(crate) struct TaskRequest {
-    pub(crate) id: String,
-    /// Validated, then ignored: the script determines the kind.
-    #[serde(rename = "type")]
-    pub(crate) kind: Option<TaskKind>,
-    pub(crate) dbrps: Vec<Dbrp>,
-    pub(crate) script: String,
-    pub(crate) status: Option<TaskStatus>,
-    pub(crate) vars: Map<String, Json>,
-    pub(crate) template_id: String,
-}
-
-impl TaskRequest {
-    /// `keys` is [`TASK_KEYS`] or [`TEMPLATE_KEYS`].
-    pub(crate) fn from_json(mut fields: Map<String, Json>, keys: &[&str]) -> TaskResult<Self> {
-        check_keys(&fields, keys)?;
-        fields.retain(|_, value| !value.is_null());
-        Self::deserialize(&fields).map_err(|error| {
-            // serde does not name the key, so look for the first one that fails alone.
-            let fails = |key: &&String| Self::deserialize(json!({*key: fields[*key]})).is_err();
-            let key = fields.keys().find(fails).map_or("", String::as_str);
-            TaskError::Invalid(format!("invalid request: {key}: {error}"))
-        })
-    }
-
-    /// True if it changes more than the status or the id.
-    pub(crate) fn defines(&self) -> bool {
-        let Self { dbrps, script, vars, template_id, .. } = self;
-        !(dbrps.is_empty() && script.is_empty() && vars.is_empty() && template_id.is_empty())
-    }
 }
 
 /// Validates the id of a new task, template, recording or replay. Generates one if it is empty.

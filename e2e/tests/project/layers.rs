@@ -22,7 +22,7 @@ const TABLE: &[(&str, &[&str])] = &[
     ("member", &["model", "gossip", "dedup", "alert", "notify", "rpc"]),
     ("replica", &["model", "tick", "engine", "rpc", "member"]),
     ("connect", &[]),
-    ("client", &["model", "alert", "notify", "connect"]),
+    ("client", &["model", "tick", "alert", "notify", "connect"]),
     ("influx", &["connect"]),
     // Rule tests run in it.
     (

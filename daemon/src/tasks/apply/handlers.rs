@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use alert::{HandlerSpec, REDACTED};
+use client::folder::hide_options;
 use member::{Command, Member};
 use notify::Handler;
 use rpc::{SpecKey, SpecState};
@@ -128,20 +129,10 @@ fn build(
     }
     new.validate()?;
     check_size(&SpecKey::handler(&new.topic, &new.id), &new.to_json())?;
-    let hidden = |error: String| anyhow::Error::msg(new.options.values().fold(error, hide));
+    let hidden = |error: String| anyhow::Error::msg(hide_options(&new, error));
     let handler = Handler::compile(new.clone()).map_err(|error| hidden(error.to_string()))?;
     scope.right.check(scope.right.needed_by(handler.action())).map_err(hidden)?;
     Ok(Some(handler))
-}
-
-/// Hides the strings of an option wherever an error quotes them.
-fn hide(error: String, option: &Json) -> String {
-    match option {
-        Json::String(text) => error.replace(&format!("{text:?}"), REDACTED),
-        Json::Array(items) => items.iter().fold(error, hide),
-        Json::Object(fields) => fields.values().fold(error, hide),
-        _ => error,
-    }
 }
 
 fn name((topic, id): &HandlerId) -> String {

@@ -7,23 +7,24 @@ use serde_json::{Map, Value as Json, json};
 use tick::limit::MAX_REGEXES;
 use tick::{Pattern, Value, Var, VarType};
 
-use super::{TaskError, TaskResult, script};
+use crate::definition::InvalidDefinition;
 
 type Vars = BTreeMap<String, Var>;
 
 /// Validates the vars of a request, whatever their names, and converts them to the stored format.
-pub(super) fn normalize(vars: &Map<String, Json>) -> TaskResult<Map<String, Json>> {
+pub fn normalize(vars: &Map<String, Json>) -> Result<Map<String, Json>, InvalidDefinition> {
     Ok(to_json(&from_json(vars)?, false))
 }
 
-pub(super) fn from_json(vars: &Map<String, Json>) -> TaskResult<Vars> {
+/// Parses the vars of a request, or stored ones.
+pub fn from_json(vars: &Map<String, Json>) -> Result<Vars, InvalidDefinition> {
     let mut budget = MAX_REGEXES;
     vars.iter().map(|(name, var)| Ok((name.clone(), read_var(name, var, &mut budget)?))).collect()
 }
 
 /// `budget` is the memory that is left for regular expressions, in bytes.
-fn read_var(name: &str, var: &Json, budget: &mut usize) -> TaskResult<Var> {
-    let invalid = |why: String| TaskError::Invalid(format!("invalid var {name}: {why}"));
+fn read_var(name: &str, var: &Json, budget: &mut usize) -> Result<Var, InvalidDefinition> {
+    let invalid = |why: String| InvalidDefinition::var(name, format!("invalid var {name}: {why}"));
     if !var.is_object() {
         return Err(invalid(format!(r#"expected {{"type": …, "value": …}}, got {var}"#)));
     }
@@ -36,7 +37,12 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> TaskResult<Var> {
         Json::String(text) => text.clone(),
         other => return Err(invalid(format!("its description must be a string, got {other}"))),
     };
-    let unparsable = |noun, e: String| script::invalid(invalid(format!("invalid {noun}: {e}")));
+    let unparsable = |noun, e: String| {
+        InvalidDefinition::var(
+            name,
+            format!("invalid TICKscript: invalid var {name}: invalid {noun}: {e}"),
+        )
+    };
     let value = match (kind, &var["value"]) {
         (VarType::Star, _) => Some(Value::Star),
         (_, Json::Null) => return Err(invalid("unsupported Var type <nil>.".into())),
@@ -66,7 +72,7 @@ fn read_var(name: &str, var: &Json, budget: &mut usize) -> TaskResult<Var> {
                     Err(invalid(format!("expected strings or stars, got {}", other.kind.word())))
                 }
             };
-            Some(Value::List(items.iter().map(item).collect::<TaskResult<_>>()?))
+            Some(Value::List(items.iter().map(item).collect::<Result<_, _>>()?))
         }
         _ => None,
     };
@@ -81,7 +87,7 @@ fn integer(value: &Json) -> Option<i64> {
 }
 
 /// Converts vars for a response. A template's var without a default has the value `null`.
-pub(super) fn to_json(vars: &Vars, of_template: bool) -> Map<String, Json> {
+pub fn to_json(vars: &Vars, of_template: bool) -> Map<String, Json> {
     let convert = |Var { kind, value, description }: &Var| {
         let value = value.as_ref().map(|value| value_to_json(value, of_template));
         json!({"type": kind.word(), "value": value, "description": description})
@@ -112,7 +118,7 @@ fn value_to_json(value: &Value, of_template: bool) -> Json {
 mod tests {
     use super::*;
 
-    fn read(var: &Json) -> TaskResult<Json> {
+    fn read(var: &Json) -> Result<Json, InvalidDefinition> {
         let vars = from_json(json!({"x": var}).as_object().expect("an object"))?;
         Ok(to_json(&vars, false)["x"]["value"].clone())
     }
@@ -137,7 +143,7 @@ mod tests {
 
     #[test]
     fn wrong_kinds_are_refused_with_what_is_wrong() {
-        let shape = |text: &str| Err(TaskError::Invalid(format!("invalid var x: {text}")));
+        let shape = |text: &str| Err(InvalidDefinition::var("x", format!("invalid var x: {text}")));
         let unsupported = |go_type: &str| shape(&format!("unsupported Var type {go_type}."));
         let types = "bool, int, float, string, regex, duration, lambda, list, star";
         for (kind, value, error) in [
