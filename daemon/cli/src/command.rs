@@ -108,6 +108,8 @@ pub(crate) enum Failure {
     Report(String),
     /// Like `Report`, with the exit code for failed tests.
     TestsFailed(String),
+    /// Some of the user's files are invalid, or not formatted. Has the exit code for failed tests.
+    InvalidFiles(Output),
 }
 
 impl Failure {

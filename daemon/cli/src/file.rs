@@ -1,7 +1,9 @@
-//! Reads the files that users name: scripts, variables, task files and handler files. Errors are complete messages.
+//! Reads and replaces the files that users name: scripts, variables, task files and handler files. Errors are complete messages.
 
+use std::io::{Read as _, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
-use std::{fs, io};
+use std::{fs, io, process};
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -22,6 +24,34 @@ pub(crate) fn read_at_most(path: &Path, limit: u64) -> Result<String, String> {
     let text = fs::read_to_string(path).map_err(fail)?;
     // Notepad and PowerShell start a file with a byte order mark.
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// Reads a script from standard input.
+pub(crate) fn read_input() -> Result<String, String> {
+    let text = io::read_to_string(io::stdin().take(LIMIT));
+    text.map_err(|error| format!("failed to read standard input: {}", plain(&error)))
+}
+
+/// Replaces the content of a file atomically. Its mode stays, and symbolic links are followed.
+pub(crate) fn replace(path: &Path, text: &str) -> Result<(), String> {
+    let fail = |error| format!("failed to write {}: {}", path.display(), plain(&error));
+    let target = fs::canonicalize(path).map_err(fail)?;
+    let old = fs::metadata(&target).map_err(fail)?;
+    let temporary = target.with_file_name(format!(".kapacitor-{}.tmp", process::id()));
+    let mut file = fs::File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&temporary)
+        .map_err(fail)?;
+    // Only root can give a file away.
+    let _ = fchown(&file, Some(old.uid()), Some(old.gid()));
+    let written = file
+        .write_all(text.as_bytes())
+        .and_then(|()| file.set_permissions(old.permissions()))
+        .and_then(|()| file.sync_all())
+        .and_then(|()| fs::rename(&temporary, &target));
+    written.inspect_err(|_| drop(fs::remove_file(&temporary))).map_err(fail)
 }
 
 /// Reads a definition. Unknown keys are errors, because a misspelled key would otherwise be ignored.

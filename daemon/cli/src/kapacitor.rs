@@ -4,11 +4,13 @@
 mod ack;
 mod apply;
 mod backup;
+mod check;
 mod define;
 mod delete;
 mod enable;
 mod export;
 mod flux;
+mod fmt;
 mod history;
 mod import;
 mod level;
@@ -22,8 +24,11 @@ mod show_topic;
 mod stats;
 mod test;
 
+mod compile;
 mod dbrp;
+mod excerpt;
 mod job;
+mod search;
 mod value;
 
 #[cfg(test)]
@@ -55,6 +60,8 @@ pub static KAPACITOR: Tool = Tool {
         silence::ADD,
         silence::LIST,
         silence::END,
+        fmt::COMMAND,
+        check::COMMAND,
         test::COMMAND,
         record::COMMAND,
         replay::RECORDING,

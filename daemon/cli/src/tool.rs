@@ -91,6 +91,9 @@ impl Tool {
             Err(Failure::Error(text)) => Outcome::stderr(failed, format!("Error: {text}\n")),
             Err(Failure::Report(out)) => Outcome::stdout(failed, out),
             Err(Failure::TestsFailed(out)) => Outcome::stdout(EXIT_TESTS_FAILED, out),
+            Err(Failure::InvalidFiles(Output { out, note })) => {
+                Outcome { code: EXIT_TESTS_FAILED, out, err: note }
+            }
         }
     }
 

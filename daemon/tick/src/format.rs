@@ -1,7 +1,10 @@
 //! Prints the tree in Kapacitor's style. Repeated formatting converges, and changes only line breaks.
 
+mod file;
+
 use std::fmt;
 
+pub use self::file::format_file;
 use crate::Diagnostic;
 use crate::ast::{
     Call, ChainOp, Comment, Expr, ExprKind, Lambda, Link, LinkTarget, Statement, StatementKind,

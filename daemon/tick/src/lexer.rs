@@ -73,6 +73,11 @@ impl<'a> Lexer<'a> {
         Lexeme { token, pos: self.pos, text: self.advance(length) }
     }
 
+    /// The text after the last token.
+    pub(crate) fn rest(&self) -> &'a str {
+        self.rest
+    }
+
     /// Consumes and returns `length` bytes.
     fn advance(&mut self, length: usize) -> &'a str {
         let (text, rest) = self.rest.split_at(length);

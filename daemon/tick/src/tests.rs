@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use crate::ast::{Expr, ExprKind};
-use crate::{Inputs, TaskType, evaluate, format, parse, parse_lambda};
+use crate::{Inputs, TaskType, evaluate, format, format_file, parse, parse_lambda};
 use mock::Mock;
 
 /// The (title, script, expectation) of each block; `{CR}` stands for a carriage return.
@@ -257,6 +257,9 @@ fn formatting_settles(script: &str) -> Result<(), TestCaseError> {
     let Ok(mut text) = format(script) else { return Ok(()) };
     let without_space = |text: &str| text.split_whitespace().collect::<String>();
     let first = without_space(&text);
+    let file = format_file(script).map_err(|e| TestCaseError::fail(format!("{script}: {e}")))?;
+    prop_assert_eq!(without_space(&file).len(), first.len(), "{}", script);
+    prop_assert_eq!(format_file(&file), Ok(file), "{}", script);
     for _ in 0..MAX_PASSES {
         let again = format(&text).map_err(|e| TestCaseError::fail(format!("{script}: {e}")))?;
         prop_assert_eq!(without_space(&again), first.as_str(), "{}", script);

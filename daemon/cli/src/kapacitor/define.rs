@@ -4,7 +4,7 @@ use client::HandlerSpec;
 use client::task::{DbRp, DefinitionChange, Task, Template, Vars};
 use serde::Deserialize;
 
-use super::dbrp;
+use super::{compile, dbrp, excerpt};
 use crate::command::{Call, Command, CommandResult, Failure, Output};
 use crate::file;
 use crate::flags::Flag;
@@ -80,9 +80,11 @@ async fn task(call: Call) -> CommandResult {
     let Some(old) = client.find::<Task>(&["tasks", id]).await? else {
         change.id = Some(id.to_owned());
         change.status = Some("disabled".to_owned());
-        return Ok(Output::notes(client.create(&["tasks"], &change).await?));
+        let created = client.create(&["tasks"], &change).await;
+        return Ok(Output::notes(created.map_err(|error| refused(&call, &change, error))?));
     };
-    let notes = client.update(&["tasks", id], &change).await?;
+    let updated = client.update(&["tasks", id], &change).await;
+    let notes = updated.map_err(|error| refused(&call, &change, error))?;
     if old.status == "enabled" && !call.line.is_on("no-reload") {
         client.set_task_enabled(id, false).await?;
         client.set_task_enabled(id, true).await?;
@@ -92,16 +94,15 @@ async fn task(call: Call) -> CommandResult {
 
 async fn template(call: Call) -> CommandResult {
     let [id] = call.exactly("Must provide a template ID.")?;
-    let change = script_change(&call)?;
+    let mut change = script_change(&call)?;
     let client = call.client()?;
-    match client.find::<Template>(&["templates", id]).await? {
-        Some(_) => client.update(&["templates", id], &change).await?,
-        None => {
-            client
-                .create(&["templates"], &DefinitionChange { id: Some(id.into()), ..change })
-                .await?
-        }
+    let defined = if client.find::<Template>(&["templates", id]).await?.is_some() {
+        client.update(&["templates", id], &change).await
+    } else {
+        change.id = Some(id.to_owned());
+        client.create(&["templates"], &change).await
     };
+    defined.map_err(|error| refused(&call, &change, error))?;
     Ok(Output::default())
 }
 
@@ -110,6 +111,25 @@ async fn handler(call: Call) -> CommandResult {
     let spec: HandlerSpec = file::decode_definition(name, &HandlerSpec::KEYS)?;
     spec.validate().map_err(|why| format!("invalid handler spec: {why}"))?;
     Ok(Output::notes(call.client()?.define_handler(&spec).await?))
+}
+
+/// Adds the line of `-tick` that a member's error is about. The API returns only a text, so the script is compiled
+/// here to find the same error with its position.
+fn refused(call: &Call, change: &DefinitionChange, error: client::Error) -> Failure {
+    let Some((name, script)) = call.value("tick").zip(change.script.as_deref()) else {
+        return error.into();
+    };
+    let vars = serde_json::json!(change.vars);
+    let vars = vars.as_object().and_then(|vars| client::vars::from_json(vars).ok());
+    let text = error.to_string();
+    let same = [compile::template(script), compile::task(script, &vars.unwrap_or_default())]
+        .into_iter()
+        .filter_map(Result::err)
+        .find(|found| found.line > 0 && text.contains(&found.message));
+    match same {
+        Some(found) => format!("{text}\n{}", excerpt::point_at(name, script, &found)).into(),
+        None => error.into(),
+    }
 }
 
 /// Reads `-tick` and `-type`.

@@ -26,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
 
 use self::report::Outcome;
+pub(super) use self::script::Script;
 use self::suites::Suites;
 use crate::command::{Call, Command, CommandResult, Failure};
 use crate::flags::Flag;

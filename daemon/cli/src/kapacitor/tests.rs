@@ -530,3 +530,22 @@ fn a_flag_takes_a_value_in_every_command_or_in_none() {
         }
     }
 }
+
+#[test]
+fn a_refused_script_is_shown_with_a_caret() {
+    let fake = FakeMember::start(|request| match &request.line {
+        line if line.starts_with("GET") => (404, OURS, error("none exists")),
+        _ => (400, OURS, error("invalid TICKscript: invalid var type \"text\"")),
+    });
+    let message = "Error: invalid TICKscript: invalid var type \"text\"\n";
+    for (script, end) in [
+        ("var a text\nstream|log()", "/a.tick:1:7\n  1 | var a text\n    |       ^\n"),
+        // The member's error is about something else.
+        ("stream|form()", message),
+    ] {
+        for words in ["define a -tick @a.tick", "define-template a -tick @a.tick"] {
+            let Outcome { code, err, .. } = run_with(&fake, words, &[("a.tick", script)]);
+            assert!(code == 3 && err.starts_with(message) && err.ends_with(end), "{words}: {err}");
+        }
+    }
+}

@@ -18,7 +18,7 @@ use super::script::Script;
 use super::sentence;
 use super::suite::Vars;
 use crate::command::{Call, CommandResult, Failure, Output};
-use crate::kapacitor::define;
+use crate::kapacitor::{define, excerpt};
 use crate::table::{left, render, right};
 use crate::{dates, file, terminal};
 
@@ -153,7 +153,7 @@ fn plan(call: &Call, name: &str, vars: &Vars) -> Result<Script, Failure> {
     let text = file::read(name)?;
     let task = Path::new(name).file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
     let script = Script::plan(&task, &text, vars, &define::dbrp_flags(call)?);
-    script.map_err(|why| Failure::Error(format!("{name}: {why}")))
+    script.map_err(|error| Failure::Error(excerpt::describe(name, &text, &error)))
 }
 
 impl Rule {

@@ -48,7 +48,7 @@ impl Outcome {
     /// Describes the failure.
     pub(super) fn difference(&self) -> String {
         match &self.result {
-            Err(mistake) => format!("  {mistake}\n"),
+            Err(mistake) => format!("  {}\n", mistake.replace('\n', "\n  ")),
             Ok(verdict) => {
                 let causes = verdict.causes.iter().map(|cause| format!("  {cause}\n"));
                 causes.chain([timeline(&verdict.rows), notes(verdict)]).collect()

@@ -5,19 +5,20 @@ use std::sync::Arc;
 
 use alert::HandlerSpec;
 use client::task::DbRp;
-use engine::{Definition, Filter, Functions, Inhibitors, Plan, Settings, Sideloads};
+use engine::{Filter, Inhibitors, Plan, Settings, Sideloads};
 use model::{Duration, Str, Time};
 use receiver::{Options, Sections};
 use replay::{Player, Receivers};
 use serde_yaml::Value as Yaml;
 use tick::ast::{ExprKind, LinkTarget, Program, StatementKind};
-use tick::{Lambda, Pattern, TaskType, Value, Var, VarType};
+use tick::{Diagnostic, Lambda, Pattern, TaskType, Value, Var, VarType};
 
 use super::sideload::SideloadFiles;
 use super::suite::Vars;
+use crate::kapacitor::compile::{self, unplaced};
 
 /// A task that can be started many times.
-pub(super) struct Script {
+pub(in crate::kapacitor) struct Script {
     plan: Plan,
     settings: Settings,
 }
@@ -30,26 +31,27 @@ impl Script {
         text: &str,
         vars: &Vars,
         places: &[DbRp],
-    ) -> Result<Self, String> {
-        let program = tick::parse(text).map_err(|e| e.to_string())?;
+    ) -> Result<Self, Diagnostic> {
+        let program = tick::parse(text)?;
         if let Some(udf) = program.udfs().first() {
-            return Err(format!("@{udf}() is a user-defined function, which tests cannot run"));
+            let text = format!("@{udf}() is a user-defined function, which tests cannot run");
+            return Err(unplaced(text));
         }
-        let task_type = program.task_type();
-        let task_type = task_type.ok_or(
-            "a script must use either `stream` or `batch`, but this one has neither, or both",
-        )?;
-        let functions = &Functions::new();
-        let build = |vars: &BTreeMap<String, Var>, template| {
-            let definition = Definition { task_type, vars, template, functions, deadman: None };
-            Plan::build(text, definition).map_err(|e| e.to_string())
-        };
         let given = if vars.is_empty() {
             BTreeMap::new()
         } else {
-            read_vars(vars, build(&BTreeMap::new(), true)?.vars())?
+            read_vars(vars, compile::template(text)?.vars()).map_err(unplaced)?
         };
-        let plan = build(&given, false)?;
+        Self::new(task, &program, compile::task(text, &given)?, places).map_err(unplaced)
+    }
+
+    /// Makes up the configuration that a plan needs. Fails if it cannot start all the same.
+    pub(in crate::kapacitor) fn new(
+        task: &str,
+        program: &Program,
+        plan: Plan,
+        places: &[DbRp],
+    ) -> Result<Self, String> {
         let mut dbrps = plan.dbrps().to_vec();
         if dbrps.is_empty() {
             dbrps.extend(places.iter().map(|at| (at.db.as_str().into(), at.rp.as_str().into())));
@@ -57,7 +59,7 @@ impl Script {
         if dbrps.is_empty() {
             dbrps.push(default_dbrp(&plan));
         }
-        let named = |property| named(&program, property, plan.vars());
+        let named = |property| named(program, property, plan.vars());
         let settings = Settings {
             sections: Arc::new(sections(&named("endpoint"), &named("cluster"))),
             influxdbs: named("cluster").into_iter().chain(["".into()]).collect(),
@@ -220,6 +222,7 @@ mod tests {
 
     fn plan(script: &str, vars: &str) -> Result<Script, String> {
         Script::plan("t", script, &serde_yaml::from_str(vars).expect(vars), &[])
+            .map_err(|e| e.message)
     }
 
     #[test]

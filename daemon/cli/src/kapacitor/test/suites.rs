@@ -1,7 +1,6 @@
 //! Finds test files and runs them. A script is planned once for all tests that give it the same vars.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,12 +13,10 @@ use super::report::Outcome;
 use super::script::Script;
 use super::suite::{FileError, Suite, Test, Vars};
 use crate::file;
+use crate::kapacitor::{excerpt, search};
 
 /// Folders are searched for files with these endings.
 const ENDINGS: [&str; 2] = [".test.yaml", ".test.yml"];
-
-/// Maximum depth of that search.
-const MAX_DEPTH: usize = 32;
 
 /// Runs tests. Caches planned scripts, and records the files it reads.
 #[derive(Default)]
@@ -37,37 +34,8 @@ struct Opened {
 
 /// Returns the files among `paths`, and the test files inside the folders.
 pub(super) fn find(paths: &[String]) -> Result<Vec<PathBuf>, String> {
-    let mut files = Vec::new();
-    for path in paths {
-        let missing = |e: std::io::Error| format!("{path}: {}", file::plain(&e));
-        if fs::metadata(path).map_err(missing)?.is_dir() {
-            let before = files.len();
-            search(Path::new(path), MAX_DEPTH, &mut files).map_err(missing)?;
-            if files.len() == before {
-                return Err(format!("{path} contains no *{} files", ENDINGS[0]));
-            }
-        } else {
-            files.push(path.into());
-        }
-    }
-    Ok(files)
-}
-
-fn search(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
-    let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        // Symbolic links are not followed, because they may form a cycle.
-        if entry.file_type()?.is_dir() {
-            if depth > 0 && !name.starts_with('.') {
-                search(&entry.path(), depth - 1, files)?;
-            }
-        } else if ENDINGS.iter().any(|ending| name.ends_with(ending)) {
-            files.push(entry.path());
-        }
-    }
-    Ok(())
+    let is_test = |path: &Path| ENDINGS.iter().any(|end| path.to_string_lossy().ends_with(end));
+    search::find(paths, is_test, "*.test.yaml files")
 }
 
 impl Suites {
@@ -154,7 +122,7 @@ fn plan(
     let text = file::read(&name)?;
     let stem = path.file_stem().map(|stem| stem.to_string_lossy()).unwrap_or_default();
     let script = Script::plan(task.unwrap_or(&stem), &text, vars, places);
-    script.map_err(|why| format!("{name}: {why}"))
+    script.map_err(|error| excerpt::describe(&name, &text, &error))
 }
 
 /// The line number and the first line of text of each `name:` in a file.

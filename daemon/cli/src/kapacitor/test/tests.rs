@@ -141,7 +141,7 @@ fn failures_come_with_explanations() {
                     expected  got
               > 0s  CRITICAL  -
 
-              Log, 0s: eval2: error evaluating expression: left reference value "v" is missing value (9 times)
+              Log, 0s: eval2: line 1: error evaluating expression: left reference value "v" is missing value (the point has w) (9 times)
 
             FAILED  m.test.yaml:10: no such output
               the script has no httpOut('nov'): did you mean now?
@@ -233,7 +233,7 @@ fn a_test_fails_if_no_data_reach_the_alert() {
               no point reached the rule: it reads `cpu` of telegraf.autogen, but the points are in `cpu` of other.autogen
             FAILED  m.test.yaml:12: wrong field
               `usage_idle` is missing from the points that mean3 receives: they have `usage_idel`
-              Log, 5m: mean3: field usage_idle missing from point cannot aggregate (5 times)
+              Log, 5m: mean3: line 1: field usage_idle missing from point cannot aggregate (did you mean "usage_idel"?) (5 times)
 
             FAILED  m.test.yaml:14: wrong tag
               alert4 received no data: from1 filtered out all points: add one that matches its measurement and `where`
@@ -545,7 +545,8 @@ fn follow(folder: &Path, block: &str) -> String {
             }
             ["kapacitor", words @ ..] => {
                 let outcome = run(folder, words);
-                assert!(outcome.err.is_empty(), "{line}: {}", outcome.err);
+                assert!(outcome.code <= 1, "{line}: {}", outcome.err);
+                said += &outcome.err.replace(&format!("{}/", folder.display()), "");
                 said += &outcome.out;
             }
             _ => panic!("unknown command {line:?}"),

@@ -1,0 +1,211 @@
+//! `kapacitor check PATH…`: finds the errors in scripts, task files and handler files that no configuration can mend.
+//!
+//! The name of a file's folder says what the file is, as for `kapacitor apply`. A script in any other folder is a
+//! template if it has a var without a value, and otherwise a task.
+
+mod place;
+mod script;
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::{self, Path, PathBuf};
+use std::sync::Arc;
+
+use client::definition::{InvalidDefinition, TaskRequest};
+use client::folder::{self, HANDLERS, SUBFOLDERS, TASKS, TEMPLATES};
+use notify::{Handler, HandlerError};
+use receiver::KindError;
+use tick::Diagnostic;
+
+use super::{excerpt, search};
+use crate::command::{Call, Command, CommandResult, Failure, Output};
+use crate::file;
+
+pub(crate) const COMMAND: Command = Command {
+    name: "check",
+    arguments: "<files or folders>",
+    about: "Checks TICKscripts, task files and handler files without a server.\n\
+            Folders are searched for .tick files, and for the files in tasks and handlers that apply would read.\n\
+            Prints the first error of each file, and exits with 1 if there are any.",
+    flags: &[],
+    run: |call| Box::pin(async move { run(&call) }),
+};
+
+fn run(call: &Call) -> CommandResult {
+    if call.line.arguments.is_empty() {
+        return Err(Failure::usage("Must provide a file or a folder."));
+    }
+    let is_wanted = |path: &Path| search::is_script(path) || subfolder_of(path).is_some();
+    let files = search::find(&call.line.arguments, is_wanted, "scripts, tasks or handlers")?;
+    let mut checker = Checker::default();
+    let errors: Vec<String> = files.iter().filter_map(|path| checker.check(path).err()).collect();
+    let notes = Output::notes(checker.notes);
+    let valid = files.len() - errors.len();
+    if errors.is_empty() {
+        return Ok(Output { out: format!("{valid} valid\n"), ..notes });
+    }
+    let out = format!("{} invalid, {valid} valid\n", errors.len());
+    Err(Failure::InvalidFiles(Output { out, note: errors.join("\n") + "\n" + &notes.note }))
+}
+
+/// The folder of definitions that a file belongs to, and the subfolder that it is in.
+fn subfolder_of(file: &Path) -> Option<(PathBuf, &'static str)> {
+    let file = path::absolute(file).ok()?;
+    let parent = file.parent()?;
+    let (name, _) = SUBFOLDERS.into_iter().find(|(name, _)| parent.ends_with(name))?;
+    Some((parent.parent()?.to_owned(), name)).filter(|_| folder::takes(name, &file))
+}
+
+/// A file and its content.
+struct Source<'a> {
+    path: &'a Path,
+    name: String,
+    text: String,
+}
+
+impl Source<'_> {
+    fn script_error(&self, error: &Diagnostic) -> String {
+        excerpt::describe(&self.name, &self.text, error)
+    }
+
+    fn error(&self, error: InvalidDefinition) -> String {
+        self.script_error(&place::locate(&self.text, error))
+    }
+}
+
+#[derive(Default)]
+struct Checker {
+    /// The file of each definition so far, by its folder, subfolder and id.
+    defined: BTreeMap<(PathBuf, &'static str, String), PathBuf>,
+    notes: Vec<String>,
+}
+
+impl Checker {
+    /// Returns the first error of a file, ready to be shown.
+    fn check(&mut self, path: &Path) -> Result<(), String> {
+        let name = search::shown(path);
+        let source = &Source { path, text: file::read(&name)?, name };
+        match subfolder_of(path) {
+            Some((_, TEMPLATES)) => {
+                check_id("template", &folder::stem(path)).map_err(|error| source.error(error))?;
+                self.note_functions(source, &source.text);
+                script::check_template(&source.text).map_err(|error| source.script_error(&error))
+            }
+            Some((root, TASKS)) => self.check_task(source, &root),
+            // No line is shown, because it may contain a secret.
+            Some((root, _)) => self.check_handler(source, &root).map_err(|error| {
+                excerpt::headline(&source.name, &place::locate(&source.text, error))
+            }),
+            None if search::is_script(path) => {
+                self.note_functions(source, &source.text);
+                script::check_alone(&source.text).map_err(|error| source.script_error(&error))
+            }
+            None => Err(format!(
+                "{}: expected a .tick file, or a YAML or JSON file in a folder named {TASKS} or {HANDLERS}",
+                source.name
+            )),
+        }
+    }
+
+    fn check_task(&mut self, source: &Source<'_>, root: &Path) -> Result<(), String> {
+        let invalid = |error| source.error(error);
+        let mut task = folder::parse_task(source.path, &source.text).map_err(invalid)?;
+        check_id("task", &task.id).map_err(invalid)?;
+        self.define(source, root, TASKS, task.id.clone()).map_err(invalid)?;
+        let template = format!("{TEMPLATES}/{}.tick", task.template_id);
+        if !task.template_id.is_empty() {
+            task.script = read_template(root, &template).map_err(invalid)?;
+        } else if task.script.is_empty() {
+            return Err(invalid(InvalidDefinition::whole(
+                "a task needs a script or a template-id",
+            )));
+        }
+        self.note_functions(source, &task.script);
+        let in_script = |error: Diagnostic| match &*task.template_id {
+            _ if search::is_script(source.path) => source.script_error(&error),
+            "" => invalid(InvalidDefinition::key("script", error.message)),
+            _ => {
+                invalid(InvalidDefinition::key("template-id", excerpt::headline(&template, &error)))
+            }
+        };
+        let program = tick::parse(&task.script).map_err(in_script)?;
+        let vars = script::read_vars(&program, &task.vars).map_err(invalid)?;
+        let checked = script::check_task(&task.script, &vars, &task.dbrps);
+        checked.map_err(in_script)?;
+        check_dbrps(&task, !program.dbrps().is_empty()).map_err(invalid)
+    }
+
+    fn check_handler(&mut self, source: &Source<'_>, root: &Path) -> Result<(), InvalidDefinition> {
+        let spec = Arc::new(folder::parse_handler(&source.text)?.0);
+        spec.validate().map_err(|error| InvalidDefinition::whole(error.to_string()))?;
+        self.define(source, root, HANDLERS, format!("{}/{}", spec.topic, spec.id))?;
+        let handler = Handler::compile(spec.clone()).map_err(|error| {
+            let key = match error {
+                HandlerError::Kind(KindError::Unknown(_)) => "kind",
+                HandlerError::Kind(_) | HandlerError::Cycle { .. } => "options",
+                HandlerError::Match(_) => "match",
+                HandlerError::Policy(_) => "notify",
+            };
+            InvalidDefinition::key(key, folder::hide_options(&spec, error.to_string()))
+        })?;
+        self.notes.extend(handler.advice().map(|advice| format!("{}: {advice}", source.name)));
+        Ok(())
+    }
+
+    /// Fails if another file of the folder has the same id.
+    fn define(
+        &mut self,
+        source: &Source<'_>,
+        root: &Path,
+        subfolder: &'static str,
+        id: String,
+    ) -> Result<(), InvalidDefinition> {
+        let first = self.defined.entry((root.to_owned(), subfolder, id));
+        let first = first.or_insert_with(|| source.path.to_owned());
+        if first.file_name() == source.path.file_name() {
+            return Ok(());
+        }
+        let text = format!("{} defines the same ID: remove one of them", search::shown(first));
+        Err(InvalidDefinition::key("id", text))
+    }
+
+    fn note_functions(&mut self, source: &Source<'_>, script: &str) {
+        if let Some(udf) = tick::parse(script).ok().and_then(|it| it.udfs().pop_first()) {
+            self.notes.push(format!(
+                "{}: only the syntax was checked, because @{udf}() is a user-defined function",
+                source.name
+            ));
+        }
+    }
+}
+
+fn check_id(noun: &str, id: &str) -> Result<(), InvalidDefinition> {
+    let checked = model::check_name(&format!("{noun} ID"), id, "-._");
+    checked.map_err(|error| InvalidDefinition::key("id", error))
+}
+
+fn read_template(root: &Path, name: &str) -> Result<String, InvalidDefinition> {
+    let path = root.join(name);
+    let text = if path.exists() {
+        file::read(&path.to_string_lossy())
+    } else {
+        Err(format!("unknown template {}: add {name}", folder::stem(&path)))
+    };
+    text.map_err(|error| InvalidDefinition::key("template-id", error))
+}
+
+/// Either the script or the task file must name the databases.
+fn check_dbrps(task: &TaskRequest, script_has_some: bool) -> Result<(), InvalidDefinition> {
+    match (script_has_some, task.dbrps.is_empty()) {
+        (false, true) => Err(InvalidDefinition::whole(
+            "the task has no database: begin the script with a line such as dbrp \"telegraf\".\"autogen\", \
+             or set dbrps in a task file",
+        )),
+        (true, false) => {
+            Err(InvalidDefinition::key("dbrps", "the script has a dbrp statement: remove dbrps"))
+        }
+        _ => Ok(()),
+    }
+}

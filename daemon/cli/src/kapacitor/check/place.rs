@@ -1,0 +1,39 @@
+//! Finds the line and column of an error in a YAML or JSON file. The parser keeps no positions, so keys are searched for
+//! in the text.
+
+use client::definition::{InvalidDefinition, Place};
+use tick::Diagnostic;
+
+use crate::kapacitor::compile::unplaced;
+
+pub(super) fn locate(text: &str, error: InvalidDefinition) -> Diagnostic {
+    let InvalidDefinition { message, place } = error;
+    let offset = match place {
+        Place::Whole => None,
+        Place::Key(key) => find_key(text, 0, &key),
+        Place::Var(name) => find_key(text, 0, "vars").and_then(|at| find_key(text, at, &name)),
+        Place::Offset(offset) => Some(text.floor_char_boundary(offset)),
+    };
+    let Some(offset) = offset else { return unplaced(message) };
+    let line = text[..offset].matches('\n').count() as u32 + 1;
+    let column = line_before(text, offset).len() as u32 + 1;
+    let message = message.replacen(&format!(" at line {line} column {column}"), "", 1);
+    Diagnostic { message, line, column }
+}
+
+/// The offset of a key after `from`. Of several, it is the first of the least indented ones.
+fn find_key(text: &str, from: usize, key: &str) -> Option<usize> {
+    const QUOTES: [char; 2] = ['"', '\''];
+    let is_key = |at: &usize| {
+        let before = line_before(text, *at).trim_end_matches(QUOTES).trim_end();
+        let after = text[at + key.len()..].trim_start_matches(QUOTES).trim_start();
+        (before.is_empty() || before.ends_with(['{', ','])) && after.starts_with(':')
+    };
+    let found = text[from..].match_indices(key).map(|(at, _)| from + at).filter(is_key);
+    found.min_by_key(|at| line_before(text, *at).bytes().take_while(|c| *c == b' ').count())
+}
+
+/// The part of a line that is before `offset`.
+fn line_before(text: &str, offset: usize) -> &str {
+    text[..offset].rsplit('\n').next().unwrap_or_default()
+}

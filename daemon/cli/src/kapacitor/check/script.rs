@@ -1,0 +1,61 @@
+//! Checks a script as a template or as a task. Only members know the options of user-defined functions, so a script
+//! that calls one is only parsed.
+
+use std::collections::BTreeMap;
+
+use client::definition::InvalidDefinition;
+use client::task::DbRp;
+use serde_json::{Map, Value as Json};
+use tick::ast::{Program, StatementKind};
+use tick::{Diagnostic, TaskType, Var};
+
+use crate::kapacitor::compile::{self, unplaced};
+use crate::kapacitor::test::Script;
+
+/// Checks a script that is not in a folder of definitions.
+pub(super) fn check_alone(script: &str) -> Result<(), Diagnostic> {
+    let statements = tick::parse(script)?.statements;
+    if statements.iter().any(|it| matches!(it.kind, StatementKind::TypeDeclaration { .. })) {
+        check_template(script)
+    } else {
+        check_task(script, &BTreeMap::new(), &[])
+    }
+}
+
+pub(super) fn check_template(script: &str) -> Result<(), Diagnostic> {
+    if !tick::parse(script)?.udfs().is_empty() {
+        return Ok(());
+    }
+    compile::template(script)?.check_templates().map_err(unplaced)
+}
+
+/// Compiles a task, and starts it with the configuration that it asks for.
+pub(super) fn check_task(
+    script: &str,
+    vars: &BTreeMap<String, Var>,
+    dbrps: &[DbRp],
+) -> Result<(), Diagnostic> {
+    let program = tick::parse(script)?;
+    if !program.udfs().is_empty() {
+        return Ok(());
+    }
+    let plan = compile::task(script, vars)?;
+    // A query starts only if its database is one of the task's.
+    if plan.task_type() == TaskType::Batch && plan.dbrps().is_empty() && dbrps.is_empty() {
+        return plan.check_nodes().map_err(unplaced);
+    }
+    Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
+}
+
+/// Parses the vars of a task file. The script must declare them.
+pub(super) fn read_vars(
+    program: &Program,
+    given: &Map<String, Json>,
+) -> Result<BTreeMap<String, Var>, InvalidDefinition> {
+    let declared = program.declared_vars();
+    let names = || declared.iter().map(|var| &*var.name);
+    match given.keys().find(|name| !names().any(|known| known == name.as_str())) {
+        Some(name) => Err(InvalidDefinition::var(name, tick::unknown_var(name, names()))),
+        None => client::vars::from_json(given),
+    }
+}
