@@ -848,7 +848,7 @@ spec:
   dbrps:
   - db: telegraf
     rp: autogen
-  enabled: false
+  enabled: true
 ---
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorTemplate

@@ -14,6 +14,26 @@ use crate::influxdb::inventory::Inventory;
 /// Maximum number of existing names that a remedy lists.
 const SHOWN: usize = 5;
 
+/// The measurements that the rules in `library/` read. They are no typos, although `net` resembles `mem`.
+const LIBRARY_MEASUREMENTS: [&str; 16] = [
+    "cpu",
+    "disk",
+    "docker_container_health",
+    "docker_container_status",
+    "http_response",
+    "influxdb_httpd",
+    "kubernetes_deployment",
+    "kubernetes_node",
+    "kubernetes_pod_container",
+    "mem",
+    "net",
+    "ping",
+    "postgresql",
+    "system",
+    "systemd_units",
+    "x509_cert",
+];
+
 /// A likely mistake in a task or handler that was accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}: {remedy}")]
@@ -32,7 +52,7 @@ pub(crate) enum FindingKind {
     ExcludedData,
     /// No InfluxDB has the database, retention policy or measurement.
     MissingData,
-    /// The measurement is missing, but no similar name exists: its first points may still arrive.
+    /// The measurement is missing, but does not look like a typo: its first points may still arrive.
     NoDataYet,
     /// A handler needs a section of kapacitor.conf that is missing or disabled.
     MissingSection,
@@ -155,7 +175,8 @@ fn missing<'a>(
         for name in names.filter(|name| !name.is_empty() && database.lacks(name)) {
             let what = format!("measurement {name:?} in database {db:?}");
             let mut finding = missing_data(&what, name, &database.measurements);
-            if nearest(name, database.measurements.iter().map(String::as_str)).is_none() {
+            let similar = nearest(name, database.measurements.iter().map(String::as_str));
+            if similar.is_none() || LIBRARY_MEASUREMENTS.contains(&name) {
                 finding.kind = FindingKind::NoDataYet;
             }
             found.push(([db, rp, name], finding));
@@ -211,4 +232,21 @@ pub(crate) fn missing_section(sections: &Sections, action: &Action) -> Option<Fi
         text: format!("{kind} alerts cannot be sent: {why}"),
         remedy: format!("set up {section} in kapacitor.conf"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_measurements_of_the_library_are_listed() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../library/templates");
+        let mut read = BTreeSet::new();
+        for file in std::fs::read_dir(folder).expect("the library") {
+            let script = std::fs::read_to_string(file.expect("readable").path()).expect("readable");
+            let calls = script.split(".measurement('").skip(1);
+            read.extend(calls.filter_map(|rest| Some(rest.split_once('\'')?.0.to_owned())));
+        }
+        assert_eq!(Vec::from_iter(read), LIBRARY_MEASUREMENTS);
+    }
 }

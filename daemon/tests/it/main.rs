@@ -16,6 +16,7 @@ mod limits;
 mod load;
 mod managed;
 mod outgoing;
+mod pending;
 mod permission;
 mod problems;
 mod restart;

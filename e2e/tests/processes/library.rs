@@ -89,13 +89,13 @@ fn one_command_installs_the_library_and_all_tasks_run() {
     let said = apply(&member, &library);
     assert!(said.contains(&format!("Created {}, changed 0", 2 * count)), "{said}");
     assert_eq!(apply(&member, &library), "Nothing changes.\n");
-    all_run_except(&member, count, &["memory-by-host", "network-errors"]);
+    all_run_except(&member, count, &["memory-by-host"]);
 
     let limits = tempfile::tempdir().expect("a folder");
     let source = format!("file://{}", limits.path().display());
     let vars = json!({"vars": {"limits": {"type": "string", "value": source}}});
     member.send("PATCH", "/tasks/memory-by-host", &vars).expect("changed");
-    let said = member.cli(&["enable", "memory-by-host", "network-errors"]);
+    let said = member.cli(&["enable", "memory-by-host"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     all_run_except(&member, count, &[]);
 

@@ -11,7 +11,7 @@ use crate::controller::desired::Desired;
 use crate::definitions::DefinitionSpec;
 
 /// Folders with resources, from the root of the project.
-const FOLDERS: [&str; 2] = ["examples", "e2e/tests/charts/renders/kapacitor"];
+const FOLDERS: [&str; 3] = ["examples", "library", "e2e/tests/charts/renders/kapacitor"];
 
 /// The metadata of the operator's chart.
 const OPERATOR_CHART: &str = "charts/kapacitor-operator/Chart.yaml";
