@@ -342,21 +342,25 @@ impl Plan {
 
     /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in the options of
     /// outputs.
-    pub fn check_nodes(&self) -> Result<(), String> {
+    pub fn check_nodes(&self) -> Result<(), PlanError> {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
         for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
             let name = &node.name;
             let label = node.kind.label;
             let is_batch = self.task_type == TaskType::Batch;
-            node.definition.start(&StartContext { settings, name, label, is_batch })?;
+            let started = node.definition.start(&StartContext { settings, name, label, is_batch });
+            started.map_err(|error| PlanError::at(node.pos, error))?;
         }
         Ok(())
     }
 
     /// Checks the templates of its alerts.
-    pub fn check_templates(&self) -> Result<(), String> {
-        self.all::<Alert>().try_for_each(Alert::check_templates)
+    pub fn check_templates(&self) -> Result<(), PlanError> {
+        self.nodes.iter().try_for_each(|node| {
+            let checked = node.get().map_or(Ok(()), Alert::check_templates);
+            checked.map_err(|error| PlanError::at(node.pos, error))
+        })
     }
 
     /// Checks that all inputs of a node have the same edge, and that a UDF gets the edge it wants.

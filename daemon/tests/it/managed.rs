@@ -156,13 +156,16 @@ async fn a_task_fails_while_influxdb_refuses_all_its_points() {
     let urls = format!("[\"{}\"]", Influx::default().start().await);
     let member = Daemon::with(&[
         ("[[influxdb]]", "enabled", "true"),
+        ("[[influxdb]]", "name", "\"own\""),
         ("[[influxdb]]", "disable-subscriptions", "true"),
         ("[[influxdb]]", "urls", &urls),
     ])
     .await;
     let writing_to = |id: &str, database: &str| {
         let script = format!("stream|from()|influxDBOut().database('{database}').buffer(1)");
-        task(id, &script, json!({}))
+        let mut change = task(id, &script, json!({}));
+        change["task"]["influxdb"] = "own".into();
+        change
     };
     let are = async |expect: Json| same(&faults(&member).await, &expect);
     change(&member, json!([writing_to("good", "telegraf"), writing_to("lost", "nodb")])).await;

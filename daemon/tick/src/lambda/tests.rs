@@ -160,6 +160,16 @@ fn a_name_of_a_field_and_a_tag_fails_where_it_is_not_evaluated_too() {
 }
 
 #[test]
+fn arithmetic_with_an_integer_and_a_float_gives_a_float() {
+    check(&[
+        ("\"i\" + \"f\"", "f5.75"),
+        ("2.5 - 1", "f1.5"),
+        ("7 / 2.0", "f3.5"),
+        ("1.0 * 7 / 2", "f3.5"),
+    ]);
+}
+
+#[test]
 fn type_errors_match_kapacitor() {
     check(&[
         (
@@ -171,8 +181,8 @@ fn type_errors_match_kapacitor() {
         ("1 =~ /x/", "! invalid comparison operator =~ for type int"),
         ("5.0 % 2.0", "! invalid math operator % for type float"),
         (
-            "\"i\" + \"f\"",
-            "! mismatched type to binary operator. got int + float. see bool(), int(), float(), string(), duration()",
+            "\"i\" % \"f\"",
+            "! mismatched type to binary operator. got int % float. see bool(), int(), float(), string(), duration()",
         ),
         (
             "\"b\" AND \"i\"",

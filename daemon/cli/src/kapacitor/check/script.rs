@@ -26,7 +26,7 @@ pub(super) fn check_template(script: &str) -> Result<(), Diagnostic> {
     if !tick::parse(script)?.udfs().is_empty() {
         return Ok(());
     }
-    compile::template(script)?.check_templates().map_err(unplaced)
+    compile::template(script)?.check_templates().map_err(|error| error.0)
 }
 
 /// Compiles a task, and starts it with the configuration that it asks for.
@@ -40,9 +40,10 @@ pub(super) fn check_task(
         return Ok(());
     }
     let plan = compile::task(script, vars)?;
+    plan.check_nodes().map_err(|error| error.0)?;
     // A query starts only if its database is one of the task's.
     if plan.task_type() == TaskType::Batch && plan.dbrps().is_empty() && dbrps.is_empty() {
-        return plan.check_nodes().map_err(unplaced);
+        return Ok(());
     }
     Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
 }
