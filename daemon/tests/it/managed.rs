@@ -158,6 +158,7 @@ async fn a_task_fails_while_influxdb_refuses_all_its_points() {
         ("[[influxdb]]", "enabled", "true"),
         ("[[influxdb]]", "name", "\"own\""),
         ("[[influxdb]]", "disable-subscriptions", "true"),
+        ("[[influxdb]]", "compression", "\"none\""),
         ("[[influxdb]]", "urls", &urls),
     ])
     .await;
