@@ -711,56 +711,6 @@ spec:
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorTemplate
 metadata:
-  name: memory-by-host
-spec:
-  script: |
-    // A host uses more memory than its own limit. Input: mem.
-    // The file HOST.yaml in the folder of limits has a line such as: memory_percent: 80
-
-    // The folder of limits. It must exist on each member.
-    var limits = 'file:///etc/kapacitor/limits'
-
-    // The limit in percent for hosts without a file.
-    var crit = 90.0
-
-    // How long the condition must hold.
-    var hold = 5m
-
-    // Limits the rule to some series, by the tags in groupBy.
-    var filter = lambda: TRUE
-
-    // The topic of the alerts.
-    var topic = 'alerts'
-
-    stream
-        |from()
-            .measurement('mem')
-            .groupBy('host')
-        |sideload()
-            .source(limits)
-            .order('{{ .host }}.yaml')
-            .field('memory_percent', crit)
-        |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "host" }}')
-            .message('{{ index .Tags "host" }} uses {{ index .Fields "used_percent" | printf "%.0f" }} % of its memory; its limit is {{ index .Fields "memory_percent" | printf "%.0f" }} %')
-            .crit(lambda: filter AND "used_percent" > "memory_percent")
-            .for(hold)
-            .topic(topic)
----
-apiVersion: kapacitor.dev/v1alpha1
-kind: KapacitorTask
-metadata:
-  name: memory-by-host
-spec:
-  template: memory-by-host
-  dbrps:
-  - db: telegraf
-    rp: autogen
-  enabled: false
----
-apiVersion: kapacitor.dev/v1alpha1
-kind: KapacitorTemplate
-metadata:
   name: memory-low
 spec:
   script: |

@@ -94,7 +94,8 @@ fn the_kubernetes_resources_are_those_of_the_folder() {
     let mut fresh =
         "# Generated from templates/ and tasks/ by: UPDATE=1 cargo test -p cli library\n"
             .to_owned();
-    for rule in names("templates") {
+    // Most namespaces may not read files, so such a resource would never be ready.
+    for rule in names("templates").into_iter().filter(|rule| !script(rule).contains("|sideload(")) {
         let task: Json = serde_yaml::from_str(&read(&format!("tasks/{rule}.yaml"))).expect("YAML");
         assert!(task["vars"].is_null(), "{rule}: defaults belong in the template");
         let (db, rp) = task["dbrps"][0].as_str().and_then(|it| it.split_once('.')).expect("db.rp");
