@@ -10,6 +10,7 @@ use std::time::Duration as Elapsed;
 
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
 
+use crate::column::ColumnBatch;
 use crate::effect::{Answer, Effect, LogLevel, NodeRequest, Token};
 use crate::message::{GroupedPoint, Message, MessageRef, PointView};
 use crate::node::RunningNode;
@@ -51,6 +52,43 @@ pub(crate) enum Doubt {
     Incomplete,
 }
 
+/// How far a window has filled when it emits a batch.
+#[derive(Clone, Copy)]
+pub(crate) struct Filling {
+    /// See [`Out::is_partial`].
+    pub(crate) is_partial: bool,
+    /// [`crate::Settings::has_run`] when it began to fill. Only a new task judges a partial batch, as in the original.
+    pub(crate) has_run: bool,
+}
+
+/// A batch that a window is emitting.
+enum Emitting {
+    Points(Batch),
+    /// See [`crate::column::Column::shared_tags`].
+    Columns { group: Group, shared_tags: Option<Tags> },
+}
+
+impl Emitting {
+    fn group(&self) -> &Group {
+        match self {
+            Self::Points(Batch { group, .. }) | Self::Columns { group, .. } => group,
+        }
+    }
+
+    /// The tags that all its points have, except for those with a key in `known`.
+    fn shared_tags(&self, known: &Tags) -> Option<Tags> {
+        let (tags, others) = match self {
+            Self::Points(batch) => batch.points.split_first().map(|(it, rest)| (&it.tags, rest))?,
+            Self::Columns { shared_tags, .. } => (shared_tags.as_ref()?, &[][..]),
+        };
+        let is_shared = |(key, value): &&(Str, Str)| {
+            let has = |it: &BatchPoint| it.tags.is_same(tags) || it.tags.get(key) == Some(value);
+            known.get(key).is_none() && others.iter().all(has)
+        };
+        Some(tags.iter().filter(is_shared).cloned().collect())
+    }
+}
+
 /// State that all nodes of a task share.
 #[derive(Default)]
 pub(crate) struct Context {
@@ -68,7 +106,7 @@ pub(crate) struct Context {
     /// A window is emitting a batch that does not cover its whole period.
     partial: bool,
     /// The batches that windows are emitting, from the first window to the last.
-    windows: Vec<Batch>,
+    windows: Vec<Emitting>,
     /// The current message derives from rows that a query filled in.
     filled: bool,
     /// The input on which the current message arrives.
@@ -218,13 +256,24 @@ fn deliver(slots: &mut [Slot], message: MessageRef<'_>, context: &mut Context, w
     if slots[0].is_busy() {
         return slots[0].inbox.push_back(message.owned());
     }
+    visit(slots, context, world, |node| dispatch(node, message));
+}
+
+/// Lets the first node of `slots` handle a message, and keeps its statistics.
+#[inline]
+fn visit(
+    slots: &mut [Slot],
+    context: &mut Context,
+    world: &dyn World,
+    handle: impl FnOnce(NodeAndOut<'_>),
+) {
     slots[0].info.collected += 1;
     if !context.timed {
-        return dispatch(first(slots, context, world), message);
+        return handle(first(slots, context, world));
     }
     let siblings = std::mem::take(&mut context.time_in_children);
     let start = world.clock();
-    dispatch(first(slots, context, world), message);
+    handle(first(slots, context, world));
     let total = world.clock().saturating_sub(start);
     slots[0].info.record_time(total.saturating_sub(context.time_in_children));
     context.time_in_children = siblings + total;
@@ -266,29 +315,40 @@ impl Out<'_> {
         self.emit(MessageRef::DeleteGroup(group));
     }
 
-    /// Emits a batch of a window. See [`Out::is_partial`]. Only a new task judges a partial one, as in the original.
-    pub(crate) fn window(&mut self, batch: &Batch, partial: bool, has_run: bool) {
-        let is_doubtful = partial && (has_run || self.sending() == Sending::Nothing);
-        let partial = self.context.partial || partial;
-        let filled = self.context.filled;
-        self.context.windows.push(batch.clone());
-        self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, |out| {
-            out.emit_as(MessageRef::Batch(batch), partial, filled);
+    /// Emits a batch of a window.
+    pub(crate) fn window(&mut self, batch: &Batch, filling: Filling) {
+        self.in_window(Emitting::Points(batch.clone()), filling, |out| out.batch(batch));
+    }
+
+    /// Emits a batch of a window that has only aggregates as children, which never wait, and no watchers.
+    pub(crate) fn columns(&mut self, batch: &ColumnBatch<'_>, filling: Filling) {
+        let shared_tags = batch.columns[0].shared_tags(batch.group);
+        let window = Emitting::Columns { group: batch.group.clone(), shared_tags };
+        self.in_window(window, filling, |Self { info, tail, context, world }| {
+            info.emitted += 1;
+            for Link { node, .. } in &info.children {
+                visit(&mut tail[node - info.id - 1..], context, *world, |(node, mut out)| {
+                    node.columns(batch, &mut out);
+                });
+            }
         });
+    }
+
+    fn in_window(&mut self, window: Emitting, filling: Filling, emit: impl FnOnce(&mut Self)) {
+        let Filling { is_partial, has_run } = filling;
+        let is_doubtful = is_partial && (has_run || self.sending() == Sending::Nothing);
+        let was_partial = self.context.partial;
+        self.context.partial |= is_partial;
+        self.context.windows.push(window);
+        self.with_doubt(if is_doubtful { Doubt::Incomplete } else { Doubt::None }, emit);
         self.context.windows.pop();
+        self.context.partial = was_partial;
     }
 
     /// The tags that a point lacks, and that all points have in the window from which it derives.
     pub(crate) fn window_tags(&self, point: PointView<'_>) -> Tags {
-        let window = self.context.windows.iter().find(|batch| batch.group == *point.group);
-        let Some((first, others)) = window.and_then(|it| it.points.split_first()) else {
-            return Tags::empty();
-        };
-        let is_shared = |(key, value): &&(Str, Str)| {
-            let has = |tags: &Tags| tags.is_same(&first.tags) || tags.get(key) == Some(value);
-            point.tags.get(key).is_none() && others.iter().all(|it| has(&it.tags))
-        };
-        first.tags.iter().filter(is_shared).cloned().collect()
+        let window = self.context.windows.iter().find(|it| it.group() == point.group);
+        window.and_then(|it| it.shared_tags(point.tags)).unwrap_or_default()
     }
 
     /// True if nothing depends on the batches of a window that is filling. They would be most of the work of a history.
@@ -317,20 +377,18 @@ impl Out<'_> {
 
     /// Emits a batch that a query filled in. `stats` and `deadman` do not count it.
     pub(crate) fn filled(&mut self, batch: &Batch) {
-        self.emit_as(MessageRef::Batch(batch), self.context.partial, true);
+        self.emit_as(MessageRef::Batch(batch), true);
     }
 
     /// Emits a message that derives from earlier messages.
     pub(crate) fn held(&mut self, message: &Message) {
-        self.emit_as(message.borrowed(), self.context.partial, false);
+        self.emit_as(message.borrowed(), false);
     }
 
-    fn emit_as(&mut self, message: MessageRef<'_>, partial: bool, filled: bool) {
-        let before = (self.context.partial, self.context.filled);
-        self.context.partial = partial;
-        self.context.filled = filled;
+    fn emit_as(&mut self, message: MessageRef<'_>, filled: bool) {
+        let before = std::mem::replace(&mut self.context.filled, filled);
         self.emit(message);
-        (self.context.partial, self.context.filled) = before;
+        self.context.filled = before;
     }
 
     #[inline]

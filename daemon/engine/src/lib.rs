@@ -12,6 +12,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod advice;
+mod column;
 mod effect;
 mod graph;
 mod group;
@@ -21,6 +22,7 @@ mod message;
 mod node;
 mod plan;
 mod seen;
+mod selector;
 mod series;
 mod size;
 mod snapshot;

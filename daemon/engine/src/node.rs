@@ -57,6 +57,7 @@ use tick::Signature;
 pub(crate) use self::property::{Args, Properties, Property, QUIET};
 use self::transform::{Step, Transform};
 use crate::ClockStep;
+use crate::column::{ColumnBatch, Reading};
 use crate::effect::Answer;
 use crate::graph::Out;
 use crate::message::GroupedPoint;
@@ -212,6 +213,11 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Lookback::None
     }
 
+    /// What it reads of a batch, if a column can hold that. It then implements [`RunningNode::columns`].
+    fn reading(&self) -> Option<Reading> {
+        None
+    }
+
     /// The time between two of its results for a group, if the node sets that.
     fn interval(&self) -> Option<Duration> {
         None
@@ -244,6 +250,8 @@ pub(crate) struct StartContext<'a> {
     pub(crate) label: &'static str,
     /// True in a batch task.
     pub(crate) is_batch: bool,
+    /// See [`crate::plan::PlannedNode::readings`].
+    pub(crate) readings: &'a [Reading],
 }
 
 /// A node in a running task: a state machine that receives messages in order and emits through
@@ -259,6 +267,9 @@ pub(crate) trait RunningNode: Send {
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
         out.batch(batch);
     }
+
+    /// Receives a batch of a window that holds what [`NodeDefinition::reading`] asked for.
+    fn columns(&mut self, _batch: &ColumnBatch<'_>, _out: &mut Out<'_>) {}
 
     /// No data of `group` older than `time` will follow.
     fn barrier(&mut self, group: &Group, time: Time, out: &mut Out<'_>) {

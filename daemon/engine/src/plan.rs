@@ -16,6 +16,7 @@ use tick::{Diagnostic, Inputs, TaskType, Var};
 use self::builder::PlanBuilder;
 use self::fingerprint::Calls;
 pub(crate) use self::lookback::Lookback;
+use crate::column::Reading;
 use crate::node::alert::Alert;
 use crate::node::from::FromDefinition;
 use crate::node::http_out::HttpOut;
@@ -26,7 +27,7 @@ use crate::node::query::{PastQueries, QueryDefinition};
 use crate::node::sideload::SideloadDefinition;
 use crate::node::udf::UdfCall;
 use crate::node::where_::Where;
-use crate::node::{Edge, NodeDefinition, NodeKind, StartContext};
+use crate::node::{Edge, NodeDefinition, NodeKind, RunningNode, StartContext};
 use crate::tag_filter::TagFilter;
 use crate::task::Settings;
 use crate::task_index::Filter;
@@ -85,6 +86,8 @@ pub(crate) struct PlannedNode {
     pub(crate) children: Vec<Link>,
     /// The `stats` nodes that observe its output.
     pub(crate) watchers: Vec<usize>,
+    /// For a window: the columns that it holds, sorted. Empty if a node needs its whole points.
+    pub(crate) readings: Vec<Reading>,
     /// How far this node and its ancestors can move times forward.
     pub(crate) lead: Duration,
     /// Total number of arguments in its property calls.
@@ -99,6 +102,16 @@ impl PlannedNode {
     /// The nodes whose output it gets.
     fn inputs(&self) -> impl Iterator<Item = usize> {
         self.parents.iter().copied().chain(self.watched)
+    }
+
+    pub(crate) fn start(
+        &self,
+        settings: &Settings,
+        task_type: TaskType,
+    ) -> Result<Box<dyn RunningNode>, String> {
+        let Self { name, kind, readings, .. } = self;
+        let is_batch = task_type == TaskType::Batch;
+        self.definition.start(&StartContext { settings, name, label: kind.label, is_batch, readings })
     }
 
     /// Returns the definition if it has this type.
@@ -346,11 +359,7 @@ impl Plan {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
         for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
-            let name = &node.name;
-            let label = node.kind.label;
-            let is_batch = self.task_type == TaskType::Batch;
-            let started = node.definition.start(&StartContext { settings, name, label, is_batch });
-            started.map_err(|error| PlanError::at(node.pos, error))?;
+            node.start(settings, self.task_type).map_err(|error| PlanError::at(node.pos, error))?;
         }
         Ok(())
     }

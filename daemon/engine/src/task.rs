@@ -34,7 +34,7 @@ use crate::effect::{Answer, Effect, Token};
 use crate::graph::{Context, Graph, Slot};
 use crate::message::GroupedPoint;
 use crate::node::deadman::DeadmanTexts;
-use crate::node::{StartContext, ensure};
+use crate::node::ensure;
 use crate::plan::Plan;
 use crate::seen::Seen;
 use crate::udf::FromAgent;
@@ -205,12 +205,9 @@ impl Task {
         plan.check_edges()?;
         // The times of a replay are unrelated to the clock.
         let lead = if settings.replay.is_none() { MAX_AHEAD } else { Duration(i64::MAX) };
-        let is_batch = plan.task_type() == tick::TaskType::Batch;
         let mut slots = Vec::with_capacity(plan.nodes.len());
         for node in plan.ordered() {
-            let start =
-                StartContext { settings, name: &node.name, label: node.kind.label, is_batch };
-            slots.push(Slot::new(node, node.definition.start(&start)?, lead));
+            slots.push(Slot::new(node, node.start(settings, plan.task_type())?, lead));
         }
         slots.sort_by_key(|slot| slot.info.id);
         Ok(Self {

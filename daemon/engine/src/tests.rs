@@ -7,6 +7,7 @@ mod advice;
 mod alerts;
 mod chains;
 mod clock;
+mod columns;
 mod edits;
 mod flow;
 mod index;

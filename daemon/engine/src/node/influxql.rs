@@ -11,8 +11,6 @@ mod reduce;
 mod running;
 mod simplex;
 
-use std::cmp::Ordering;
-
 use model::{Duration, Fields, Str, Value, ValueKind};
 use tick::{ArgType, Signature};
 
@@ -25,9 +23,11 @@ use super::{
     StartContext, Transform, ensure,
 };
 use crate::advice;
+use crate::column::Reading;
 use crate::graph::Out;
 use crate::message::PointView;
 use crate::plan::Lookback;
+use crate::selector::Selector;
 
 /// The maximum window of `movingAverage`.
 const MAX_AVERAGE_POINTS: i64 = 1_000_000;
@@ -40,10 +40,10 @@ pub(super) static KINDS: &[NodeKind] = &[
     simple("count", STREAM, |args| define(Aggregate::Count, args)),
     simple("sum", STREAM, |args| define(Aggregate::Sum, args)),
     simple("mean", STREAM, |args| define(Aggregate::Mean, args)),
-    simple("min", STREAM, |args| define(Aggregate::Min, args)),
-    simple("max", STREAM, |args| define(Aggregate::Max, args)),
-    simple("first", STREAM, |args| define(Aggregate::First, args)),
-    simple("last", STREAM, |args| define(Aggregate::Last, args)),
+    simple("min", STREAM, |args| define(Aggregate::Select(Selector::Min), args)),
+    simple("max", STREAM, |args| define(Aggregate::Select(Selector::Max), args)),
+    simple("first", STREAM, |args| define(Aggregate::Select(Selector::First), args)),
+    simple("last", STREAM, |args| define(Aggregate::Select(Selector::Last), args)),
     simple("spread", STREAM, |args| define(Aggregate::Spread, args)),
     simple("stddev", STREAM, |args| define(Aggregate::Stddev, args)),
     simple("median", STREAM, |args| define(Aggregate::Median, args)),
@@ -165,6 +165,13 @@ impl NodeDefinition for InfluxQl {
         }
     }
 
+    fn reading(&self) -> Option<Reading> {
+        match self.function {
+            Function::Aggregate(function) => Some(function.reading(&self.field)),
+            Function::Running(_) => None,
+        }
+    }
+
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let name = self.name.clone().unwrap_or(start.label.into());
         let call =
@@ -187,39 +194,41 @@ struct Call {
 }
 
 impl Call {
-    /// Returns the field's value, or reports an error. `expected` is the type of the earlier values; the first one sets it.
+    /// Returns the field's value if it is [accepted](Self::accepts), or reports an error.
     fn input<'a>(
         &self,
         point: PointView<'a>,
         expected: &mut Option<ValueKind>,
         out: &mut Out<'_>,
     ) -> Option<&'a Value> {
-        let Self { field, label, .. } = self;
+        let field = &self.field;
         let Some(value) = point.fields.get(field) else {
             let advice = advice::for_missing(field, point);
             out.error(format_args!("field {field} missing from point cannot aggregate{advice}"));
             return None;
         };
-        let kind = value.kind();
+        self.accepts(value.kind(), expected, out).then_some(value)
+    }
+
+    /// Reports an error unless a value has the `expected` type of the earlier ones. The first value sets it.
+    #[inline]
+    fn accepts(&self, kind: ValueKind, expected: &mut Option<ValueKind>, out: &mut Out<'_>) -> bool {
+        let Self { field, label, .. } = self;
         match *expected {
-            Some(expected) if expected == kind => {}
+            Some(expected) if expected == kind => return true,
             Some(expected) => {
                 out.error(format_args!("field {field} has wrong type: got {kind} exp {expected}"));
-                return None;
             }
             None if self.supports(kind) => *expected = Some(kind),
-            None => {
-                out.error(format_args!("cannot apply {label} to {kind} field {field:?}"));
-                return None;
-            }
+            None => out.error(format_args!("cannot apply {label} to {kind} field {field:?}")),
         }
-        Some(value)
+        *expected == Some(kind)
     }
 
     fn supports(&self, kind: ValueKind) -> bool {
         match self.function {
             Function::Aggregate(Aggregate::Count) => true,
-            Function::Aggregate(Aggregate::First | Aggregate::Last | Aggregate::Distinct)
+            Function::Aggregate(Aggregate::Select(Selector::First | Selector::Last) | Aggregate::Distinct)
             | Function::Running(Running::Elapsed(_)) => {
                 !matches!(kind, ValueKind::Nil | ValueKind::Duration)
             }
@@ -250,23 +259,4 @@ fn subtract(a: &Value, b: &Value) -> Option<Value> {
         (Value::Int(a), Value::Int(b)) => Some(Value::Int(a.wrapping_sub(*b))),
         _ => None,
     }
-}
-
-/// Compares values of the same type. Returns `None` for NaN and for different types.
-fn order(a: &Value, b: &Value) -> Option<Ordering> {
-    match (a, b) {
-        (Value::Float(a), Value::Float(b)) => a.partial_cmp(b),
-        (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
-        (Value::Str(a), Value::Str(b)) => Some(a.cmp(b)),
-        (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
-        _ => None,
-    }
-}
-
-/// Like [`order`], but total, for sorting.
-fn total_order(a: &Value, b: &Value) -> Ordering {
-    order(a, b).unwrap_or_else(|| match (a, b) {
-        (Value::Float(a), Value::Float(b)) => a.total_cmp(b),
-        _ => Ordering::Equal,
-    })
 }

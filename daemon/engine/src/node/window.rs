@@ -7,17 +7,19 @@
 //!
 //! A window is *filling* until it has emitted a batch whose whole period it has seen.
 
-use std::collections::VecDeque;
+mod held;
+
 use std::ops::Range;
 
-use model::{Batch, BatchPoint, Duration, Group, Str, Time};
-use smallvec::SmallVec;
+use model::{Duration, Group, Str, Time};
 use tick::Signature;
 
+use self::held::{Columns, Emission, Held, WholePoints};
 use super::{
     COUNTS, Edge, NodeDefinition, NodeKind, Property, Provides, RunningNode, StartContext, ensure,
 };
-use crate::graph::Out;
+use crate::column::Reading;
+use crate::graph::{Filling, Out};
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView};
 use crate::plan::Lookback;
@@ -65,27 +67,10 @@ impl NodeDefinition for Window {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let has_run = start.settings.has_run;
-        if self.period.0 != 0 {
-            let window = Self { align: self.align || start.settings.align_windows, ..*self };
-            return Ok(Box::new(TimeWindow { window, has_run, ..TimeWindow::default() }));
+        match start.readings {
+            [] => self.start_holding::<WholePoints>(start),
+            _ => self.start_holding::<Columns>(start),
         }
-        let count = self.period_count;
-        ensure(
-            count <= MAX_PERIOD_COUNT,
-            format!("periodCount must be at most {MAX_PERIOD_COUNT}"),
-        )?;
-        ensure(count >= 0, "periodCount must not be negative")?;
-        ensure(
-            count > 0,
-            "window node must have either a non zero period or non zero period count",
-        )?;
-        Ok(Box::new(CountWindow {
-            window: *self,
-            groups: Groups::default(),
-            is_full: false,
-            has_run,
-        }))
     }
 
     fn lookback(&self) -> Lookback {
@@ -116,6 +101,31 @@ impl NodeDefinition for Window {
 }
 
 impl Window {
+    fn start_holding<H: Held>(
+        &self,
+        start: &StartContext<'_>,
+    ) -> Result<Box<dyn RunningNode>, String> {
+        let has_run = start.settings.has_run;
+        let readings = start.readings.to_vec();
+        if self.period.0 != 0 {
+            let window = Self { align: self.align || start.settings.align_windows, ..*self };
+            let node = TimeWindow::<H> { window, readings, has_run, ..TimeWindow::default() };
+            return Ok(Box::new(node));
+        }
+        let count = self.period_count;
+        ensure(
+            count <= MAX_PERIOD_COUNT,
+            format!("periodCount must be at most {MAX_PERIOD_COUNT}"),
+        )?;
+        ensure(count >= 0, "periodCount must not be negative")?;
+        ensure(
+            count > 0,
+            "window node must have either a non zero period or non zero period count",
+        )?;
+        let groups = Groups::default();
+        Ok(Box::new(CountWindow::<H> { window: *self, readings, groups, is_full: false, has_run }))
+    }
+
     /// The next emission time after a message at `time`.
     fn next_emission(&self, time: Time) -> Time {
         let next = time.plus(self.every);
@@ -135,9 +145,10 @@ impl Window {
 }
 
 #[derive(Default)]
-struct TimeWindow {
+struct TimeWindow<H> {
     window: Window,
-    groups: Groups<Buffer>,
+    readings: Vec<Reading>,
+    groups: Groups<Buffer<H>>,
     /// Event time of the first point that did not come from a filling window.
     origin: Option<Time>,
     /// A full batch has been emitted.
@@ -150,50 +161,16 @@ struct TimeWindow {
 }
 
 #[derive(Clone)]
-struct Buffer {
+struct Buffer<H> {
     name: Str,
     /// The next emission time.
     next: Time,
-    /// Inline, because tasks with very many groups mostly have few points in each.
-    points: SmallVec<[BatchPoint; 1]>,
+    points: H,
 }
 
-codec!(Buffer { name, next, points });
+codec!(Buffer<H> { name, next, points });
 
-/// Shares the tags of the previous point if they are equal. With more series than the parser caches, each point
-/// brings its own copy, which would take most of the memory of a window and most of the time of a snapshot.
-fn buffered(point: PointView<'_>, previous: Option<&BatchPoint>) -> BatchPoint {
-    let shared =
-        previous.map(|it| &it.tags).filter(|it| !it.is_same(point.tags) && *it == point.tags);
-    let tags = shared.unwrap_or(point.tags).clone();
-    BatchPoint { fields: point.fields.clone(), tags, time: point.time }
-}
-
-impl Buffer {
-    fn push(&mut self, point: Option<PointView<'_>>) {
-        if let Some(point) = point {
-            self.points.push(buffered(point, self.points.last()));
-        }
-    }
-
-    /// Number of old points at the front.
-    fn count_old(&self, is_old: impl Fn(Time) -> bool) -> usize {
-        self.points.iter().take_while(|point| is_old(point.time)).count()
-    }
-
-    /// Returns the points as a batch. They are moved rather than copied if all are older than
-    /// `next_start`, where the next window begins.
-    fn batch(&mut self, group: &Group, tmax: Time, next_start: Time) -> Batch {
-        let points = if self.count_old(|time| time < next_start) == self.points.len() {
-            self.points.drain(..).collect()
-        } else {
-            self.points.iter().cloned().collect()
-        };
-        Batch { name: self.name.clone(), group: group.clone(), tmax, points }
-    }
-}
-
-impl TimeWindow {
+impl<H: Held> TimeWindow<H> {
     /// Handles a point, or a barrier if `point` is `None`.
     fn advance(
         &mut self,
@@ -205,48 +182,50 @@ impl TimeWindow {
         if self.origin.is_none() && !out.is_partial() && point.is_some() {
             self.origin = Some(time);
         }
-        let window = &self.window;
+        let (window, readings) = (&self.window, &self.readings);
         let empty = || Buffer {
             name: point.map(|point| point.name.clone()).unwrap_or_default(),
             next: window.first_emission(time),
-            points: SmallVec::new(),
+            points: H::default(),
         };
         let buffer = self.groups.entry(group, empty);
         if point.is_some() && out.is_ahead(buffer.next.minus(window.period).minus(window.every)) {
             // The clock was ahead, and has been set back.
             *buffer = empty();
         }
-        if time < buffer.next {
-            return buffer.push(point);
+        let Buffer { name, next, points } = buffer;
+        let add = |points: &mut H| point.into_iter().for_each(|point| points.add(point, readings));
+        if time < *next {
+            return add(points);
         }
-        let tmax = if window.every.0 > 0 { buffer.next } else { time };
+        let has_interval = window.every.0 > 0;
+        let tmax = if has_interval { *next } else { time };
         let start = tmax.minus(window.period);
         let is_full = self.is_full || self.origin.is_some_and(|origin| origin <= start);
-        if !is_full && window.every.0 > 0 && out.skips_partial_windows() {
-            buffer.next = window.next_emission(time);
-            return buffer.push(point);
-        }
-        let batch = if window.every.0 > 0 {
-            buffer.points.drain(..buffer.count_old(|time| time < start));
-            buffer.next = window.next_emission(time);
-            let batch = buffer.batch(group, tmax, buffer.next.minus(window.period));
-            buffer.push(point);
-            batch
-        } else {
-            buffer.push(point);
-            buffer.points.drain(..buffer.count_old(|time| time <= start));
-            buffer.next = time;
-            buffer.batch(group, tmax, start)
+        let filling = Filling { is_partial: !is_full, has_run: self.has_run };
+        *next = if has_interval { window.next_emission(time) } else { time };
+        let next_start = next.minus(window.period);
+        let mut emit = |points: &mut H, out: &mut Out<'_>| {
+            self.is_full = is_full;
+            let is_last = points.count_old(|time| time < next_start) == points.count();
+            points.emit(Emission { name, group, tmax, filling, is_last }, readings, out);
         };
-        if window.every.0 > 0 && self.lost.contains(&tmax) {
-            return;
+        if !has_interval {
+            add(points);
+            points.drop_oldest(points.count_old(|time| time <= start));
+            return emit(points, out);
         }
-        self.is_full = is_full;
-        out.window(&batch, !self.is_full, self.has_run);
+        if is_full || !out.skips_partial_windows() {
+            points.drop_oldest(points.count_old(|time| time < start));
+            if !self.lost.contains(&tmax) {
+                emit(points, out);
+            }
+        }
+        add(points);
     }
 }
 
-impl RunningNode for TimeWindow {
+impl<H: Held> RunningNode for TimeWindow<H> {
     saves!(groups, origin, is_full, has_run);
 
     fn resume(&mut self, resumption: &Resumption<'_>) {
@@ -285,9 +264,10 @@ impl RunningNode for TimeWindow {
     }
 }
 
-struct CountWindow {
+struct CountWindow<H> {
     window: Window,
-    groups: Groups<Ring>,
+    readings: Vec<Reading>,
+    groups: Groups<Ring<H>>,
     /// A full batch has been emitted.
     is_full: bool,
     /// [`crate::Settings::has_run`] when it began to fill.
@@ -295,18 +275,19 @@ struct CountWindow {
 }
 
 #[derive(Clone)]
-struct Ring {
+struct Ring<H> {
     name: Str,
     /// Points until the next emission.
     remaining: i64,
     /// The group began while the window was filling in a task that had run before.
     has_run: bool,
-    points: VecDeque<BatchPoint>,
+    /// Up to an eighth more than the period, because dropping them one by one would be slow.
+    points: H,
 }
 
-codec!(Ring { name, remaining, has_run, points });
+codec!(Ring<H> { name, remaining, has_run, points });
 
-impl RunningNode for CountWindow {
+impl<H: Held> RunningNode for CountWindow<H> {
     saves!(groups, is_full, has_run);
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
@@ -316,21 +297,23 @@ impl RunningNode for CountWindow {
             name: point.name.clone(),
             remaining: if fill { period_count } else { every_count },
             has_run: self.has_run && !self.is_full,
-            points: VecDeque::new(),
+            points: H::default(),
         });
-        if ring.points.len() == period_count as usize {
-            ring.points.pop_front();
+        let Ring { name, remaining, has_run, points } = ring;
+        let period = period_count as usize;
+        points.add(point, &self.readings);
+        *remaining -= 1;
+        let excess = points.count().saturating_sub(period);
+        if *remaining == 0 || excess > period / 8 {
+            points.drop_oldest(excess);
         }
-        ring.points.push_back(buffered(point, ring.points.back()));
-        ring.remaining -= 1;
-        if ring.remaining == 0 {
-            ring.remaining = every_count;
-            let partial = ring.points.len() < period_count as usize;
-            self.is_full |= !partial && !out.is_partial();
-            let name = ring.name.clone();
-            let group = point.group.clone();
-            let points = ring.points.iter().cloned().collect();
-            out.window(&Batch { name, group, tmax: point.time, points }, partial, ring.has_run);
+        if *remaining == 0 {
+            *remaining = every_count;
+            let filling = Filling { is_partial: points.count() < period, has_run: *has_run };
+            self.is_full |= !filling.is_partial && !out.is_partial();
+            let (group, tmax) = (point.group, point.time);
+            let emission = Emission { name, group, tmax, filling, is_last: false };
+            points.emit(emission, &self.readings, out);
         }
     }
 

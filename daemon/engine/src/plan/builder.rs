@@ -3,7 +3,7 @@
 //! The script evaluator calls it through [`tick::Builder`], after checking the names, number and types of
 //! arguments against the signatures in [`crate::node`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use model::Duration;
@@ -12,6 +12,7 @@ use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
 use super::fingerprint::Calls;
 use super::{Link, PlanError, PlannedNode};
+use crate::column::Reading;
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
 use crate::node::udf::{self, UdfCall};
@@ -100,6 +101,7 @@ impl<'a> PlanBuilder<'a> {
             watched,
             children: Vec::new(),
             watchers: Vec::new(),
+            readings: Vec::new(),
             arguments: 0,
             calls: Calls::default(),
             quiet: false,
@@ -196,8 +198,20 @@ impl<'a> PlanBuilder<'a> {
             let error = format_args!("{name} gets each point more than {MAX_PATHS} times");
             ensure(paths[*id] <= MAX_PATHS, error).map_err(invalid)?;
         }
+        for id in 0..self.nodes.len() {
+            self.nodes[id].readings = readings(&self.nodes[id], &self.nodes).unwrap_or_default();
+        }
         Ok((self.nodes, order))
     }
+}
+
+/// See [`PlannedNode::readings`].
+fn readings(node: &PlannedNode, nodes: &[PlannedNode]) -> Option<Vec<Reading>> {
+    if node.kind.label != "window" || !node.watchers.is_empty() {
+        return None;
+    }
+    let readings = node.children.iter().map(|child| nodes[child.node].definition.reading());
+    Some(readings.collect::<Option<BTreeSet<_>>>()?.into_iter().collect())
 }
 
 fn check_arguments(count: usize) -> Result<(), String> {

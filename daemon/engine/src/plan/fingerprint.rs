@@ -65,7 +65,7 @@ impl Fingerprints {
         let label = node.kind.label;
         let first = inputs.first().copied().unwrap_or_default();
         // An alert only passes data on, so its conditions and handlers do not count.
-        let own = if label == "alert" { 0 } else { node.calls.all };
+        let own = if label == "alert" { 0 } else { hash((node.calls.all, &node.readings)) };
         let chain = |own: u64, part: fn(&Self) -> u64| {
             hash((label, own, inputs.iter().map(part).collect::<Vec<_>>()))
         };

@@ -150,8 +150,14 @@ impl<'a> Decoder<'a> {
 
 /// Implements [`Codec`] for a struct. The compiler checks that all fields are listed.
 macro_rules! codec {
-    ($name:ty { $($field:ident),+ }) => {
-        impl $crate::snapshot::codec::Codec for $name {
+    ($name:ident { $($field:ident),+ }) => {
+        $crate::snapshot::codec::codec!(@impl [] $name { $($field),+ });
+    };
+    ($name:ident<$part:ident> { $($field:ident),+ }) => {
+        $crate::snapshot::codec::codec!(@impl [$part] $name<$part> { $($field),+ });
+    };
+    (@impl [$($part:ident)?] $name:ty { $($field:ident),+ }) => {
+        impl$(<$part: $crate::snapshot::codec::Codec>)? $crate::snapshot::codec::Codec for $name {
             fn encode(&self, to: &mut $crate::snapshot::codec::Encoder<'_>) {
                 $($crate::snapshot::codec::Codec::encode(&self.$field, to);)+
             }
@@ -201,7 +207,7 @@ macro_rules! plain_codec {
 }
 pub(crate) use plain_codec;
 
-plain_codec!((), bool, usize, u64, i64, f64);
+plain_codec!((), bool, usize, u32, u64, i64, f64);
 plain_codec!(String => String::capacity);
 
 impl<T: Codec> Codec for Option<T> {

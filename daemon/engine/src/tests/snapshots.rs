@@ -218,6 +218,7 @@ const ALL_NODES: &str = "
     var w = a|barrier().idle(1h)|window().period(10s).every(2s)
     w|groupBy('k')|httpOut('o')
     a|window().periodCount(3).everyCount(1)|httpPost('x/o')
+    a|window().period(10s).every(2s)|max('v')
     a|distinct('v')
     a|movingAverage('v', 2)|derivative('movingAverage')|changeDetect('movingAverage')|sample(2)
     a|stateCount(lambda: sigma(\"v\") < 1.0)|delete().tag('k')|influxDBOut().database('d')
@@ -239,7 +240,7 @@ fn the_format_changes_only_with_its_number() {
     let (mut bench, snapshot) = snapshot_of_all_nodes();
     let digest = (snapshot[0], xxhash_rust::xxh3::xxh3_64(&snapshot));
     // If this fails, increase `FORMAT`, so that an upgrade ignores the old snapshots.
-    expect_test::expect!["(4, 72d5f52919dbd5e5)"].assert_eq(&format!("{digest:x?}"));
+    expect_test::expect!["(5, cc9c652521030fd2)"].assert_eq(&format!("{digest:x?}"));
     bench.restore(&snapshot, SnapshotOrigin::Peer);
     assert_eq!(bench.snapshot(), snapshot);
 }

@@ -1,9 +1,10 @@
 //! The node for aggregates and selectors: decides when a result is emitted, and with which time.
 
-use model::{Batch, BatchPoint, Group, Str, Time};
+use model::{Batch, BatchPoint, Fields, Group, Str, Tags, Time};
 
 use super::Call;
-use super::reduce::{Accumulator, Aggregate, Outcome, Sample};
+use super::reduce::{Accumulator, Aggregate, Outcome, Sample, Selected};
+use crate::column::{ColumnBatch, Entry, Reading};
 use crate::graph::Out;
 use crate::group::Groups;
 use crate::message::{GroupedPoint, PointView, views};
@@ -19,6 +20,7 @@ pub(super) struct AggregateNode {
 struct Aggregator {
     function: Aggregate,
     call: Call,
+    reading: Reading,
     point_times: bool,
 }
 
@@ -28,27 +30,66 @@ struct GroupState {
     name: Str,
     time: Time,
     /// On a stream: the points with that time.
-    open: Option<Box<Accumulator>>,
+    open: Option<Box<Accumulator<(Fields, Tags)>>>,
 }
 
 codec!(GroupState { name, time, open });
 
 impl AggregateNode {
     pub(super) fn new(function: Aggregate, call: Call, point_times: bool) -> Self {
-        Self { aggregator: Aggregator { function, call, point_times }, groups: Groups::default() }
+        let reading = function.reading(&call.field);
+        let aggregator = Aggregator { function, call, reading, point_times };
+        Self { aggregator, groups: Groups::default() }
+    }
+
+    /// Emits the result of a batch. `fill` adds its points with their indexes, and `point_at` finds a selected one.
+    fn reduce(
+        &mut self,
+        (name, group, tmax): (&Str, &Group, Time),
+        fill: impl FnOnce(&Aggregator, &mut Accumulator<usize>, &mut Out<'_>),
+        point_at: impl FnOnce(usize) -> (Fields, Tags),
+        out: &mut Out<'_>,
+    ) {
+        let aggregator = &self.aggregator;
+        // A line through the first few points would turn any noise into a steep trend.
+        if matches!(aggregator.function, Aggregate::Forecast(_)) && out.is_partial() {
+            return;
+        }
+        // Results keep the measurement of the group's first batch.
+        let fresh = || GroupState { name: name.clone(), time: tmax, open: None };
+        let state = self.groups.entry(group, fresh);
+        state.time = tmax;
+        let mut accumulator = Accumulator::default();
+        fill(aggregator, &mut accumulator, out);
+        if let Some(outcome) = accumulator.finish(aggregator.function) {
+            aggregator.emit(outcome, point_at, group, state, out);
+        }
     }
 }
 
 impl Aggregator {
-    fn add(&self, accumulator: &mut Accumulator, point: PointView<'_>, out: &mut Out<'_>) {
+    fn add<P>(
+        &self,
+        accumulator: &mut Accumulator<P>,
+        point: PointView<'_>,
+        selected: impl FnOnce() -> P,
+        out: &mut Out<'_>,
+    ) {
         if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
-            accumulator.add(self.function, value, point);
+            accumulator.add(self.function, (value, point.time, point.tags), selected);
         }
     }
 
     /// Emits the result as a point, or as a batch if the function returns several.
-    fn emit(&self, outcome: Outcome, group: &Group, state: &GroupState, out: &mut Out<'_>) {
-        let Self { call, function, point_times } = self;
+    fn emit<P>(
+        &self,
+        outcome: Outcome<P>,
+        selected: impl FnOnce(P) -> (Fields, Tags),
+        group: &Group,
+        state: &GroupState,
+        out: &mut Out<'_>,
+    ) {
+        let Self { call, function, point_times, .. } = self;
         let point_times = *point_times || matches!(function, Aggregate::HoltWinters(_));
         let point = |Sample { value, time, tags }| BatchPoint {
             fields: call.output(value),
@@ -57,7 +98,8 @@ impl Aggregator {
         };
         let result = match outcome {
             Outcome::Value(value, time) => point(Sample::new(value, time.unwrap_or(state.time))),
-            Outcome::Selected((value, BatchPoint { fields, tags, time })) => {
+            Outcome::Selected(Selected { value, time, point }) => {
+                let (fields, tags) = selected(point);
                 let fields = fields.without(&call.field).with(call.name.clone(), value);
                 BatchPoint { fields, tags, time: if point_times { time } else { state.time } }
             }
@@ -84,27 +126,43 @@ impl RunningNode for AggregateNode {
         if state.time != point.time {
             let open = state.open.take().filter(|open| open.kind.is_some());
             if let Some(outcome) = open.and_then(|open| open.finish(aggregator.function)) {
-                aggregator.emit(outcome, point.group, state, out);
+                aggregator.emit(outcome, |it| it, point.group, state, out);
             }
             *state = fresh();
         }
-        aggregator.add(state.open.get_or_insert_default(), point, out);
+        let selected = || (point.fields.clone(), point.tags.clone());
+        aggregator.add(state.open.get_or_insert_default(), point, selected, out);
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        // A line through the first few points would turn any noise into a steep trend.
-        if matches!(self.aggregator.function, Aggregate::Forecast(_)) && out.is_partial() {
-            return;
-        }
-        // Results keep the measurement of the group's first batch.
-        let fresh = || GroupState { name: batch.name.clone(), time: batch.tmax, open: None };
-        let state = self.groups.entry(&batch.group, fresh);
-        state.time = batch.tmax;
-        let mut accumulator = Accumulator::default();
-        views(batch).for_each(|point| self.aggregator.add(&mut accumulator, point, out));
-        if let Some(outcome) = accumulator.finish(self.aggregator.function) {
-            self.aggregator.emit(outcome, &batch.group, state, out);
-        }
+        let fill = |aggregator: &Aggregator, accumulator: &mut _, out: &mut Out<'_>| {
+            for (index, point) in views(batch).enumerate() {
+                aggregator.add(accumulator, point, || index, out);
+            }
+        };
+        let point_at = |index: usize| {
+            let BatchPoint { fields, tags, .. } = batch.points[index].clone();
+            (fields, tags)
+        };
+        self.reduce((&batch.name, &batch.group, batch.tmax), fill, point_at, out);
+    }
+
+    fn columns(&mut self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) {
+        let ColumnBatch { name, group, tmax, .. } = *batch;
+        let column = batch.column(&self.aggregator.reading);
+        let fill = |aggregator: &Aggregator, accumulator: &mut Accumulator<_>, out: &mut Out<'_>| {
+            column.entries().for_each(|Entry { index, time, tags, value }| {
+                let Some(value) = value else {
+                    let point = PointView { name, group, tags, fields: &column.fields(index), time };
+                    return aggregator.add(accumulator, point, || index, out);
+                };
+                if aggregator.call.accepts(value.kind(), &mut accumulator.kind, out) {
+                    accumulator.add(aggregator.function, (&value, time, tags), || index);
+                }
+            });
+        };
+        let point_at = |index| (column.fields(index), column.tags(index).clone());
+        self.reduce((name, group, tmax), fill, point_at, out);
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

@@ -1,13 +1,14 @@
 //! The arithmetic of aggregates and selectors. Ties and the times of results follow the original.
 
-use std::cmp::Ordering::{Equal, Greater, Less};
+use std::cmp::Ordering::{Greater, Less};
 
-use model::{BatchPoint, Duration, Str, Tags, Time, Value, ValueKind};
+use model::{Duration, Str, Tags, Time, Value, ValueKind};
 use rustc_hash::FxHashSet;
 
 use super::holt_winters::HoltWinters;
-use super::{add, forecast, order, subtract, total_order};
-use crate::message::PointView;
+use super::{add, forecast, subtract};
+use crate::column::{Reading, Selects};
+use crate::selector::{Selector, order, total_order};
 use crate::snapshot::codec::{Codec, Decoded, Decoder, Encoder, codec};
 
 #[derive(Clone, Copy)]
@@ -28,14 +29,7 @@ pub(super) enum Aggregate {
     Mode,
     /// One point per value, in order of the time at which each value first appeared.
     Distinct,
-    /// Selects the earliest point with the smallest value.
-    Min,
-    /// Selects the earliest point with the greatest value.
-    Max,
-    /// Selects the earliest point. At equal times the greater value wins, but false wins over true.
-    First,
-    /// Selects the latest point. At equal times the greater value wins.
-    Last,
+    Select(Selector),
     /// Selects the point with the rank `floor(n·p/100 + 0.5)`, if there is one.
     Percentile(f64),
     /// The points with the greatest values, greatest first. Of equal values the earlier comes first.
@@ -47,8 +41,28 @@ pub(super) enum Aggregate {
     Forecast(Duration),
 }
 
-/// A point with the value of the function's field.
-pub(super) type Selected = (Value, BatchPoint);
+impl Aggregate {
+    pub(super) fn reading(self, field: &Str) -> Reading {
+        let selects = match self {
+            Self::Select(selector) => Selects::Best(selector),
+            Self::Percentile(_) => Selects::Any,
+            _ => Selects::Nothing,
+        };
+        Reading { field: field.clone(), selects }
+    }
+}
+
+/// A point that a selector may pass on.
+#[derive(Clone)]
+pub(super) struct Selected<P> {
+    /// That of the function's field.
+    pub(super) value: Value,
+    pub(super) time: Time,
+    /// Its fields and tags, or where to find them.
+    pub(super) point: P,
+}
+
+codec!(Selected<P> { value, time, point });
 
 #[derive(Clone)]
 pub(super) struct Sample {
@@ -66,18 +80,18 @@ impl Sample {
     }
 }
 
-pub(super) enum Outcome {
+pub(super) enum Outcome<P> {
     /// A computed value, and its time under `usePointTimes` if that is not the batch's time. As recorded
     /// from the original, it is either 1970 or the time of the only point.
     Value(Value, Option<Time>),
-    Selected(Selected),
+    Selected(Selected<P>),
     /// Emitted as a batch.
     Many(Vec<Sample>),
 }
 
 /// The state of a function over one batch, or one time of a stream. Each function uses only a few fields.
 #[derive(Clone, Default)]
-pub(super) struct Accumulator {
+pub(super) struct Accumulator<P> {
     /// The type of all values; `None` before the first.
     pub(super) kind: Option<ValueKind>,
     count: i64,
@@ -89,11 +103,11 @@ pub(super) struct Accumulator {
     squares: f64,
     samples: Vec<Sample>,
     /// All points for `percentile`, the best so far for other selectors.
-    points: Vec<Selected>,
+    points: Vec<Selected<P>>,
     seen: FxHashSet<Key>,
 }
 
-codec!(Accumulator { kind, count, sum, range, mean, squares, samples, points, seen });
+codec!(Accumulator<P> { kind, count, sum, range, mean, squares, samples, points, seen });
 
 /// A hashable value.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -132,9 +146,16 @@ impl Key {
     }
 }
 
-impl Accumulator {
-    pub(super) fn add(&mut self, function: Aggregate, value: &Value, point: PointView<'_>) {
-        let sample = || Sample::new(value.clone(), point.time);
+impl<P> Accumulator<P> {
+    #[inline]
+    pub(super) fn add(
+        &mut self,
+        function: Aggregate,
+        (value, time, tags): (&Value, Time, &Tags),
+        point: impl FnOnce() -> P,
+    ) {
+        let sample = || Sample::new(value.clone(), time);
+        let selected = || Selected { value: value.clone(), time, point: point() };
         self.count += 1;
         match function {
             Aggregate::Count => {}
@@ -164,15 +185,16 @@ impl Accumulator {
             Aggregate::Distinct => {
                 self.samples.extend(self.seen.insert(Key::of(value)).then(sample));
             }
-            Aggregate::Min | Aggregate::Max | Aggregate::First | Aggregate::Last => {
-                if self.points.first().is_none_or(|best| beats(function, value, point.time, best)) {
+            Aggregate::Select(selector) => {
+                let beats = |best: &Selected<P>| selector.prefers((value, time), (&best.value, best.time));
+                if self.points.first().is_none_or(beats) {
                     self.points.clear();
-                    self.points.push((value.clone(), point.to_batch_point()));
+                    self.points.push(selected());
                 }
             }
-            Aggregate::Percentile(_) => self.points.push((value.clone(), point.to_batch_point())),
+            Aggregate::Percentile(_) => self.points.push(selected()),
             Aggregate::Top(count) | Aggregate::Bottom(count) => {
-                self.samples.push(Sample { tags: Some(point.tags.clone()), ..sample() });
+                self.samples.push(Sample { tags: Some(tags.clone()), ..sample() });
                 if self.samples.len() / 2 > count.max(32) {
                     keep_best(function, count, &mut self.samples);
                 }
@@ -180,7 +202,7 @@ impl Accumulator {
         }
     }
 
-    pub(super) fn finish(self, function: Aggregate) -> Option<Outcome> {
+    pub(super) fn finish(self, function: Aggregate) -> Option<Outcome<P>> {
         let Self { count, sum, range, squares, mut samples, mut points, .. } = self;
         let float = |number: f64| Outcome::Value(Value::Float(number), None);
         Some(match function {
@@ -198,14 +220,8 @@ impl Accumulator {
                 samples.sort_by(|a, b| a.time.cmp(&b.time).then(total_order(&a.value, &b.value)));
                 Outcome::Many(samples)
             }
-            Aggregate::Min | Aggregate::Max | Aggregate::First | Aggregate::Last => {
-                Outcome::Selected(points.pop()?)
-            }
-            Aggregate::Percentile(percent) => {
-                let rank = (count as f64 * percent / 100.0 + 0.5).floor() as usize;
-                points.sort_by(|a, b| total_order(&a.0, &b.0));
-                Outcome::Selected(points.into_iter().nth(rank.checked_sub(1)?)?)
-            }
+            Aggregate::Select(_) => Outcome::Selected(points.pop()?),
+            Aggregate::Percentile(percent) => Outcome::Selected(percentile(points, percent)?),
             Aggregate::Top(count) | Aggregate::Bottom(count) => {
                 keep_best(function, count, &mut samples);
                 Outcome::Many(samples)
@@ -218,18 +234,15 @@ impl Accumulator {
     }
 }
 
-/// True if the selector prefers this value to the best point so far.
-fn beats(selector: Aggregate, value: &Value, time: Time, (best, point): &Selected) -> bool {
-    let by_value = order(value, best);
-    let by_time = time.cmp(&point.time);
-    match (selector, by_time) {
-        (Aggregate::Min | Aggregate::Max, Less) if by_value == Some(Equal) => true,
-        (Aggregate::Min, _) => by_value == Some(Less),
-        (Aggregate::First, Equal) if matches!(value, Value::Bool(_)) => by_value == Some(Less),
-        (Aggregate::Max, _) | (_, Equal) => by_value == Some(Greater),
-        (Aggregate::First, _) => by_time == Less,
-        _ => by_time == Greater,
-    }
+/// Points with equal values rank in order of arrival.
+fn percentile<P>(mut points: Vec<Selected<P>>, percent: f64) -> Option<Selected<P>> {
+    let rank = (points.len() as f64 * percent / 100.0 + 0.5).floor() as usize;
+    let rank = rank.checked_sub(1).filter(|rank| *rank < points.len())?;
+    let mut indexes: Vec<usize> = (0..points.len()).collect();
+    let (_, index, _) = indexes.select_nth_unstable_by(rank, |a, b| {
+        total_order(&points[*a].value, &points[*b].value).then(a.cmp(b))
+    });
+    Some(points.swap_remove(*index))
 }
 
 /// Sorts the samples of `top` or `bottom` and keeps the first `count`.
@@ -241,7 +254,7 @@ fn keep_best(function: Aggregate, count: usize, samples: &mut Vec<Sample>) {
     samples.truncate(count);
 }
 
-fn median(mut samples: Vec<Sample>) -> Option<Outcome> {
+fn median<P>(mut samples: Vec<Sample>) -> Option<Outcome<P>> {
     let compare = |a: &Sample, b: &Sample| total_order(&a.value, &b.value);
     let count = samples.len();
     let (_, low, above) = samples.select_nth_unstable_by((count - 1) / 2, compare);
@@ -256,7 +269,7 @@ fn median(mut samples: Vec<Sample>) -> Option<Outcome> {
 
 /// Walks the sorted values. A value takes the lead when its run is longer than the leader's, or equally
 /// long and began no later than the leader's run ended.
-fn mode(mut samples: Vec<Sample>) -> Option<Outcome> {
+fn mode<P>(mut samples: Vec<Sample>) -> Option<Outcome<P>> {
     samples.sort_by(|a, b| total_order(&a.value, &b.value));
     let mut leader = samples.first()?;
     let mut longest = 0;
