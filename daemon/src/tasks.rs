@@ -135,7 +135,7 @@ enum Edit {
 }
 
 struct Definitions {
-    tasks: BTreeMap<String, (TaskDefinition, RunState)>,
+    tasks: BTreeMap<String, (Arc<TaskDefinition>, RunState)>,
     templates: BTreeMap<String, TaskTemplate>,
     /// See [`REPLACED`].
     replaced: BTreeMap<String, TaskDefinition>,
@@ -163,7 +163,8 @@ impl Tasks {
         shared: Option<Arc<SharedChanges>>,
         spreads: bool,
     ) -> Result<Self, StoreError> {
-        let tasks = store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t, RunState::default())));
+        let tasks =
+            store.list(TASKS)?.into_iter().map(|(id, t)| (id, (t.into(), RunState::default())));
         let templates = store.list(TEMPLATES)?.into_iter().collect();
         let replaced = store.list(REPLACED)?.into_iter().collect();
         let definitions = Mutex::new(Definitions { tasks: tasks.collect(), templates, replaced });
@@ -202,7 +203,7 @@ impl Tasks {
             if is_refresh {
                 next_refresh = now + REFRESH_INTERVAL;
             }
-            let is_kept = |(task, state): &&(TaskDefinition, RunState)| match task.status {
+            let is_kept = |(task, state): &&(Arc<TaskDefinition>, RunState)| match task.status {
                 TaskStatus::Enabled => !state.is_elsewhere,
                 TaskStatus::Disabled => clock::now() < task.modified.plus(runner::pause::KEPT_FOR),
             };
@@ -246,7 +247,8 @@ impl Tasks {
     }
 
     pub(crate) fn task(&self, id: &str) -> Option<(TaskDefinition, RunState)> {
-        self.definitions.lock().tasks.get(id).cloned()
+        let (task, state) = self.definitions.lock().tasks.get(id).cloned()?;
+        Some((Arc::unwrap_or_clone(task), state))
     }
 
     /// Returns the ids of all tasks, sorted.
@@ -255,11 +257,11 @@ impl Tasks {
     }
 
     /// Returns all tasks, sorted by id.
-    pub(crate) fn tasks(&self) -> Vec<(TaskDefinition, RunState)> {
+    pub(crate) fn tasks(&self) -> Vec<(Arc<TaskDefinition>, RunState)> {
         self.definitions.lock().tasks.values().cloned().collect()
     }
 
-    fn enabled(&self) -> impl Iterator<Item = TaskDefinition> {
+    fn enabled(&self) -> impl Iterator<Item = Arc<TaskDefinition>> {
         self.tasks().into_iter().map(|(task, _)| task).filter(|t| t.status == TaskStatus::Enabled)
     }
 
@@ -336,10 +338,11 @@ impl Tasks {
                 Edit::PutTask(task) => {
                     let tasks = &mut self.definitions.lock().tasks;
                     let state = tasks.remove(&task.id).map(|(_, state)| state).unwrap_or_default();
-                    tasks.insert(task.id.clone(), (task, state));
+                    tasks.insert(task.id.clone(), (task.into(), state));
                 }
                 Edit::DeleteTask(id) => {
-                    let current = self.definitions.lock().tasks.remove(&id).map(|(task, _)| task);
+                    let current = self.definitions.lock().tasks.remove(&id);
+                    let current = current.map(|(task, _)| Arc::unwrap_or_clone(task));
                     let last_run = self.definitions.lock().replaced.remove(&id).or(current);
                     self.runner.stop(&id, StopReason::Deleted).await;
                     self.end_alerts_of_deleted(&id, last_run).await;
@@ -358,7 +361,7 @@ impl Tasks {
         let known = self.definitions.lock();
         let (old, _) =
             known.tasks.get(&new.id).filter(|_| !known.replaced.contains_key(&new.id))?;
-        (old.last_enabled.is_some() && !old.runs_like(new)).then(|| old.clone())
+        (old.last_enabled.is_some() && !old.runs_like(new)).then(|| TaskDefinition::clone(old))
     }
 
     /// Starts a task that is enabled now and was not `before`. Stops a task that is disabled now.

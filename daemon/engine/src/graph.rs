@@ -65,7 +65,10 @@ pub(crate) struct Filling {
 enum Emitting {
     Points(Batch),
     /// See [`crate::column::Column::shared_tags`].
-    Columns { group: Group, shared_tags: Option<Tags> },
+    Columns {
+        group: Group,
+        shared_tags: Option<Tags>,
+    },
 }
 
 impl Emitting {

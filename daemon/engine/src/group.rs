@@ -51,7 +51,7 @@ impl Grouper {
     pub(crate) fn new(by: Grouping) -> Self {
         let none = Group::none();
         let known = HashTable::new();
-        Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: vec![None; 8] }
+        Self { by, last: none.clone(), none, known, limit: REMEMBERED, recent: Vec::new() }
     }
 
     /// Returns the group of data with this measurement and these tags.
@@ -60,8 +60,7 @@ impl Grouper {
         if !by_name && matches!(&self.by, Grouping::Tags(names) if names.is_empty()) {
             return self.none.clone();
         }
-        let place = self.place(tags);
-        if let Some((seen, group)) = &self.recent[place]
+        if let Some(Some((seen, group))) = self.recent.get(self.place(tags))
             && seen.is_same(tags)
             && is_named(group, by_name, name)
         {
@@ -69,7 +68,7 @@ impl Grouper {
         }
         let group = self.find(by_name, name, tags);
         if self.known.len() > self.recent.len() && self.recent.len() < MAX_RECENT {
-            self.recent = vec![None; self.recent.len() * 4];
+            self.recent = vec![None; (self.recent.len() * 4).clamp(2, MAX_RECENT)];
         }
         let place = self.place(tags);
         self.recent[place] = Some((tags.clone(), group.clone()));
@@ -97,7 +96,7 @@ impl Grouper {
     /// The index of these tags in `recent`.
     fn place(&self, tags: &Tags) -> usize {
         let mixed = (tags.address() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
-        mixed as usize & (self.recent.len() - 1)
+        mixed as usize & self.recent.len().wrapping_sub(1)
     }
 
     fn find(&mut self, by_name: bool, name: &Str, tags: &Tags) -> Group {

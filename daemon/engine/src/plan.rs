@@ -111,7 +111,13 @@ impl PlannedNode {
     ) -> Result<Box<dyn RunningNode>, String> {
         let Self { name, kind, readings, .. } = self;
         let is_batch = task_type == TaskType::Batch;
-        self.definition.start(&StartContext { settings, name, label: kind.label, is_batch, readings })
+        self.definition.start(&StartContext {
+            settings,
+            name,
+            label: kind.label,
+            is_batch,
+            readings,
+        })
     }
 
     /// Returns the definition if it has this type.

@@ -106,6 +106,7 @@ impl Index {
                 entries.push(Entry { pair: pair.clone(), measurement, tag });
             }
         }
+        entries.shrink_to_fit();
         self.tasks.insert(key, entries);
     }
 

@@ -65,6 +65,8 @@ pub(crate) struct Events {
     pub(crate) states: States,
     pub(crate) handlers: Handlers,
     tasks: BTreeMap<Str, LocalTask>,
+    /// Those that were stopped but still have pending events. Until these are done, other members see them as running.
+    stopped_tasks: BTreeSet<Str>,
     /// True with `[cluster] task-members`.
     spreads_tasks: bool,
     /// The tasks that could not start, by member.
@@ -101,6 +103,7 @@ impl Events {
             states: States::default(),
             handlers: Handlers::default(),
             tasks: BTreeMap::new(),
+            stopped_tasks: BTreeSet::new(),
             spreads_tasks: config.task_members > 0,
             failed: BTreeMap::new(),
             leaving: BTreeSet::new(),

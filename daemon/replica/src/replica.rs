@@ -441,7 +441,12 @@ impl Replica {
             let of_stage = stage.and_then(|stage| stage.task(&mut self.state).poll_effect());
             of_stage.or_else(|| self.state.task.poll_effect())
         };
-        self.outputs.pop_front().or_else(|| effect().map(Output::Effect))
+        let output = self.outputs.pop_front();
+        if output.is_some() && self.outputs.is_empty() {
+            // Most tasks have outputs only when they start.
+            self.outputs.shrink_to_fit();
+        }
+        output.or_else(|| effect().map(Output::Effect))
     }
 
     fn report_warm(&mut self) {

@@ -104,7 +104,7 @@ impl Tasks {
             if task.status == TaskStatus::Enabled && !(task.runs_like(&old) && state.is_started()) {
                 task.last_enabled = Some(task.modified);
                 self.runner.check(&task).map_err(failed)?;
-                enabled.push(old.id);
+                enabled.push(old.id.clone());
             }
             edits.push(Edit::PutTask(task));
         }

@@ -44,8 +44,11 @@ const TIMEOUT_PRECISION: Duration = Duration::from_millis(1);
 /// Gets a task's answer to another member, and the task if it runs here.
 type Served = Box<dyn FnOnce(Result<(StateOffer, &RunningTask), StateReply>) + Send>;
 
+/// Boxed, because the nodes of the tree are half empty.
+type RunningTasks = BTreeMap<TaskKey, Box<RunningTask>>;
+
 /// Reads from a worker's tasks.
-type Look = Box<dyn FnOnce(&BTreeMap<TaskKey, RunningTask>) + Send>;
+type Look = Box<dyn FnOnce(&RunningTasks) + Send>;
 
 /// Something for a worker to do.
 pub(crate) enum Job {
@@ -159,8 +162,8 @@ impl Worker {
         look: impl FnOnce(&RunningTask) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = oneshot::channel();
-        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
-            let _ = answer.send(tasks.get(&key).map(look));
+        let look = Box::new(move |tasks: &RunningTasks| {
+            let _ = answer.send(tasks.get(&key).map(|running| look(running)));
         });
         self.give(Job::Look { after: Some(key), look });
         answered.await.ok().flatten()
@@ -174,7 +177,7 @@ impl Worker {
     ) -> oneshot::Receiver<Vec<(Str, T)>> {
         let (answer, answered) = oneshot::channel();
         let worker = self.clone();
-        let look = Box::new(move |tasks: &BTreeMap<TaskKey, RunningTask>| {
+        let look = Box::new(move |tasks: &RunningTasks| {
             let seen = keys.iter().filter_map(|&key| {
                 let running = tasks.get(&key)?;
                 let seen = panics::catch(|| (running.id.clone(), look(running)));
@@ -188,7 +191,7 @@ impl Worker {
 }
 
 struct Loop {
-    tasks: BTreeMap<TaskKey, RunningTask>,
+    tasks: RunningTasks,
     /// Tasks that have queued points, responses or agents.
     busy: BTreeSet<TaskKey>,
     /// The wake-up times of tasks.
@@ -261,11 +264,11 @@ impl Loop {
                 for points in held.into_iter().flat_map(|(inbox, _)| inbox) {
                     running.replica.handle_points(points);
                 }
-                self.tasks.insert(key, *running);
+                self.tasks.insert(key, running);
                 self.run_slice(key);
             }
             Job::Supply { key, start, supply, agents } => {
-                let is_it = |it: &&mut RunningTask| it.start == start && it.stopping.is_none();
+                let is_it = |it: &&mut Box<RunningTask>| it.start == start && it.stopping.is_none();
                 let Some(running) = self.tasks.get_mut(&key).filter(is_it) else { return };
                 if let Some(agents) = agents {
                     self.runs += 1;
@@ -300,7 +303,7 @@ impl Loop {
                     last,
                     &self.host.log().read(),
                 );
-                served(offer.map(|offer| (offer, &*running)));
+                served(offer.map(|offer| (offer, &**running)));
             }
             Job::Points { key, points } => {
                 if let Some(running) = self.tasks.get_mut(&key) {
@@ -510,9 +513,9 @@ impl RunningTask {
     fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
         // The receiver is gone only if the task is stopping.
         match output {
-            Output::Ask(ask) => _ = self.needs.send(Need::Ask(ask)),
-            Output::Load => _ = self.needs.send(Need::Load),
-            Output::Read(read) => _ = self.needs.send(Need::Read(read)),
+            Output::Ask(ask) => _ = self.needs.unbounded_send(Need::Ask(ask)),
+            Output::Load => _ = self.needs.unbounded_send(Need::Load),
+            Output::Read(read) => _ = self.needs.unbounded_send(Need::Read(read)),
             Output::Gap(gap) => {
                 let from = gap.from;
                 let until = gap.until;

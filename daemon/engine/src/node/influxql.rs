@@ -212,7 +212,12 @@ impl Call {
 
     /// Reports an error unless a value has the `expected` type of the earlier ones. The first value sets it.
     #[inline]
-    fn accepts(&self, kind: ValueKind, expected: &mut Option<ValueKind>, out: &mut Out<'_>) -> bool {
+    fn accepts(
+        &self,
+        kind: ValueKind,
+        expected: &mut Option<ValueKind>,
+        out: &mut Out<'_>,
+    ) -> bool {
         let Self { field, label, .. } = self;
         match *expected {
             Some(expected) if expected == kind => return true,
@@ -228,7 +233,9 @@ impl Call {
     fn supports(&self, kind: ValueKind) -> bool {
         match self.function {
             Function::Aggregate(Aggregate::Count) => true,
-            Function::Aggregate(Aggregate::Select(Selector::First | Selector::Last) | Aggregate::Distinct)
+            Function::Aggregate(
+                Aggregate::Select(Selector::First | Selector::Last) | Aggregate::Distinct,
+            )
             | Function::Running(Running::Elapsed(_)) => {
                 !matches!(kind, ValueKind::Nil | ValueKind::Duration)
             }

@@ -76,7 +76,7 @@ proptest! {
     ) {
         let mut script = format!("var w = stream|from().groupBy('k')|window().{window}\n");
         for function in functions {
-            script += &format!("w|{function}|httpPost('x/o')|alert().crit(lambda: TRUE).topic('t')\n");
+            let _ = writeln!(script, "w|{function}|httpPost('x/o')|alert().crit(lambda: TRUE).topic('t')");
         }
         let whole = output(&format!("{script}w|httpOut('whole')"), &lines, restart_after);
         prop_assert_eq!(output(&script, &lines, restart_after), whole);

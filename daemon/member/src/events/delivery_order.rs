@@ -18,8 +18,8 @@ pub(crate) struct DeliveryOrder {
     me: MemberId,
     /// The members that are up, including this one. The value is true if the member is ready.
     pub(super) members: BTreeMap<MemberId, bool>,
-    /// The members that run each task.
-    pub(crate) tasks: BTreeMap<Str, BTreeMap<MemberId, TaskInstance>>,
+    /// The members that run each task, sorted by id. A map for each task would take ten times the memory.
+    pub(crate) tasks: BTreeMap<Str, Vec<(MemberId, TaskInstance)>>,
     /// `[alert] deduplicate-inline`.
     deduplicate_inline: bool,
     /// This member sends nothing before this time.
@@ -51,21 +51,30 @@ impl DeliveryOrder {
     }
 
     pub(super) fn put_task(&mut self, member: MemberId, task: &Str, instance: TaskInstance) {
-        self.tasks.entry(task.clone()).or_default().insert(member, instance);
+        let instances = self.tasks.entry(task.clone()).or_insert_with(|| Vec::with_capacity(1));
+        match instances.binary_search_by_key(&member, |(id, _)| *id) {
+            Ok(at) => instances[at].1 = instance,
+            Err(at) => instances.insert(at, (member, instance)),
+        }
     }
 
-    /// Removes those of a member's tasks that match.
-    pub(crate) fn remove_tasks(&mut self, member: MemberId, matches: impl Fn(&Str) -> bool) {
-        self.tasks.retain(|task, instances| {
-            if matches(task) {
-                instances.remove(&member);
-            }
+    pub(super) fn remove_task(&mut self, member: MemberId, task: &str) {
+        let Some(instances) = self.tasks.get_mut(task) else { return };
+        instances.retain(|(id, _)| *id != member);
+        if instances.is_empty() {
+            self.tasks.remove(task);
+        }
+    }
+
+    pub(crate) fn remove_tasks(&mut self, member: MemberId) {
+        self.tasks.retain(|_, instances| {
+            instances.retain(|(id, _)| *id != member);
             !instances.is_empty()
         });
     }
 
     pub(crate) fn task(&self, member: MemberId, task: &str) -> Option<TaskInstance> {
-        self.tasks.get(task)?.get(&member).copied()
+        instance_on(member, self.tasks.get(task)?)
     }
 
     /// The members that are up, in the hash order of a topic.
@@ -123,11 +132,15 @@ impl DeliveryOrder {
 
     /// The member that writes a task's output points, which are the same on all members that run it.
     pub(crate) fn writer_of(&self, task: &str) -> Option<MemberId> {
-        let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(*id));
+        let up = self.tasks.get(task)?.iter().filter(|(id, _)| self.members.contains_key(id));
         let best = up.clone().map(|(_, instance)| instance.progress.rank()).min()?;
         let candidates = up.filter(|(_, instance)| instance.progress.rank() == best);
         order(task, candidates.map(|(id, _)| *id)).first().copied()
     }
+}
+
+fn instance_on(member: MemberId, instances: &[(MemberId, TaskInstance)]) -> Option<TaskInstance> {
+    instances.iter().find(|(id, _)| *id == member).map(|(_, instance)| *instance)
 }
 
 impl Cluster for DeliveryOrder {
@@ -147,7 +160,7 @@ impl Cluster for DeliveryOrder {
         }
         let instances = self.tasks.get(&event.body.data.task);
         let rank = |id: &MemberId| {
-            let instance = instances.and_then(|instances| instances.get(id));
+            let instance = instances.and_then(|instances| instance_on(*id, instances));
             match instance.filter(|instance| instance.version == event.version) {
                 Some(instance) if instance.progress.is_ready() && self.members[id] => Some(0),
                 Some(_) => Some(1),

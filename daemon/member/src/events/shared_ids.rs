@@ -49,7 +49,7 @@ impl Events {
         let tasks = &self.order.tasks;
         let runs = |(task, version): &(Str, u64)| {
             tasks.get(task).is_some_and(|all| {
-                all.values().any(|it| it.version == *version && !it.progress.is_stopped)
+                all.iter().any(|(_, it)| it.version == *version && !it.progress.is_stopped)
             })
         };
         self.shared_ids.retain(|pair, _| pair.iter().all(runs));

@@ -24,8 +24,6 @@ const REPORT_TIME: Duration = Duration::from_millis(250);
 pub(super) struct LocalTask {
     /// The topics of its inline handlers.
     inline: Vec<Str>,
-    /// True if it was stopped but still has pending events. Until they are done, other members see it as running.
-    stopped: bool,
 }
 
 impl Events {
@@ -56,7 +54,8 @@ impl Events {
         };
         self.failed.entry(self.me).or_default().remove(&id);
         self.order.put_task(self.me, &id, instance);
-        self.tasks.insert(id, LocalTask { inline: topics, stopped: false });
+        self.stopped_tasks.remove(&id);
+        self.tasks.insert(id, LocalTask { inline: topics });
         self.drop_retired();
         self.tasks_changed();
     }
@@ -110,11 +109,11 @@ impl Events {
     }
 
     pub(crate) fn is_running(&self, task: &str) -> bool {
-        self.tasks.get(task).is_some_and(|task| !task.stopped)
+        self.tasks.contains_key(task) && !self.stopped_tasks.contains(task)
     }
 
     pub(crate) fn running_tasks(&self) -> impl Iterator<Item = &Str> {
-        self.tasks.iter().filter(|(_, task)| !task.stopped).map(|(id, _)| id)
+        self.tasks.keys().filter(|id| !self.stopped_tasks.contains(*id))
     }
 
     /// Retires the inline handlers of a task that stops or restarts. Returns their topics.
@@ -122,11 +121,12 @@ impl Events {
         if self.failed.entry(self.me).or_default().remove(id) {
             self.tasks_changed();
         }
-        let Some(task) = self.tasks.get_mut(id) else { return Vec::new() };
-        task.stopped = true;
+        let Some((id, task)) = self.tasks.get_key_value(id) else { return Vec::new() };
+        self.stopped_tasks.insert(id.clone());
         let topics = task.inline.clone();
-        if let Some(instance) = self.order.tasks.get_mut(id).and_then(|all| all.get_mut(&self.me)) {
+        if let Some(mut instance) = self.order.task(self.me, id) {
             instance.progress.is_stopped = true;
+            self.order.put_task(self.me, id, instance);
             self.effects.push_back(Effect::TasksChanged);
         }
         for topic in &topics {
@@ -144,7 +144,7 @@ impl Events {
     /// An anonymous topic is listed only while its task runs here, even if other members send its states or events.
     /// If tasks are spread, it is enough that the task runs anywhere.
     pub(super) fn hide_unless_running(&mut self, topic: &Str) {
-        let is_running = |task: &str| match self.tasks.get(task).filter(|task| !task.stopped) {
+        let is_running = |task: &str| match self.tasks.get(task).filter(|_| self.is_running(task)) {
             Some(local) => local.inline.contains(topic),
             None => {
                 let mut members = self.order.tasks.get(task).into_iter().flatten();
@@ -161,11 +161,14 @@ impl Events {
         for name in self.handlers.retired_in(|topic| !self.dedup.is_busy(topic)) {
             self.remove_handler(&name);
         }
-        let count = self.tasks.len();
         let is_retiring = |topic: &Str| self.handlers.has_retired(topic);
-        self.tasks.retain(|_, task| !task.stopped || task.inline.iter().any(is_retiring));
-        if self.tasks.len() < count {
-            self.order.remove_tasks(self.me, |id| !self.tasks.contains_key(id));
+        let is_done = |id: &Str| !self.tasks[id].inline.iter().any(is_retiring);
+        let done: Vec<Str> = self.stopped_tasks.extract_if(.., is_done).collect();
+        for id in &done {
+            self.tasks.remove(id);
+            self.order.remove_task(self.me, id);
+        }
+        if !done.is_empty() {
             self.tasks_changed();
         }
     }
@@ -204,7 +207,7 @@ impl Events {
         let was_ready =
             |id: &&Str| self.order.task(peer, id).is_some_and(|it| it.progress.is_ready());
         let were_ready: Vec<Str> = self.tasks.keys().filter(was_ready).cloned().collect();
-        self.order.remove_tasks(peer, |_| true);
+        self.order.remove_tasks(peer);
         for (id, instance) in instances {
             self.order.put_task(peer, &id, instance);
         }

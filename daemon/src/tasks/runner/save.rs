@@ -14,6 +14,9 @@ use super::{Runner, TaskHandle};
 use crate::system::{clock, panics};
 use crate::tasks::workers::{Remains, RunningTask};
 
+/// Handing a small snapshot to another thread takes longer than writing it.
+const TASKS_PER_WRITE: usize = 256;
+
 impl Runner {
     /// Stops all tasks, and saves their state for the next start. Requests are abandoned at the deadline.
     pub(crate) async fn suspend_all(&self, deadline: Instant) {
@@ -24,17 +27,21 @@ impl Runner {
             let remains = handle.end(Stop::Suspend, deadline).await;
             (id, handle.spec.key, remains)
         };
-        let mut suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
+        let suspended: FuturesUnordered<_> = handles.into_iter().map(suspend).collect();
+        let mut suspended = suspended.ready_chunks(TASKS_PER_WRITE);
         let _saving = self.saving.lock().await;
         let mut ids = Vec::new();
         let mut result = Ok(());
-        while let Some((id, key, remains)) = suspended.next().await {
-            if let Remains::Snapshot(snapshot) = remains {
-                let id = id.clone();
-                result =
-                    result.and(self.on_disk(move |files| files.write(&id, key, *snapshot)).await);
-            }
-            ids.push(id);
+        while let Some(chunk) = suspended.next().await {
+            ids.extend(chunk.iter().map(|(id, ..)| id.clone()));
+            let write = |files: &SnapshotFiles| {
+                let written = chunk.into_iter().map(|(id, key, remains)| match remains {
+                    Remains::Snapshot(snapshot) => files.write(&id, key, *snapshot),
+                    Remains::State(_) | Remains::Nothing => Ok(()),
+                });
+                written.fold(Ok(()), Result::and)
+            };
+            result = result.and(self.on_disk(write).await);
         }
         if result.is_ok() {
             result = self.on_disk(SnapshotFiles::mark_stopped).await;

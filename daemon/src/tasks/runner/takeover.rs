@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use dedup::{Offer, PendingEvent};
 use engine::SnapshotError;
+use futures::StreamExt as _;
+use futures::channel::mpsc;
 use member::{Callee, Input, Member, NextSource};
 use model::wire;
 use model::{MemberId, Str};
 use replica::{Ask, Dbrp, Response, State, StateOffer, TaskSpec};
 use rpc::{Call, Reply, Request, StateReply, StateRequest, TaskState};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, oneshot};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -72,10 +74,13 @@ impl Runner {
         mut phase: Supplying,
     ) {
         let mut reading = None;
-        while let Some(need) = needs.recv().await {
+        while let Some(need) = needs.next().await {
             let is_starting = !matches!(phase, Supplying::Running);
             let supply = match need {
-                Need::Ask(ask) => Supply::Response(self.ask(&handle.spec, ask, is_starting).await),
+                // Boxed, so that they take no memory while the task has no need.
+                Need::Ask(ask) => {
+                    Supply::Response(Box::pin(self.ask(&handle.spec, ask, is_starting)).await)
+                }
                 Need::Load => {
                     let is_boot = matches!(phase, Supplying::Booting { .. });
                     Supply::Loaded(
@@ -84,7 +89,9 @@ impl Runner {
                     )
                 }
                 Need::Read(read) => {
-                    Supply::Slice(self.context.reader.next(&handle.spec, read, &mut reading).await)
+                    let slice =
+                        Box::pin(self.context.reader.next(&handle.spec, read, &mut reading));
+                    Supply::Slice(slice.await)
                 }
             };
             let is_state =

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Snapshot, Task, TaskKey};
+use futures::channel::mpsc;
 use model::Str;
 use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 
 use crate::cluster::member_handle::Backlog;
 use crate::input::feed::Feed;
@@ -69,7 +70,8 @@ impl RunningTask {
         replica: Replica,
         feed: Arc<Feed>,
     ) -> (Self, mpsc::UnboundedReceiver<Need>) {
-        let (needs, receiver) = mpsc::unbounded_channel();
+        // A channel of tokio would take 4 kB for each task.
+        let (needs, receiver) = mpsc::unbounded();
         let running = Self {
             key,
             start: 0,

@@ -18,8 +18,8 @@ const CONTEXT: &str = "error evaluating expression for level";
 /// The compiled conditions and reset conditions for INFO, WARNING and CRITICAL.
 #[derive(Default)]
 pub(super) struct Conditions {
-    enter: [Option<Expression>; 3],
-    reset: [Option<Expression>; 3],
+    enter: [Option<Box<Expression>>; 3],
+    reset: [Option<Box<Expression>>; 3],
     /// One of them calls `rate`.
     has_counters: bool,
 }
@@ -62,7 +62,7 @@ impl Conditions {
         let mut conditions = Self::default();
         for (i, name) in ["info", "warn", "crit"].into_iter().enumerate() {
             let compile = |lambda: &Lambda, suffix: &str| {
-                Expression::compile(lambda, Expected::Bool, settings).map_err(|e| {
+                Expression::compile(lambda, Expected::Bool, settings).map(Box::new).map_err(|e| {
                     format!("Failed to compile stateful expression for {name}{suffix}: {e}")
                 })
             };
@@ -72,13 +72,13 @@ impl Conditions {
                 alert.resets[i].as_ref().map(|it| compile(it, "Reset")).transpose()?;
         }
         let mut all = conditions.enter.iter().chain(&conditions.reset).flatten();
-        conditions.has_counters = all.any(Expression::has_counters);
+        conditions.has_counters = all.any(|it| it.has_counters());
         Ok(conditions)
     }
 
     /// The fields and tags that the conditions refer to, highest level first, with repetitions.
     pub(super) fn references(&self) -> impl Iterator<Item = &Str> {
-        self.enter.iter().rev().flatten().flat_map(Expression::references)
+        self.enter.iter().rev().flatten().flat_map(|it| it.references())
     }
 
     /// Like [`Self::next_level`], and tells which conditions had no result.
@@ -121,9 +121,10 @@ impl Conditions {
         if higher.is_some() || current == Level::Ok {
             return higher.or(Some(Level::Ok));
         }
-        let mut test = |condition: &Option<Expression>, state: &mut FunctionState, unset: bool| {
-            condition.as_ref().map_or(Some(unset), |it| it.test(point, state, CONTEXT, out))
-        };
+        let mut test =
+            |condition: &Option<Box<Expression>>, state: &mut FunctionState, unset: bool| {
+                condition.as_ref().map_or(Some(unset), |it| it.test(point, state, CONTEXT, out))
+            };
         let i = above - 1;
         if test(&self.enter[i], &mut state.enter[i], false)?
             || !test(&self.reset[i], &mut state.reset[i], true)?

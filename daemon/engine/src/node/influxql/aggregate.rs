@@ -150,17 +150,19 @@ impl RunningNode for AggregateNode {
     fn columns(&mut self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) {
         let ColumnBatch { name, group, tmax, .. } = *batch;
         let column = batch.column(&self.aggregator.reading);
-        let fill = |aggregator: &Aggregator, accumulator: &mut Accumulator<_>, out: &mut Out<'_>| {
-            column.entries().for_each(|Entry { index, time, tags, value }| {
-                let Some(value) = value else {
-                    let point = PointView { name, group, tags, fields: &column.fields(index), time };
-                    return aggregator.add(accumulator, point, || index, out);
-                };
-                if aggregator.call.accepts(value.kind(), &mut accumulator.kind, out) {
-                    accumulator.add(aggregator.function, (&value, time, tags), || index);
-                }
-            });
-        };
+        let fill =
+            |aggregator: &Aggregator, accumulator: &mut Accumulator<_>, out: &mut Out<'_>| {
+                column.entries().for_each(|Entry { index, time, tags, value }| {
+                    let Some(value) = value else {
+                        let point =
+                            PointView { name, group, tags, fields: &column.fields(index), time };
+                        return aggregator.add(accumulator, point, || index, out);
+                    };
+                    if aggregator.call.accepts(value.kind(), &mut accumulator.kind, out) {
+                        accumulator.add(aggregator.function, (&value, time, tags), || index);
+                    }
+                });
+            };
         let point_at = |index| (column.fields(index), column.tags(index).clone());
         self.reduce((name, group, tmax), fill, point_at, out);
     }

@@ -186,7 +186,8 @@ impl<P> Accumulator<P> {
                 self.samples.extend(self.seen.insert(Key::of(value)).then(sample));
             }
             Aggregate::Select(selector) => {
-                let beats = |best: &Selected<P>| selector.prefers((value, time), (&best.value, best.time));
+                let beats =
+                    |best: &Selected<P>| selector.prefers((value, time), (&best.value, best.time));
                 if self.points.first().is_none_or(beats) {
                     self.points.clear();
                     self.points.push(selected());
