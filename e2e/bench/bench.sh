@@ -37,6 +37,10 @@ missed=0
 echo
 "$here/groups.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
 echo
+"$here/windows.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
+echo
+"$here/tasks.py" --kapacitord "$programs/kapacitord" --data "$data" || missed=1
+echo
 "$here/state.py" --programs "$programs" --data "$data" || missed=1
 echo
 "$here/spread.py" --programs "$programs" --data "$data" --picture "$data/spread.svg" $([ -z "${QUICK:-}" ] || echo --members 1,6) || missed=1

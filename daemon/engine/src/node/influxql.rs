@@ -249,6 +249,7 @@ impl Call {
 }
 
 /// Adds a number to a sum of the same type. Integers wrap around.
+#[inline]
 fn add(sum: &mut Option<Value>, value: &Value) {
     match (sum, value) {
         (Some(Value::Float(sum)), Value::Float(value)) => *sum += value,

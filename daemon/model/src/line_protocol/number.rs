@@ -11,6 +11,9 @@ const POWERS: [f64; 23] = [
 /// Any number with this many digits fits in 53 bits.
 const EXACT_DIGITS: usize = 15;
 
+/// Any number with this many digits fits in a u64.
+const LONG_DIGITS: usize = 19;
+
 /// Any number with this many digits fits in an i64.
 const INT_DIGITS: usize = 18;
 
@@ -38,9 +41,13 @@ pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
         }
         _ => {}
     }
-    if ends_value(rest) && whole + fraction <= EXACT_DIGITS {
-        // Mantissa and power are exact, so one division rounds correctly.
-        let value = mantissa as f64 / POWERS[fraction];
+    if ends_value(rest) && whole + fraction <= LONG_DIGITS {
+        let value = if whole + fraction <= EXACT_DIGITS || mantissa == 0 {
+            // Mantissa and power are exact, so one division rounds correctly.
+            mantissa as f64 / POWERS[fraction]
+        } else {
+            divide(mantissa, POWERS[fraction] as u64)
+        };
         return Some((Value::Float(if negative { -value } else { value }), rest));
     }
     let more = |c: &u8| matches!(c, b'0'..=b'9' | b'e' | b'E' | b'+' | b'-');
@@ -51,6 +58,19 @@ pub(super) fn common(text: &[u8]) -> Option<(Value, &[u8])> {
     let number = &text[..text.len() - rest.len()];
     let value: f64 = std::str::from_utf8(number).ok()?.parse().ok()?;
     value.is_finite().then_some((Value::Float(value), rest))
+}
+
+/// The correctly rounded quotient of two positive integers. Most of Telegraf's floats have too many digits for a
+/// division of doubles.
+fn divide(dividend: u64, divisor: u64) -> f64 {
+    let (dividend_shift, divisor_shift) = (dividend.leading_zeros(), divisor.leading_zeros());
+    let dividend = u128::from(dividend << dividend_shift) << 63;
+    let divisor = u128::from(divisor << divisor_shift);
+    let quotient = dividend / divisor;
+    // The quotient has 63 or 64 bits, of which 53 are kept. The lowest one decides what would otherwise be a tie.
+    let rounded = (quotient as u64 | u64::from(quotient * divisor != dividend)) as f64;
+    let biased_exponent = 1023 + divisor_shift - dividend_shift - 63;
+    rounded * f64::from_bits(u64::from(biased_exponent) << 52)
 }
 
 /// Appends the digits that `text` starts with to the decimal number `value`, modulo 2^64. Also
@@ -107,5 +127,28 @@ pub(super) fn any(text: &str) -> Result<Value, String> {
     match text.parse::<f64>() {
         Ok(value) if value.is_finite() => Ok(Value::Float(value)),
         _ => Err("invalid float".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Any digits, and numbers at or next to the middle between two doubles.
+    fn long_numbers() -> impl Strategy<Value = String> {
+        let middle = (1_u64 << 52..1 << 53, 0..3_usize)
+            .prop_map(|(whole, side)| format!("{whole}.{}", ["499", "5", "501"][side]));
+        prop_oneof!["-?[0-9]{1,5}\\.[0-9]{11,17}", "[0-9]{16,20}", "0\\.0{10,18}[0-9]{0,3}", middle]
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(20_000))]
+        #[test]
+        fn long_numbers_are_rounded_correctly(text in long_numbers()) {
+            let parsed = common(text.as_bytes()).and_then(|(value, _)| value.as_float());
+            prop_assert_eq!(parsed.map(f64::to_bits), text.parse().ok().map(f64::to_bits));
+        }
     }
 }
