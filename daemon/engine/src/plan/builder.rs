@@ -12,7 +12,7 @@ use tick::{CallError, Description, NodeRef, Signature, TaskType, Value};
 
 use super::fingerprint::Calls;
 use super::{Link, PlanError, PlannedNode};
-use crate::column::Reading;
+use crate::column::{Reading, Selects};
 use crate::node::alert::{Alert, AlertPart};
 use crate::node::noop::{self, NoOp};
 use crate::node::udf::{self, UdfCall};
@@ -21,6 +21,9 @@ use crate::node::{
     kinds, stream,
 };
 use crate::udf::Functions;
+
+/// The column of each selector may hold all fields. More of them can take more memory than whole points.
+const MAX_SELECTORS: usize = 2;
 
 /// Maximum number of nodes in a script.
 const MAX_NODES: usize = 1_000;
@@ -211,7 +214,9 @@ fn readings(node: &PlannedNode, nodes: &[PlannedNode]) -> Option<Vec<Reading>> {
         return None;
     }
     let readings = node.children.iter().map(|child| nodes[child.node].definition.reading());
-    Some(readings.collect::<Option<BTreeSet<_>>>()?.into_iter().collect())
+    let readings: BTreeSet<_> = readings.collect::<Option<_>>()?;
+    let selectors = readings.iter().filter(|it| it.selects != Selects::Nothing).count();
+    (selectors <= MAX_SELECTORS).then(|| readings.into_iter().collect())
 }
 
 fn check_arguments(count: usize) -> Result<(), String> {

@@ -98,8 +98,9 @@ fn a_window_takes_memory_only_for_what_its_aggregates_read() {
         ("last('f0')", 30),
         ("max('f0')", 35),
         ("percentile('f0', 95.0)", 190),
+        (&*(0..10).map(|n| format!("first('f{n}')")).collect::<Vec<_>>().join("\nw|"), 1_000),
     ] {
-        let script = format!("stream|from()|window().period(1h).every(1m)|{function}");
+        let script = format!("var w = stream|from()|window().period(1h).every(1m)\nw|{function}");
         let mut bench = Bench::start(&script, &settings()).expect("starts");
         bench.clock = Time(i64::MAX / 2);
         let counted = allocation_counter::measure(|| {

@@ -36,7 +36,10 @@ impl Runner {
             ids.extend(chunk.iter().map(|(id, ..)| id.clone()));
             let write = |files: &SnapshotFiles| {
                 let written = chunk.into_iter().map(|(id, key, remains)| match remains {
-                    Remains::Snapshot(snapshot) => files.write(&id, key, *snapshot),
+                    Remains::Snapshot(snapshot) => {
+                        panics::catch(|| files.write(&id, key, *snapshot))
+                            .map_err(io::Error::other)?
+                    }
                     Remains::State(_) | Remains::Nothing => Ok(()),
                 });
                 written.fold(Ok(()), Result::and)
