@@ -50,9 +50,15 @@ impl Placement<'_> {
                 || !assigned.iter().all(is_replaced)
                 || self.member.events.is_unconfirmed(task);
         }
-        let first_available = assigned.iter().chain(&others).find(|id| self.available.contains(id));
-        let stands_in = first_available == Some(&me) && self.member.is_in_cluster_for(SETTLING);
-        stands_in || (assigned.contains(&me) && self.available.contains(&me))
+        let mut order = assigned.iter().chain(&others);
+        let stands_in = order.find(|id| !self.is_away(**id)) == Some(&me);
+        self.available.contains(&me) && (stands_in || assigned.contains(&me))
+    }
+
+    /// True if a member has said that it is leaving, or is down and has had time to be heard.
+    fn is_away(&self, id: MemberId) -> bool {
+        self.member.events.is_leaving(id)
+            || (!self.available.contains(&id) && self.member.is_in_cluster_for(SETTLING))
     }
 
     /// True if the task is assigned to that member.

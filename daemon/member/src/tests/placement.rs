@@ -66,6 +66,19 @@ fn a_member_stands_in_until_the_assigned_ones_have_the_state() {
 }
 
 #[test]
+fn a_member_that_has_just_restarted_stands_in_for_those_that_are_leaving() {
+    let (mut world, all @ [a, b, c, _]) = cluster();
+    world.kill(c);
+    world.start(c);
+    world.run(2 * SECOND);
+    assert_eq!(wanting(&world, all), [a, b]);
+    world.input(a, Input::HandOverTasks);
+    world.input(b, Input::HandOverTasks);
+    world.run(SECOND);
+    assert_eq!(wanting(&world, all), [a, b, c]);
+}
+
+#[test]
 fn a_stand_in_that_was_cut_off_keeps_its_task_until_that_has_judged_its_events() {
     let (mut world, all @ [a, b, c, _]) = cluster();
     start(&mut world, c, TaskProgress::READY);
