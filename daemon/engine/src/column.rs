@@ -111,7 +111,7 @@ impl Column {
         }
         push_tightly(&mut self.cells.0, (point.time, bits.unwrap_or_default()));
         match self.runs.last_mut() {
-            Some(run) if run.kind == kind && is_equal(&run.tags, point.tags) => run.length += 1,
+            Some(run) if run.kind == kind && run.tags.is_equal(point.tags) => run.length += 1,
             _ => self.runs.push(Run { length: 1, kind, tags: point.tags.clone() }),
         }
     }
@@ -157,6 +157,34 @@ impl Column {
         })
     }
 
+    /// The entries at some indexes, which are sorted.
+    pub(crate) fn entries_at<'a>(
+        &'a self,
+        indexes: &'a [usize],
+    ) -> impl Iterator<Item = Entry<'a>> {
+        let mut ranges = self.ranges().peekable();
+        indexes.iter().filter_map(move |&index| {
+            while ranges.next_if(|(range, _)| range.end <= index).is_some() {}
+            let Run { kind, tags, .. } = ranges.peek()?.1;
+            let (time, bits) = self.cells.0[index];
+            Some(Entry { index, time, tags, value: from_bits(*kind, bits) })
+        })
+    }
+
+    /// Integers that compare like the values. `None` unless all are integers, or all are floats other than NaN and -0.
+    pub(crate) fn sort_keys(&self) -> Option<Vec<i64>> {
+        let all_are = |kind| self.runs.iter().all(|run| run.kind == kind);
+        let bits = || self.cells.0.iter().map(|(_, bits)| *bits);
+        if all_are(ValueKind::Int) {
+            return Some(bits().map(u64::cast_signed).collect());
+        }
+        let is_ordered = |bits| !f64::from_bits(bits).is_nan() && bits != (-0.0_f64).to_bits();
+        // The bits of a negative float grow with its magnitude.
+        let key = |bits: i64| if bits < 0 { bits ^ i64::MAX } else { bits };
+        (all_are(ValueKind::Float) && bits().all(is_ordered))
+            .then(|| bits().map(u64::cast_signed).map(key).collect())
+    }
+
     /// All fields of a point that has no [`Entry::value`], or that the reading selects.
     pub(crate) fn fields(&self, index: usize) -> Fields {
         let at = self.kept.binary_search_by_key(&index, |it| it.index);
@@ -181,10 +209,6 @@ impl Column {
         let shared: Vec<_> = first.tags.iter().filter(is_shared).cloned().collect();
         (!shared.is_empty()).then(|| Tags::from_unsorted(shared))
     }
-}
-
-fn is_equal(one: &Tags, other: &Tags) -> bool {
-    one.is_same(other) || one == other
 }
 
 /// Grows the list by an eighth when it is full. Doubling it would waste a third of a window's memory.

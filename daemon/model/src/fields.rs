@@ -16,7 +16,7 @@ pub struct SortedMap<V>(pub(crate) Arc<[(Str, V)]>);
 
 impl<V: Clone> SortedMap<V> {
     pub fn empty() -> Self {
-        Self(Arc::new([]))
+        Self(Arc::default())
     }
 
     /// Sorts the entries. If a name is repeated, the last value wins.
@@ -82,6 +82,13 @@ impl<V: Clone> SortedMap<V> {
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+}
+
+impl Tags {
+    /// Like `==`, but fast if they share their entries.
+    pub fn is_equal(&self, other: &Self) -> bool {
+        self.is_same(other) || self == other
     }
 }
 

@@ -9,6 +9,7 @@ mod forecast;
 mod holt_winters;
 mod reduce;
 mod running;
+mod shortlist;
 mod simplex;
 
 use model::{Duration, Fields, Str, Value, ValueKind};

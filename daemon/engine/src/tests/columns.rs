@@ -34,13 +34,24 @@ const WINDOWS: &[&str] = &[
     "periodCount(2).everyCount(5)",
 ];
 
-/// Mostly floats, with many ties. Points come late, lack the field, and change their types, tags and other fields.
+/// Floats or integers with few or many ties, or mostly floats among other types and points without the field.
 fn lines() -> impl Strategy<Value = Vec<String>> {
     let odd = vec!["v=1i", "v=2i", "v=t", "v=f", "v=\"a\"", "v=NaN", "v=-0", "u=1"];
-    let field = prop_oneof![
+    let mixed = prop_oneof![
         6 => (0..4).prop_map(|n| format!("v=0.{n}")),
         1 => prop::sample::select(odd).prop_map(String::from),
     ];
+    let numbers = |end: i64, suffix| (-end..end).prop_map(move |n| format!("v={n}{suffix}"));
+    prop_oneof![
+        3 => lines_with(mixed),
+        1 => lines_with(numbers(2, "i")),
+        1 => lines_with(numbers(3, ".5")),
+        1 => lines_with(numbers(50, "")),
+    ]
+}
+
+/// Points come late, and change their tags and other fields.
+fn lines_with(field: impl Strategy<Value = String>) -> impl Strategy<Value = Vec<String>> {
     let tags = prop::sample::select(vec!["k=a,dc=n", "k=a,dc=n", "k=a,dc=n,cpu=1", "k=a", "k=b"]);
     let more = prop::sample::select(vec!["", "", "", "", ",x=1", ",x=1i", ",y=\"b\""]);
     prop::collection::vec((tags, field, more, -1..3_i64), 0..60).prop_map(|points| {

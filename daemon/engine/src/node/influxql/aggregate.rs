@@ -4,6 +4,7 @@ use model::{Batch, BatchPoint, Fields, Group, Str, Tags, Time};
 
 use super::Call;
 use super::reduce::{Accumulator, Aggregate, Outcome, Sample, Selected};
+use super::shortlist::{self, Shortlist};
 use crate::column::{ColumnBatch, Entry, Reading};
 use crate::graph::Out;
 use crate::group::Groups;
@@ -42,11 +43,11 @@ impl AggregateNode {
         Self { aggregator, groups: Groups::default() }
     }
 
-    /// Emits the result of a batch. `fill` adds its points with their indexes, and `point_at` finds a selected one.
+    /// Emits the result of a batch. `compute` refers to points by index, and `point_at` finds a selected one.
     fn reduce(
         &mut self,
         (name, group, tmax): (&Str, &Group, Time),
-        fill: impl FnOnce(&Aggregator, &mut Accumulator<usize>, &mut Out<'_>),
+        compute: impl FnOnce(&Aggregator, &mut Out<'_>) -> Option<Outcome<usize>>,
         point_at: impl FnOnce(usize) -> (Fields, Tags),
         out: &mut Out<'_>,
     ) {
@@ -59,9 +60,7 @@ impl AggregateNode {
         let fresh = || GroupState { name: name.clone(), time: tmax, open: None };
         let state = self.groups.entry(group, fresh);
         state.time = tmax;
-        let mut accumulator = Accumulator::default();
-        fill(aggregator, &mut accumulator, out);
-        if let Some(outcome) = accumulator.finish(aggregator.function) {
+        if let Some(outcome) = compute(aggregator, out) {
             aggregator.emit(outcome, point_at, group, state, out);
         }
     }
@@ -78,6 +77,36 @@ impl Aggregator {
         if let Some(value) = self.call.input(point, &mut accumulator.kind, out) {
             accumulator.add(self.function, (value, point.time, point.tags), selected);
         }
+    }
+
+    fn of_batch(&self, batch: &Batch, out: &mut Out<'_>) -> Option<Outcome<usize>> {
+        let mut accumulator = Accumulator::default();
+        for (index, point) in views(batch).enumerate() {
+            self.add(&mut accumulator, point, || index, out);
+        }
+        accumulator.finish(self.function)
+    }
+
+    fn of_column(&self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) -> Option<Outcome<usize>> {
+        let ColumnBatch { name, group, .. } = *batch;
+        let column = batch.column(&self.reading);
+        let mut accumulator = Accumulator::default();
+        if let Some(Shortlist { function, indexes }) = shortlist::of(self.function, column) {
+            for Entry { index, time, tags, value } in column.entries_at(&indexes) {
+                accumulator.add(function, (&value?, time, tags), || index);
+            }
+            return accumulator.finish(function);
+        }
+        column.entries().for_each(|Entry { index, time, tags, value }| {
+            let Some(value) = value else {
+                let point = PointView { name, group, tags, fields: &column.fields(index), time };
+                return self.add(&mut accumulator, point, || index, out);
+            };
+            if self.call.accepts(value.kind(), &mut accumulator.kind, out) {
+                accumulator.add(self.function, (&value, time, tags), || index);
+            }
+        });
+        accumulator.finish(self.function)
     }
 
     /// Emits the result as a point, or as a batch if the function returns several.
@@ -135,36 +164,23 @@ impl RunningNode for AggregateNode {
     }
 
     fn batch(&mut self, batch: &Batch, out: &mut Out<'_>) {
-        let fill = |aggregator: &Aggregator, accumulator: &mut _, out: &mut Out<'_>| {
-            for (index, point) in views(batch).enumerate() {
-                aggregator.add(accumulator, point, || index, out);
-            }
-        };
         let point_at = |index: usize| {
             let BatchPoint { fields, tags, .. } = batch.points[index].clone();
             (fields, tags)
         };
-        self.reduce((&batch.name, &batch.group, batch.tmax), fill, point_at, out);
+        self.reduce(
+            (&batch.name, &batch.group, batch.tmax),
+            |it, out| it.of_batch(batch, out),
+            point_at,
+            out,
+        );
     }
 
     fn columns(&mut self, batch: &ColumnBatch<'_>, out: &mut Out<'_>) {
         let ColumnBatch { name, group, tmax, .. } = *batch;
         let column = batch.column(&self.aggregator.reading);
-        let fill =
-            |aggregator: &Aggregator, accumulator: &mut Accumulator<_>, out: &mut Out<'_>| {
-                column.entries().for_each(|Entry { index, time, tags, value }| {
-                    let Some(value) = value else {
-                        let point =
-                            PointView { name, group, tags, fields: &column.fields(index), time };
-                        return aggregator.add(accumulator, point, || index, out);
-                    };
-                    if aggregator.call.accepts(value.kind(), &mut accumulator.kind, out) {
-                        accumulator.add(aggregator.function, (&value, time, tags), || index);
-                    }
-                });
-            };
         let point_at = |index| (column.fields(index), column.tags(index).clone());
-        self.reduce((name, group, tmax), fill, point_at, out);
+        self.reduce((name, group, tmax), |it, out| it.of_column(batch, out), point_at, out);
     }
 
     fn delete_group(&mut self, group: &Group, out: &mut Out<'_>) {

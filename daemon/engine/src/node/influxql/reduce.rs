@@ -235,10 +235,15 @@ impl<P> Accumulator<P> {
     }
 }
 
+/// The index of a percentile among `count` sorted points.
+pub(super) fn percentile_rank(count: usize, percent: f64) -> Option<usize> {
+    let rank = (count as f64 * percent / 100.0 + 0.5).floor() as usize;
+    rank.checked_sub(1).filter(|rank| *rank < count)
+}
+
 /// Points with equal values rank in order of arrival.
 fn percentile<P>(mut points: Vec<Selected<P>>, percent: f64) -> Option<Selected<P>> {
-    let rank = (points.len() as f64 * percent / 100.0 + 0.5).floor() as usize;
-    let rank = rank.checked_sub(1).filter(|rank| *rank < points.len())?;
+    let rank = percentile_rank(points.len(), percent)?;
     let mut indexes: Vec<usize> = (0..points.len()).collect();
     let (_, index, _) = indexes.select_nth_unstable_by(rank, |a, b| {
         total_order(&points[*a].value, &points[*b].value).then(a.cmp(b))

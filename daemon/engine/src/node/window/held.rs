@@ -44,7 +44,7 @@ impl Held for WholePoints {
     /// brings its own copy, which would take most of the memory of a window and most of the time of a snapshot.
     fn add(&mut self, point: PointView<'_>, _: &[Reading]) {
         let previous = self.last().map(|it| &it.tags);
-        let shared = previous.filter(|it| !it.is_same(point.tags) && *it == point.tags);
+        let shared = previous.filter(|it| it.is_equal(point.tags));
         let tags = shared.unwrap_or(point.tags).clone();
         self.push(BatchPoint { fields: point.fields.clone(), tags, time: point.time });
     }
