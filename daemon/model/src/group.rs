@@ -1,7 +1,7 @@
 //! Groups: the value of a point's dimensions.
 
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use crate::{Str, Tags};
 
@@ -29,7 +29,7 @@ struct Key {
 }
 
 /// The part of a key that many groups share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Shared {
     dimensions: Dimensions,
     name: Option<Str>,
@@ -40,7 +40,8 @@ struct Shared {
 impl Group {
     /// The group of data without dimensions.
     pub fn none() -> Self {
-        Self::of(&Dimensions::default(), &"".into(), &Tags::empty())
+        static SHARED: LazyLock<Arc<Shared>> = LazyLock::new(Arc::default);
+        Self::keyed(SHARED.clone(), Tags::empty())
     }
 
     /// The group that a point of measurement `name` with `tags` has under `dimensions`. A missing
@@ -89,6 +90,10 @@ impl Group {
         id: Option<String>,
         tags: Tags,
     ) -> Self {
+        if dimensions == Dimensions::default() && name.is_none() && id.is_none() && tags.is_empty()
+        {
+            return Self::none();
+        }
         Self::keyed(Arc::new(Shared { dimensions, name, id }), tags)
     }
 

@@ -56,7 +56,7 @@ impl fmt::Display for Cause {
 pub struct Lag {
     /// The beginnings of the latest episodes, oldest first.
     episodes: VecDeque<Duration>,
-    last: Option<(Duration, Cause)>,
+    last: Option<Box<(Duration, Cause)>>,
     copy_pause: Duration,
     /// The next copy starts no earlier than this.
     pub(crate) copy_after: Duration,
@@ -64,7 +64,8 @@ pub struct Lag {
 
 impl Lag {
     pub(crate) fn fell_behind(&mut self, now: Duration, cause: Cause) {
-        if self.last.replace((now, cause)).is_none_or(|(at, _)| at + SAME_EPISODE < now) {
+        if self.last.replace(Box::new((now, cause))).is_none_or(|last| last.0 + SAME_EPISODE < now)
+        {
             self.copy_pause = Duration::ZERO;
             if self.episodes.len() == TOO_OFTEN {
                 self.episodes.pop_front();
@@ -80,7 +81,7 @@ impl Lag {
 
     /// The latest cause, if the task has kept falling behind for over a minute, or does so again and again.
     pub fn lasting_cause(&self, now: Duration) -> Option<&Cause> {
-        let (last, cause) = self.last.as_ref()?;
+        let (last, cause) = self.last.as_deref()?;
         let began = *self.episodes.back()?;
         let is_long = began + SAME_EPISODE < *last && now < *last + SAME_EPISODE;
         let is_frequent = self.episodes.len() == TOO_OFTEN && now < self.episodes[0] + REMEMBERED;

@@ -73,14 +73,14 @@ pub enum Output {
 
 enum Phase {
     /// It has no state, and looks for a member that has one.
-    Starting(Search),
+    Starting(Box<Search>),
     /// No member has one, so it waits for its state from the disk.
     Loading,
     /// It reads the past that its own state lacks from InfluxDB.
     CatchingUp(Box<CatchingUp>),
     Running,
     /// Its state may be wrong, and it looks for a member that has a better one.
-    Behind(Search),
+    Behind(Box<Search>),
     /// `has_state` is false if it was starting.
     Stopping {
         how: Stop,
@@ -142,7 +142,7 @@ impl Replica {
         let mut replica = Self::new(spec, state, Phase::Loading, now);
         replica.go_on(now.elapsed);
         // Nobody knows of the task yet.
-        replica.outputs.clear();
+        replica.outputs = VecDeque::new();
         replica
     }
 
@@ -151,7 +151,7 @@ impl Replica {
         // A process that has just started has missed the writes that are still under way to the others.
         let search =
             Search::new(now.elapsed.max(BACKLOG_TIME), log.last_shared(&spec.settings.dbrps));
-        Self::new(spec, State::empty(task, now.wall), Phase::Starting(search), now)
+        Self::new(spec, State::empty(task, now.wall), Phase::Starting(search.into()), now)
     }
 
     /// Like [`Replica::starting`], for a task that has the state of its previous version. All members go on from
@@ -160,7 +160,7 @@ impl Replica {
         // One that was behind lets the others start first.
         let begin = if state.was_behind { now.elapsed + BACKLOG_TIME } else { now.elapsed };
         let search = Search::new(begin, log.last_shared(&spec.settings.dbrps));
-        Self { has_inherited: true, ..Self::new(spec, state, Phase::Starting(search), now) }
+        Self { has_inherited: true, ..Self::new(spec, state, Phase::Starting(search.into()), now) }
     }
 
     fn new(spec: Arc<TaskSpec>, state: State, phase: Phase, now: Now) -> Self {
@@ -264,6 +264,10 @@ impl Replica {
     pub fn handle_points(&mut self, points: Points) {
         self.last_write = self.last_write.max(points.write.number);
         self.is_fed_locally = Some(!points.write.is_shared() && self.is_fed_locally != Some(false));
+        // Most tasks never have more than one write waiting.
+        if self.inbox.capacity() == 0 {
+            self.inbox.reserve_exact(1);
+        }
         self.inbox.push_back(points);
     }
 

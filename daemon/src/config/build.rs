@@ -263,7 +263,7 @@ fn build_deadman(v: &Element<'_>) -> Deadman {
     }
     let global = (v.get("threshold"), model::Duration(v.get("interval")));
     let global = v.get::<bool>("global").then_some(global);
-    Deadman { id: v.get("id"), message: v.get("message"), global }
+    Deadman { id: v.text("id").into(), message: v.text("message").into(), global }
 }
 
 fn build_stats(v: &Element<'_>) -> Stats {

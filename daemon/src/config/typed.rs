@@ -244,8 +244,8 @@ pub struct Load {
 #[derive(Clone, Debug)]
 pub struct Deadman {
     /// The default templates of id and message.
-    pub id: String,
-    pub message: String,
+    pub id: model::Str,
+    pub message: model::Str,
     /// Threshold and interval of the deadman that is added to every task, if any.
     pub global: Option<(f64, model::Duration)>,
 }

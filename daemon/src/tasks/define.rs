@@ -55,7 +55,7 @@ impl Tasks {
             id,
             template_id: request.template_id,
             kind: checked.kind,
-            dbrps: checked.dbrps_or(request.dbrps, "in both implicitly and explicitly")?,
+            dbrps: checked.dbrps_or(request.dbrps, "in both implicitly and explicitly")?.into(),
             script,
             vars,
             status: request.status.unwrap_or(TaskStatus::Disabled),
@@ -153,7 +153,7 @@ impl Tasks {
             && checked.dbrps.is_empty()
             && script::declared_dbrps(&old.script).is_empty();
         if !keeps_dbrps {
-            new.dbrps = checked.dbrps_or(request.dbrps, "in implicitly and explicitly")?;
+            new.dbrps = checked.dbrps_or(request.dbrps, "in implicitly and explicitly")?.into();
         }
         new.kind = checked.kind;
         new.status = request.status.unwrap_or(old.status);

@@ -17,7 +17,7 @@ pub(crate) struct TaskDefinition {
     /// Empty without a template.
     pub(crate) template_id: String,
     pub(crate) kind: TaskKind,
-    pub(crate) dbrps: Vec<Dbrp>,
+    pub(crate) dbrps: Box<[Dbrp]>,
     pub(crate) script: String,
     /// The vars that the user set, in the format of `vars::to_json`.
     pub(crate) vars: Map<String, Json>,

@@ -19,7 +19,7 @@ use model::{MemberId, Str};
 use parking_lot::Mutex;
 use replica::{Replica, State, Stop, TaskSpec};
 use tokio::sync::oneshot;
-use tokio::task::{JoinSet, block_in_place};
+use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -130,8 +130,8 @@ pub(crate) struct Runner {
     cluster: Mutex<ClusterInfo>,
     pub(crate) context: TaskContext,
     inhibitors: Inhibitors,
-    /// The running tasks, each with the supplier of its state, which ends when it is dropped.
-    pub(super) handles: Mutex<BTreeMap<String, (TaskHandle, JoinSet<()>)>>,
+    /// The running tasks.
+    pub(super) handles: Mutex<BTreeMap<String, TaskHandle>>,
     pub(super) paused: Mutex<BTreeMap<String, PausedTask>>,
     /// Where the tasks that started with this member write their points, by task id.
     pub(super) outputs: Mutex<Vec<(String, Filter)>>,
@@ -186,12 +186,12 @@ impl Runner {
     }
 
     pub(super) fn handle(&self, id: &str) -> Option<TaskHandle> {
-        self.handles.lock().get(id).map(|(handle, _)| handle.clone())
+        self.handles.lock().get(id).cloned()
     }
 
     /// Removes a task from the running ones.
     pub(super) fn take_handle(&self, id: &str) -> Option<TaskHandle> {
-        self.handles.lock().remove(id).map(|(handle, _)| handle)
+        self.handles.lock().remove(id)
     }
 
     /// See [`member::Output::LevelsChanged`].
@@ -234,16 +234,20 @@ impl Runner {
     }
 
     pub(super) fn build(&self, task: &TaskDefinition) -> TaskResult<(Task, Plan)> {
+        let plan = self.plan_with_clients(task)?;
+        Ok((start_task(&plan, &self.settings(task))?, plan))
+    }
+
+    /// Like [`Self::plan`], and checks that the Kubernetes clusters of the task are configured.
+    fn plan_with_clients(&self, task: &TaskDefinition) -> TaskResult<Plan> {
         let plan = self.plan(task)?;
-        let settings = &self.settings(task);
         let clusters = &self.context.services.overrides.in_effect().kubernetes;
         for id in plan.kubernetes() {
             let text = "cannot use the k8sAutoscale node, could not create kubernetes client";
             kubernetes::find(clusters, id)
                 .map_err(|e| TaskError::Failed(format!("{text}: {e}")))?;
         }
-        let task = panics::catch(|| Task::start(&plan, settings));
-        Ok((task.unwrap_or_else(|panic| Err(panic.to_string())).map_err(TaskError::Failed)?, plan))
+        Ok(plan)
     }
 
     /// Plans a task for running, including the switch of `[deadman] global`.
@@ -271,7 +275,7 @@ impl Runner {
                 || task.last_enabled.is_some_and(|at| at.plus(NEW_FOR) < clock::now()),
             sections: self.context.services.sections(),
             influxdbs: self.context.influxdbs.names(),
-            deadman: DeadmanTexts { id: id.as_str().into(), message: message.as_str().into() },
+            deadman: DeadmanTexts { id: id.clone(), message: message.clone() },
             sideloads: self.context.sideloads.clone(),
             inhibitors: self.inhibitors.clone(),
             replay: None,
@@ -290,7 +294,7 @@ impl Runner {
     }
 
     pub(super) fn spec(&self, task: &TaskDefinition, member: MemberId) -> TaskResult<TaskSpec> {
-        let plan = self.build(task)?.1;
+        let plan = self.plan_with_clients(task)?;
         let settings = self.settings(task);
         let is_read = |(id, output): &(String, Filter)| {
             *id != task.id && plan.may_read(&settings.dbrps, output)
@@ -337,9 +341,8 @@ impl Runner {
         (paused, replaced): (Option<PausedTask>, Option<&TaskDefinition>),
         occasion: Occasion,
     ) -> TaskResult {
-        let id = Str::from(definition.id.as_str());
         let version = definition.version();
-        let name = id.clone();
+        let name = Str::from(definition.id.as_str());
         let look = move |member: &Member| {
             (member.id(), matches!(member.next_source(&name, &[]), NextSource::Nobody))
         };
@@ -348,7 +351,8 @@ impl Runner {
         let is_alone = (is_alone && !self.ingest.write_log.read().has_contact(clock::elapsed()))
             || self.reads_statistics(definition);
         let spec = Arc::new(self.spec(definition, member)?);
-        let mut task = spec.start().map_err(TaskError::Failed)?;
+        let id = spec.settings.task_id.clone();
+        let mut task = start_task(&spec.plan, &spec.settings)?;
         if matches!(occasion, Occasion::AfterCrash) {
             task.take_history(None);
         }
@@ -367,7 +371,10 @@ impl Runner {
         let inherited = block_in_place(|| self.inherit((definition, &spec), paused, replaced));
         let has_inherited = inherited.is_some();
         let replica = self.replica(&spec, (task, inherited), is_alone, &occasion);
-        let (mut running, needs) = RunningTask::new(key, replica, feed.clone());
+        let has_state = has_inherited || is_alone;
+        let phase = if has_state { Supplying::Running } else { occasion.into() };
+        let supplier = self.supplier(handle.clone(), phase);
+        let mut running = RunningTask::new(key, replica, feed.clone(), supplier);
         running.start = handle.start;
         running.version = version;
         running.is_saved.set(!has_inherited);
@@ -375,7 +382,6 @@ impl Runner {
             self.context.history_influxdb && !spec.plan.writes_to(chronograf::DATABASE);
         let progress = running.replica.progress();
         let worker = handle.worker.clone();
-        let has_state = has_inherited || is_alone;
         if has_state {
             running.agents = block_in_place(|| self.start_agents(&handle));
         }
@@ -387,13 +393,7 @@ impl Runner {
             &spec.plan.wanted(),
             Target { inbox: Arc::new(worker), feed },
         );
-        let mut supplier = JoinSet::new();
-        supplier.spawn(self.clone().supply(
-            handle.clone(),
-            needs,
-            if has_state { Supplying::Running } else { occasion.into() },
-        ));
-        self.handles.lock().insert(definition.id.clone(), (handle, supplier));
+        self.handles.lock().insert(definition.id.clone(), handle);
         Ok(())
     }
 
@@ -519,7 +519,7 @@ impl Runner {
         self.handles
             .lock()
             .iter()
-            .find_map(|(id, (handle, _))| Some((id.clone(), find(id, &handle.spec.plan)?)))
+            .find_map(|(id, handle)| Some((id.clone(), find(id, &handle.spec.plan)?)))
     }
 }
 
@@ -544,6 +544,12 @@ impl TaskHandle {
             Remains::Snapshot(_) | Remains::Nothing => None,
         }
     }
+}
+
+/// Like [`Task::start`], and turns a panic into an error.
+fn start_task(plan: &Plan, settings: &Settings) -> TaskResult<Task> {
+    let task = panics::catch(|| Task::start(plan, settings));
+    task.unwrap_or_else(|panic| Err(panic.to_string())).map_err(TaskError::Failed)
 }
 
 /// The inline handlers of a task by anonymous topic, with the rights of its authors.

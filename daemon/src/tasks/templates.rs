@@ -136,7 +136,7 @@ impl Tasks {
             template_id: template.id.clone(),
             kind: template.kind,
             script: template.script.clone(),
-            dbrps: if dbrps.is_empty() { task.dbrps.clone() } else { dbrps },
+            dbrps: if dbrps.is_empty() { task.dbrps.clone() } else { dbrps.into() },
             modified: clock::now(),
             modified_by: right.author.clone(),
             has_run: task.has_run || task.last_enabled.is_some(),

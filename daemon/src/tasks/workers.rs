@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 
 pub(crate) use crash::CrashedTask;
 pub(crate) use log::log_line;
-pub(crate) use running::{Need, Remains, RunningTask, Supply};
+pub(crate) use running::{Need, Remains, RunningTask, StartSupplier, Supply};
 
 use super::udf::Agent;
 use crate::input::feed::Feed;
@@ -457,6 +457,9 @@ impl Loop {
         for written in written {
             self.host.loopback(running, written);
         }
+        if !running.replica.is_quiet() {
+            running.supplier = None;
+        }
         if running.replica.is_finished() {
             self.end(key);
         } else {
@@ -511,17 +514,16 @@ impl Loop {
 impl RunningTask {
     /// Carries out an output that concerns the task as a whole. Returns it if it is the effect of a node.
     fn carry_out(&mut self, output: Output, host: &dyn Host) -> Option<Effect> {
-        // The receiver is gone only if the task is stopping.
         match output {
-            Output::Ask(ask) => _ = self.needs.unbounded_send(Need::Ask(ask)),
-            Output::Load => _ = self.needs.unbounded_send(Need::Load),
-            Output::Read(read) => _ = self.needs.unbounded_send(Need::Read(read)),
+            Output::Ask(ask) => self.need(Need::Ask(ask)),
+            Output::Load => self.need(Need::Load),
+            Output::Read(read) => self.need(Need::Read(read)),
             Output::Gap(gap) => {
                 let from = gap.from;
                 let until = gap.until;
                 let why = &gap.why;
                 tracing::warn!(service = "tasks", task = %self.id, %from, %until, why, "failed to read missed points from InfluxDB");
-                self.gap = Some(gap);
+                self.gap = Some(Box::new(gap));
             }
             Output::Tell(input) => host.tell(input),
             Output::Copied => host.copied(self),

@@ -97,7 +97,7 @@ impl Replica {
     fn fall_behind(&mut self, now: Duration, cause: Cause, log: &WriteLog) {
         let has_backlog = matches!(cause, Cause::Stall | Cause::CutOff);
         let begin = if has_backlog { now + BACKLOG_TIME } else { now };
-        self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())));
+        self.phase = Phase::Behind(Search::new(begin, log.last_shared(self.dbrps())).into());
         self.gap_began = log.gap_began(self.dbrps()).filter(|_| self.has_gap(log));
         // Members start a task at different moments, so the first one may lack a write that another one has.
         let is_part_of_start = matches!(cause, Cause::MissedWrite(_))

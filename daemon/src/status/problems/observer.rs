@@ -301,7 +301,7 @@ impl Observer {
                 cause,
                 running.feed.dropped(),
                 task.dropped().clone(),
-                running.gap.clone(),
+                running.gap.as_deref().cloned(),
             )
         };
         let seen = tasks.look_at(&tasks.running(), look).await;

@@ -22,7 +22,7 @@ impl Runner {
     pub(crate) async fn suspend_all(&self, deadline: Instant) {
         self.save_paused(|_, _| true).await;
         let handles = std::mem::take(&mut *self.handles.lock());
-        let suspend = |(id, (handle, _)): (String, (TaskHandle, _))| async move {
+        let suspend = |(id, handle): (String, TaskHandle)| async move {
             self.ingest.disconnect(handle.key);
             let remains = handle.end(Stop::Suspend, deadline).await;
             (id, handle.spec.key, remains)

@@ -14,15 +14,15 @@ use model::{MemberId, Str};
 use replica::{Ask, Dbrp, Response, State, StateOffer, TaskSpec};
 use rpc::{Call, Reply, Request, StateReply, StateRequest, TaskState};
 use tokio::sync::{Semaphore, oneshot};
-use tokio::task::block_in_place;
+use tokio::task::{JoinSet, block_in_place};
 use tokio::time::timeout;
 
 use super::pause::KEPT_FOR;
-use super::{Occasion, Runner, TaskHandle};
+use super::{Occasion, Runner, TaskHandle, start_task};
 use crate::system::{clock, panics};
 use crate::tasks::booting::Booting;
 use crate::tasks::udf::{Agent, Wake};
-use crate::tasks::workers::{Job, Need, RunningTask, Supply};
+use crate::tasks::workers::{Job, Need, RunningTask, StartSupplier, Supply};
 
 /// How long an agent may take to deliver its snapshot for another member.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -66,8 +66,24 @@ impl From<Occasion> for Supplying {
 }
 
 impl Runner {
-    /// Supplies the needs of a task for as long as it runs.
-    pub(super) async fn supply(
+    /// Returns what supplies the needs of a task whenever it is quiet. `first` is its phase at the first time.
+    pub(super) fn supplier(
+        self: &Arc<Self>,
+        handle: TaskHandle,
+        first: Supplying,
+    ) -> StartSupplier {
+        let runner = self.clone();
+        let runtime = tokio::runtime::Handle::current();
+        let mut next = first;
+        Box::new(move |needs| {
+            let phase = std::mem::replace(&mut next, Supplying::Running);
+            let mut task = JoinSet::new();
+            task.spawn_on(runner.clone().supply(handle.clone(), needs, phase), &runtime);
+            task
+        })
+    }
+
+    async fn supply(
         self: Arc<Self>,
         handle: TaskHandle,
         mut needs: mpsc::UnboundedReceiver<Need>,
@@ -77,7 +93,7 @@ impl Runner {
         while let Some(need) = needs.next().await {
             let is_starting = !matches!(phase, Supplying::Running);
             let supply = match need {
-                // Boxed, so that they take no memory while the task has no need.
+                // Boxed, because all tasks have a supplier while the member starts.
                 Need::Ask(ask) => {
                     Supply::Response(Box::pin(self.ask(&handle.spec, ask, is_starting)).await)
                 }
@@ -121,7 +137,7 @@ impl Runner {
         if stored.times.taken.plus(KEPT_FOR) < spec.enabled {
             return None;
         }
-        let task = spec.start().ok()?;
+        let task = start_task(&spec.plan, &spec.settings).ok()?;
         let restored = panics::catch(|| State::restore(task, spec, &stored, clock::now())).ok()?;
         restored.map_err(|error| warn_unreadable(spec, error)).ok()
     }

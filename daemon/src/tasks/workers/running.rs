@@ -9,6 +9,7 @@ use futures::channel::mpsc;
 use model::Str;
 use replica::{Ask, Gap, Read, Replica, Response, Slice, State, Stop};
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 
 use crate::cluster::member_handle::Backlog;
 use crate::input::feed::Feed;
@@ -26,6 +27,15 @@ pub(crate) enum Supply {
     Response(Response),
     Loaded(Option<Box<State>>),
     Slice(Slice),
+}
+
+/// Starts an async task that answers each [`Need`] with a [`super::Job::Supply`].
+pub(crate) type StartSupplier = Box<dyn FnMut(mpsc::UnboundedReceiver<Need>) -> JoinSet<()> + Send>;
+
+/// A running supplier. It ends when this is dropped.
+pub(super) struct Supplier {
+    needs: mpsc::UnboundedSender<Need>,
+    _task: JoinSet<()>,
 }
 
 /// What a task leaves when it has stopped.
@@ -54,8 +64,10 @@ pub(crate) struct RunningTask {
     /// It has done nothing since the last snapshot for the disk.
     pub(crate) is_saved: Cell<bool>,
     /// The last time whose points it could not read from InfluxDB.
-    pub(crate) gap: Option<Gap>,
-    pub(super) needs: mpsc::UnboundedSender<Need>,
+    pub(crate) gap: Option<Box<Gap>>,
+    start_supplier: StartSupplier,
+    /// It runs only while the task is quiet, to save memory.
+    pub(super) supplier: Option<Supplier>,
     /// Distinguishes the requests of successive states.
     pub(super) run: u64,
     pub(super) stopping: Option<(Stop, oneshot::Sender<Remains>)>,
@@ -64,15 +76,13 @@ pub(crate) struct RunningTask {
 }
 
 impl RunningTask {
-    /// The task has at most one open [`Need`].
     pub(crate) fn new(
         key: TaskKey,
         replica: Replica,
         feed: Arc<Feed>,
-    ) -> (Self, mpsc::UnboundedReceiver<Need>) {
-        // A channel of tokio would take 4 kB for each task.
-        let (needs, receiver) = mpsc::unbounded();
-        let running = Self {
+        start_supplier: StartSupplier,
+    ) -> Self {
+        Self {
             key,
             start: 0,
             id: replica.spec().settings.task_id.clone(),
@@ -84,12 +94,23 @@ impl RunningTask {
             writes_history: false,
             is_saved: Cell::new(true),
             gap: None,
-            needs,
+            start_supplier,
+            supplier: None,
             run: 0,
             stopping: None,
             timeout: None,
-        };
-        (running, receiver)
+        }
+    }
+
+    /// The task has at most one open need.
+    pub(super) fn need(&mut self, need: Need) {
+        let supplier = self.supplier.get_or_insert_with(|| {
+            // A channel of tokio would take 4 kB for each task.
+            let (needs, receiver) = mpsc::unbounded();
+            Supplier { needs, _task: (self.start_supplier)(receiver) }
+        });
+        // The receiver is gone only if the member is stopping.
+        let _ = supplier.needs.unbounded_send(need);
     }
 
     pub(crate) fn task(&self) -> &Task {

@@ -72,7 +72,8 @@ fn running(key: u64, id: &str, script: &str) -> (TaskKey, Arc<Feed>, RunningTask
     let spec = Arc::new(TaskSpec::new(plan, settings, member));
     let replica =
         Replica::running(spec.clone(), spec.start().expect("it starts"), None, clock::both());
-    (key, feed.clone(), RunningTask::new(key, replica, feed).0)
+    let supplier = Box::new(|_| tokio::task::JoinSet::new());
+    (key, feed.clone(), RunningTask::new(key, replica, feed, supplier))
 }
 
 /// Admits `n` points to a feed.
