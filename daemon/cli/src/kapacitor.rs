@@ -24,7 +24,7 @@ mod show_topic;
 mod stats;
 mod test;
 
-mod compile;
+pub(crate) mod compile;
 mod dbrp;
 mod excerpt;
 mod job;

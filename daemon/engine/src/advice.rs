@@ -13,15 +13,19 @@ const SHOWN: usize = 8;
 
 /// Displays as ` (did you mean "value"?)`, or as ` (the point has a, b)`.
 pub(crate) fn for_missing<'a>(name: &'a str, point: PointView<'a>) -> impl fmt::Display {
+    fmt::from_fn(move |f| write!(f, " ({})", what_it_has(name, point)))
+}
+
+fn what_it_has<'a>(name: &'a str, point: PointView<'a>) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let fields = || point.fields.iter().map(|(name, _)| &**name);
         let tags = point.tags.iter().map(|(key, _)| &**key);
         match model::nearest(name, fields().chain(tags)) {
-            Some(near) if near != name => write!(f, " (did you mean {near:?}?)"),
+            Some(near) if near != name => write!(f, "did you mean {near:?}?"),
             _ => {
                 let more = if fields().count() > SHOWN { ", …" } else { "" };
                 let shown: Vec<_> = fields().take(SHOWN).collect();
-                write!(f, " (the point has {}{more})", shown.join(", "))
+                write!(f, "the point has {}{more}", shown.join(", "))
             }
         }
     })
@@ -42,7 +46,12 @@ pub(crate) fn for_lambda<'a>(
                 && type_of(name, point).is_none()
         };
         if let Some(name) = references.iter().find(is_missing) {
-            return write!(f, "{}", for_missing(name, point));
+            let is_text = |value: &Value| matches!(value, Value::Str(text) if text == name);
+            let is_value = point.tags.iter().any(|(_, value)| value == name)
+                || point.fields.iter().any(|(_, value)| is_text(value));
+            let quotes = format!("; a string needs single quotes: '{name}'");
+            let quotes = if is_value { &*quotes } else { "" };
+            return write!(f, " ({}{quotes})", what_it_has(name, point));
         }
         let describe = |name: &Str| Some(format!("{name:?} is {}", type_of(name, point)?));
         let types: Vec<_> = references.iter().filter_map(describe).take(SHOWN).collect();

@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration as Elapsed;
 
 use model::{Batch, BatchPoint, Duration, Group, Point, Str, Tags, Time};
@@ -140,8 +141,8 @@ pub(crate) struct NodeInfo {
     pub(crate) name: Str,
     /// The line of the script; 0 if it has none.
     line: u32,
-    children: Vec<Link>,
-    watchers: Vec<usize>,
+    children: Arc<[Link]>,
+    watchers: Arc<[usize]>,
     /// How far ahead of the clock its data may be.
     lead: Duration,
     quiet: bool,
@@ -150,9 +151,10 @@ pub(crate) struct NodeInfo {
     /// Messages sent to each child.
     pub(crate) emitted: u64,
     pub(crate) errors: u64,
-    pub(crate) failed: FailedMessages,
-    /// Moving average of the execution time per message.
-    pub(crate) average: Elapsed,
+    /// `None` until the first error.
+    pub(crate) failed: Option<Box<FailedMessages>>,
+    /// Moving average of the execution time per message, in nanoseconds.
+    pub(crate) average: f64,
     answers: u64,
     /// Errors logged in the current call.
     logged: u32,
@@ -173,8 +175,8 @@ impl NodeInfo {
     }
 
     fn record_time(&mut self, time: Elapsed) {
-        let weight = if self.average.is_zero() { 1.0 } else { SMOOTHING };
-        self.average = self.average.mul_f64(1.0 - weight) + time.mul_f64(weight);
+        let weight = if self.average == 0.0 { 1.0 } else { SMOOTHING };
+        self.average += weight * (time.as_nanos() as f64 - self.average);
     }
 }
 
@@ -329,7 +331,7 @@ impl Out<'_> {
         let window = Emitting::Columns { group: batch.group.clone(), shared_tags };
         self.in_window(window, filling, |Self { info, tail, context, world }| {
             info.emitted += 1;
-            for Link { node, .. } in &info.children {
+            for Link { node, .. } in &*info.children {
                 visit(&mut tail[node - info.id - 1..], context, *world, |(node, mut out)| {
                     node.columns(batch, &mut out);
                 });
@@ -398,12 +400,12 @@ impl Out<'_> {
     fn emit(&mut self, message: MessageRef<'_>) {
         self.info.emitted += 1;
         let base = self.info.id + 1;
-        for Link { node, input } in &self.info.children {
+        for Link { node, input } in &*self.info.children {
             self.context.input = *input;
             deliver(&mut self.tail[node - base..], message, self.context, self.world);
         }
         if !self.context.filled {
-            for node in &self.info.watchers {
+            for node in &*self.info.watchers {
                 dispatch(first(&mut self.tail[node - base..], self.context, self.world), message);
             }
         }
@@ -426,18 +428,26 @@ impl Out<'_> {
 
     /// Counts an error and logs it, unless the node is quiet or has reached its limit for this call.
     pub(crate) fn error(&mut self, text: impl fmt::Display) {
+        self.error_in_line(0, text);
+    }
+
+    /// Like [`Out::error`], for a lambda. One from before the node is a var, which may come from outside the script.
+    pub(crate) fn error_in_line(&mut self, line: u32, text: impl fmt::Display) {
         self.info.errors += 1;
         if self.info.quiet {
             return;
         }
-        self.info.failed.add(self.info.last_message(), self.context.now);
+        let number = self.info.last_message();
+        let failed = self.info.failed.get_or_insert_default();
+        failed.add(number, self.context.now);
         if self.info.logged < LOGGED_ERRORS_PER_CALL {
             self.info.logged += 1;
-            self.info.failed.error = match self.info.line {
+            failed.error = match self.info.line {
                 0 => text.to_string(),
-                line => format!("line {line}: {text}"),
+                of_node => format!("line {}: {text}", line.max(of_node)),
             };
-            self.log(LogLevel::Error, Str::default(), self.info.failed.error.clone());
+            let text = failed.error.clone();
+            self.log(LogLevel::Error, Str::default(), text);
         }
     }
 

@@ -81,7 +81,8 @@ impl Grouper {
             Grouping::Tags(names) => *names == group.dimensions().tags,
             Grouping::Star(_) => true,
         };
-        for group in groups.iter().filter(|group| group.kept_id().is_none()).filter(fits) {
+        let is_ordinary = |group: &&Group| group.kept_id().is_none() && **group != self.none;
+        for group in groups.iter().filter(is_ordinary).filter(fits) {
             self.known.insert_unique(group.key_hash(), group.clone(), Group::key_hash);
         }
         self.limit = REMEMBERED.max(2 * self.known.len());

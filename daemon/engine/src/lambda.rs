@@ -68,7 +68,7 @@ impl Expression {
     ) {
         if *error != EvalError::FirstReading {
             let error = advice::for_lambda(error, self.references(), point);
-            out.error(format_args!("{context}: {error}"));
+            out.error_in_line(self.code.line(), format_args!("{context}: {error}"));
         }
     }
 

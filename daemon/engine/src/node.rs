@@ -50,6 +50,7 @@ mod window;
 
 use std::any::Any;
 use std::fmt;
+use std::sync::Arc;
 
 use model::{Batch, Duration, Group, Str, Time};
 use tick::Signature;
@@ -213,6 +214,16 @@ pub(crate) trait NodeDefinition: Any + Send + Sync {
         Lookback::None
     }
 
+    /// The fields and tags without which it cannot handle a point.
+    fn needed_names(&self) -> Vec<Str> {
+        Vec::new()
+    }
+
+    /// The field that it replaces with its result, and the name of that. `label` is that of its kind.
+    fn renames(&self, _label: &str) -> Option<(Str, Str)> {
+        None
+    }
+
     /// What it reads of a batch, if a column can hold that. It then implements [`RunningNode::columns`].
     fn reading(&self) -> Option<Reading> {
         None
@@ -243,6 +254,7 @@ pub(crate) fn ensure(condition: bool, error: impl fmt::Display) -> Result<(), St
 }
 
 pub(crate) struct StartContext<'a> {
+    pub(crate) definition: &'a Arc<dyn NodeDefinition>,
     pub(crate) settings: &'a Settings,
     /// The node's name, such as `eval2`.
     pub(crate) name: &'a Str,
@@ -252,6 +264,14 @@ pub(crate) struct StartContext<'a> {
     pub(crate) is_batch: bool,
     /// See [`crate::plan::PlannedNode::readings`].
     pub(crate) readings: &'a [Reading],
+}
+
+impl StartContext<'_> {
+    /// The definition of the node that starts. It is shared with the plan, which takes less memory than a clone.
+    pub(crate) fn shared<T: NodeDefinition>(&self) -> Arc<T> {
+        let definition: Arc<dyn Any + Send + Sync> = self.definition.clone();
+        definition.downcast().expect("a node asks for its own definition")
+    }
 }
 
 /// A node in a running task: a state machine that receives messages in order and emits through

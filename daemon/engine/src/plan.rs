@@ -1,16 +1,18 @@
 //! A plan: the validated graph of nodes that a script defines. It can be started any number of times.
 
 mod builder;
+pub(crate) mod fields;
 pub(crate) mod fingerprint;
 mod lookback;
+mod mistakes;
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
 use model::{Duration, Str, Time};
-use tick::ast::Pos;
+use tick::ast::{Pos, Program};
 use tick::{Diagnostic, Inputs, TaskType, Var};
 
 use self::builder::PlanBuilder;
@@ -75,23 +77,23 @@ pub(crate) struct PlannedNode {
     pub(crate) kind: &'static NodeKind,
     /// The position of its chain call; line 0 if the script has none.
     pub(crate) pos: Pos,
-    pub(crate) definition: Box<dyn NodeDefinition>,
+    pub(crate) definition: Arc<dyn NodeDefinition>,
     /// The edge that its children get.
     pub(crate) provides: Edge,
     /// The node before the `|` comes first.
-    parents: Vec<usize>,
+    parents: Box<[usize]>,
     /// For `stats`: the node that it observes.
     watched: Option<usize>,
     /// In order of creation.
-    pub(crate) children: Vec<Link>,
+    pub(crate) children: Arc<[Link]>,
     /// The `stats` nodes that observe its output.
-    pub(crate) watchers: Vec<usize>,
+    pub(crate) watchers: Arc<[usize]>,
     /// For a window: the columns that it holds, sorted. Empty if a node needs its whole points.
-    pub(crate) readings: Vec<Reading>,
+    pub(crate) readings: Box<[Reading]>,
     /// How far this node and its ancestors can move times forward.
     pub(crate) lead: Duration,
     /// Total number of arguments in its property calls.
-    arguments: usize,
+    arguments: u32,
     calls: Calls,
     pub(crate) quiet: bool,
     /// One of its lambdas calls `now()` or `rand()`.
@@ -109,9 +111,10 @@ impl PlannedNode {
         settings: &Settings,
         task_type: TaskType,
     ) -> Result<Box<dyn RunningNode>, String> {
-        let Self { name, kind, readings, .. } = self;
+        let Self { name, kind, readings, definition, .. } = self;
         let is_batch = task_type == TaskType::Batch;
-        self.definition.start(&StartContext {
+        definition.start(&StartContext {
+            definition,
             settings,
             name,
             label: kind.label,
@@ -126,7 +129,11 @@ impl PlannedNode {
     }
 
     fn get_mut<T: NodeDefinition>(&mut self) -> Option<&mut T> {
-        (&mut *self.definition as &mut dyn Any).downcast_mut()
+        (self.definition_mut() as &mut dyn Any).downcast_mut()
+    }
+
+    fn definition_mut(&mut self) -> &mut dyn NodeDefinition {
+        Arc::get_mut(&mut self.definition).expect("the node has not started yet")
     }
 }
 
@@ -138,26 +145,36 @@ impl fmt::Debug for PlannedNode {
 
 #[derive(Clone, Debug)]
 pub struct Plan {
-    task_type: TaskType,
-    vars: Arc<BTreeMap<String, Var>>,
-    dbrps: Arc<[(Str, Str)]>,
     pub(crate) nodes: Arc<[PlannedNode]>,
+    script: Arc<ScriptFacts>,
+}
+
+#[derive(Debug)]
+struct ScriptFacts {
+    task_type: TaskType,
+    vars: BTreeMap<String, Var>,
+    dbrps: Box<[(Str, Str)]>,
     /// Node ids in the order in which the original lists them. Each node follows its parents.
-    order: Arc<[usize]>,
+    order: Box<[usize]>,
 }
 
 impl Plan {
     /// Parses and evaluates `script`, and validates every node. The caller must check that the script
     /// has the task type of `definition` ([`tick::ast::Program::task_type`]).
     pub fn build(script: &str, definition: Definition<'_>) -> Result<Self, PlanError> {
-        let program = tick::parse(script).map_err(PlanError)?;
+        Self::of_program(&tick::parse(script).map_err(PlanError)?, definition)
+    }
+
+    /// Like [`Plan::build`], for a script that is already parsed.
+    pub fn of_program(program: &Program, definition: Definition<'_>) -> Result<Self, PlanError> {
         let Definition { task_type, vars, template, functions, deadman } = definition;
         let inputs = Inputs { task_type, vars, allow_missing: template };
         let mut builder = PlanBuilder::new(functions);
-        let vars = Arc::new(tick::evaluate(&program, inputs, &mut builder).map_err(PlanError)?);
+        let vars = tick::evaluate(program, inputs, &mut builder).map_err(PlanError)?;
         let (nodes, order) = builder.finish(deadman)?;
         let dbrps = program.dbrps().into();
-        Ok(Self { task_type, vars, dbrps, nodes: nodes.into(), order: order.into() })
+        let script = ScriptFacts { task_type, vars, dbrps, order: order.into() };
+        Ok(Self { nodes: nodes.into(), script: script.into() })
     }
 
     /// Puts `prefix` before all topics and categories. Call it before the plan is cloned or started.
@@ -213,22 +230,22 @@ impl Plan {
     }
 
     pub fn task_type(&self) -> TaskType {
-        self.task_type
+        self.script.task_type
     }
 
     /// The vars that the script declares, with their defaults.
     pub fn vars(&self) -> &BTreeMap<String, Var> {
-        &self.vars
+        &self.script.vars
     }
 
     /// The script's `dbrp` statements, in order.
     pub fn dbrps(&self) -> &[(Str, Str)] {
-        &self.dbrps
+        &self.script.dbrps
     }
 
     /// The nodes in listing order, each after its parents.
     pub(crate) fn ordered(&self) -> impl Iterator<Item = &PlannedNode> {
-        self.order.iter().map(|id| &self.nodes[*id])
+        self.script.order.iter().map(|id| &self.nodes[*id])
     }
 
     /// The definitions of one type, in order of node id.
@@ -238,7 +255,7 @@ impl Plan {
 
     /// The `from` nodes on the root.
     fn sources(&self) -> impl Iterator<Item = (&PlannedNode, &FromDefinition)> {
-        self.nodes.iter().filter(|node| node.parents == [0]).filter_map(|it| Some((it, it.get()?)))
+        self.nodes.iter().filter(|node| *node.parents == [0]).filter_map(|it| Some((it, it.get()?)))
     }
 
     /// The databases, retention policies and measurements that the task reads.
@@ -354,9 +371,25 @@ impl Plan {
     pub fn disagreeing(&self) -> Vec<(Str, &'static str)> {
         let why = |node: &PlannedNode| {
             let functions = "now() and rand() return different values on each member";
-            node.definition.disagrees().or(node.is_nondeterministic.then_some(functions))
+            let disagrees = node.definition.disagrees().filter(|_| !self.only_deletes_groups(node));
+            disagrees.or(node.is_nondeterministic.then_some(functions))
         };
         self.nodes.iter().filter_map(|node| Some((node.name.clone(), why(node)?))).collect()
+    }
+
+    /// True for a `barrier` after which no node emits data at a barrier.
+    fn only_deletes_groups(&self, barrier: &PlannedNode) -> bool {
+        const WAITING: [&str; 6] = ["window", "join", "union", "flatten", "groupby", "udf"];
+        if barrier.kind.label != "barrier" {
+            return false;
+        }
+        let mut after = BTreeSet::from([barrier.id]);
+        for node in &self.nodes[barrier.id..] {
+            if node.inputs().any(|id| after.contains(&id)) {
+                after.insert(node.id);
+            }
+        }
+        after.iter().all(|id| !WAITING.contains(&self.nodes[*id].kind.label))
     }
 
     /// Finds the errors of [`crate::Task::start`] that no configuration can mend, except those in the options of
@@ -365,7 +398,8 @@ impl Plan {
         self.check_templates()?;
         let settings = &Settings::new(Str::default(), Vec::new());
         for node in self.ordered().filter(|node| !node.definition.needs_configuration()) {
-            node.start(settings, self.task_type).map_err(|error| PlanError::at(node.pos, error))?;
+            node.start(settings, self.script.task_type)
+                .map_err(|error| PlanError::at(node.pos, error))?;
         }
         Ok(())
     }
@@ -399,14 +433,14 @@ impl Plan {
 
     /// The nodes that DOT graphs show. As in the original, the root of a batch task is omitted.
     pub(crate) fn drawn(&self) -> impl Iterator<Item = &PlannedNode> {
-        self.ordered().filter(|node| node.id != 0 || self.task_type == TaskType::Stream)
+        self.ordered().filter(|node| node.id != 0 || self.script.task_type == TaskType::Stream)
     }
 
     /// The DOT graph that the API shows for a task that is not running.
     pub fn dot(&self, id: &str) -> String {
         let mut dot = format!("digraph {id} {{\n");
         for node in self.drawn() {
-            for child in &node.children {
+            for child in &*node.children {
                 let _ = writeln!(dot, "{} -> {};", node.name, self.nodes[child.node].name);
             }
         }

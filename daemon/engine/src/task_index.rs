@@ -62,8 +62,8 @@ struct Entry {
     tag: Option<TagValues>,
 }
 
-/// A tag and the values that a task accepts for it.
-type TagValues = (Str, BTreeSet<Str>);
+/// A tag and the values that a task accepts for it, sorted.
+type TagValues = (Str, Box<[Str]>);
 
 /// The tasks that want points of one database and retention policy. Look it up once per write.
 #[derive(Debug, Default)]
@@ -263,7 +263,7 @@ impl Tasks {
     /// Adds a task under the tag by which it shares points with the fewest other tasks, and returns
     /// that tag. With many tasks like `"cpu" == 'cpu-total' AND "host" == 'a'`, that is the host.
     fn insert(&mut self, key: TaskKey, tags: TagFilter) -> Option<TagValues> {
-        let rank = |(tag, values): &TagValues| {
+        let rank = |(tag, values): &(Str, BTreeSet<Str>)| {
             let known = self.by_tag.iter().find(|by_tag| by_tag.tag == *tag);
             known.map_or((0, usize::MAX), |by_tag| {
                 let tasks = values.iter().filter_map(|value| by_tag.by_value.get(value));
@@ -286,7 +286,7 @@ impl Tasks {
         for value in &values {
             add(self.by_tag[at].by_value.entry(value.clone()).or_default(), key);
         }
-        Some((tag, values))
+        Some((tag, values.into_iter().collect()))
     }
 
     fn remove(&mut self, key: TaskKey, tag: Option<TagValues>) {

@@ -71,7 +71,7 @@ fn settings() -> Settings {
     }
 }
 
-fn plan(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, String> {
+pub(crate) fn plan(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, String> {
     plan_of(TaskType::Stream, script, vars)
 }
 

@@ -1,4 +1,4 @@
-//! Lists the databases, retention policies and measurements of the InfluxDBs.
+//! Lists the databases, retention policies, measurements and their keys of the InfluxDBs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,6 +20,15 @@ pub(crate) type Inventory = BTreeMap<String, Database>;
 pub(crate) struct Database {
     pub(crate) policies: BTreeSet<String>,
     pub(crate) measurements: BTreeSet<String>,
+    /// By measurement. Only [`InfluxDbs::add_keys`] fills this in.
+    pub(crate) keys: BTreeMap<String, Keys>,
+}
+
+/// The names of the fields and tags of a measurement.
+#[derive(Debug, Default)]
+pub(crate) struct Keys {
+    pub(crate) fields: BTreeSet<String>,
+    pub(crate) tags: BTreeSet<String>,
 }
 
 impl Database {
@@ -54,5 +63,31 @@ impl InfluxDbs {
         };
         let all = tokio::time::timeout(ANSWER_LIMIT, ask).await.ok()?.ok()?;
         (!clients.by_name.is_empty()).then_some(all)
+    }
+
+    /// Adds the keys of these measurements, each with its database, as far as InfluxDB responds in time.
+    pub(crate) async fn add_keys(
+        &self,
+        all: &mut Inventory,
+        wanted: &BTreeSet<(&str, model::Str)>,
+    ) {
+        let clients = self.now();
+        let ask = async {
+            for (name, measurement) in wanted {
+                let Some(database) = all.get_mut(*name) else { continue };
+                if !database.measurements.contains(&**measurement) {
+                    continue;
+                }
+                let of = format!("ON {} FROM {}", ident(name), ident(measurement));
+                let mut keys = Keys::default();
+                for client in clients.by_name.values() {
+                    keys.fields.extend(client.names(&format!("SHOW FIELD KEYS {of}")).await?);
+                    keys.tags.extend(client.names(&format!("SHOW TAG KEYS {of}")).await?);
+                }
+                database.keys.insert(measurement.to_string(), keys);
+            }
+            Ok::<_, influx::Error>(())
+        };
+        let _ = tokio::time::timeout(ANSWER_LIMIT, ask).await;
     }
 }

@@ -2,10 +2,12 @@
 //! notes of `define`, and in the list of problems.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use engine::{Filter, Plan};
 use model::nearest;
 use receiver::{Action, Sections};
+use tokio::task::block_in_place;
 
 use super::definition::{Dbrp, TaskDefinition, TaskStatus};
 use super::{Tasks, script};
@@ -50,7 +52,7 @@ pub(crate) enum FindingKind {
     UnknownVar,
     /// The script selects points that the databases and retention policies of the task exclude.
     ExcludedData,
-    /// No InfluxDB has the database, retention policy or measurement.
+    /// No InfluxDB has the database, retention policy, measurement or field.
     MissingData,
     /// The measurement is missing, but does not look like a typo: its first points may still arrive.
     NoDataYet,
@@ -65,9 +67,7 @@ impl Tasks {
         if task.status == TaskStatus::Disabled && !ask {
             return self.note_alerts_on(id).await.into_iter().collect();
         }
-        let databases = task.dbrps.iter().map(|dbrp| &*dbrp.db).collect();
-        let influxdbs = &self.runner.context.influxdbs;
-        let inventory = if ask { influxdbs.inventory(&databases).await } else { None };
+        let inventory = if ask { self.inventory_for(slice::from_ref(&task)).await } else { None };
         let findings = self.findings(&task, inventory.as_ref());
         let mut notes: Vec<String> = findings.iter().map(ToString::to_string).collect();
         let checked = self.check_script(&task).ok().filter(|_| self.runner.cluster().align_windows);
@@ -78,7 +78,35 @@ impl Tasks {
             notes.push(format!("in a cluster windows without align() are anchored: {windows}"));
         }
         notes.extend(self.note_shared_id(&task));
+        notes.extend(self.likely_mistakes(&task));
         notes
+    }
+
+    /// See [`Plan::likely_mistakes`].
+    pub(super) fn likely_mistakes(&self, task: &TaskDefinition) -> Vec<String> {
+        match (self.check_script(task), tick::parse(&task.script)) {
+            (Ok(checked), Ok(program)) => checked.plan.likely_mistakes(&program),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Asks InfluxDB about the data that these tasks read, down to its fields and tags.
+    pub(super) async fn inventory_for(&self, tasks: &[TaskDefinition]) -> Option<Inventory> {
+        let influxdbs = &self.runner.context.influxdbs;
+        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
+        let mut inventory = influxdbs.inventory(&databases).await?;
+        let mut measurements = BTreeSet::new();
+        block_in_place(|| {
+            for task in tasks {
+                let Ok(checked) = self.check_script(task) else { continue };
+                for read in checked.plan.measurements() {
+                    let databases = task.dbrps.iter().map(|it| &*it.db);
+                    measurements.extend(databases.map(|db| (db, read.measurement.clone())));
+                }
+            }
+        });
+        influxdbs.add_keys(&mut inventory, &measurements).await;
+        Some(inventory)
     }
 
     /// Warns if a running task gives its alerts the same ids, and sends them to the same place.
@@ -128,6 +156,8 @@ impl Tasks {
         let missing = inventory.map(|all| missing(&task.dbrps, &reads, all)).unwrap_or_default();
         let missing = missing.into_iter().filter(|(data, _)| !self.has_own_source(*data));
         found.extend(missing.map(|(_, finding)| finding));
+        found
+            .extend(inventory.iter().flat_map(|all| missing_keys(&checked.plan, &task.dbrps, all)));
         let sections = self.runner.context.services.sections();
         let actions = script::actions(&checked.plan);
         found.extend(actions.filter_map(|action| missing_section(&sections, &action)));
@@ -176,10 +206,33 @@ fn missing<'a>(
             let what = format!("measurement {name:?} in database {db:?}");
             let mut finding = missing_data(&what, name, &database.measurements);
             let similar = nearest(name, database.measurements.iter().map(String::as_str));
-            if similar.is_none() || LIBRARY_MEASUREMENTS.contains(&name) {
+            if LIBRARY_MEASUREMENTS.contains(&name) {
+                finding.kind = FindingKind::NoDataYet;
+                "the task is silent until Telegraf sends it".clone_into(&mut finding.remedy);
+            } else if similar.is_none() {
                 finding.kind = FindingKind::NoDataYet;
             }
             found.push(([db, rp, name], finding));
+        }
+    }
+    found
+}
+
+/// Finds the names that a script needs in a measurement, and that none of its points in InfluxDB has.
+fn missing_keys(plan: &Plan, dbrps: &[Dbrp], all: &Inventory) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (read, names) in plan.needed_names() {
+        let measurement = &*read.measurement;
+        let dbrps = dbrps.iter().filter(|it| read.matches_pair(&it.db, &it.rp));
+        let keys: Vec<_> = dbrps.filter_map(|it| all.get(&it.db)?.keys.get(measurement)).collect();
+        let fields = keys.iter().flat_map(|it| &it.fields);
+        let known: Vec<_> = fields.chain(keys.iter().flat_map(|it| &it.tags)).collect();
+        for (name, line) in names {
+            if !known.is_empty() && known.iter().all(|it| ***it != *name) {
+                let what =
+                    format!("field or tag {name:?} (line {line}) in measurement {measurement:?}");
+                found.push(missing_data(&what, &name, known.iter().copied()));
+            }
         }
     }
     found

@@ -1,4 +1,4 @@
-//! Advice for names from PromQL.
+//! Advice for names from PromQL and other languages.
 
 /// Returns the way to write in TICKscript what PromQL calls `name`.
 pub(crate) fn for_promql(name: &str) -> Option<String> {
@@ -12,12 +12,14 @@ pub(crate) fn for_promql(name: &str) -> Option<String> {
         "absent" | "absent_over_time" => "chain |deadman(0.0, 5m)",
         "changes" => "chain |changeDetect('field')",
         "by" | "without" => "write .groupBy('tag') on |from()",
-        "avg" | "avg_over_time" => "chain |mean('field') to a |window()",
+        "avg" | "avg_over_time" | "mean" => "chain |mean('field') to a |window()",
         "quantile" | "quantile_over_time" => "chain |percentile('field', 95.0) to a |window()",
         "topk" => "chain |top(3, 'field') to a |window()",
         "bottomk" => "chain |bottom(3, 'field') to a |window()",
         "clamp_min" => r#"write max("field", 0.0) in a lambda"#,
         "clamp_max" => r#"write min("field", 100.0) in a lambda"#,
+        "sum" => "chain |sum('field') to a |window()",
+        "round" => r#"write floor("field" + 0.5) in a lambda"#,
         "ln" => r#"write log("field") in a lambda"#,
         _ => {
             let function = name.strip_suffix("_over_time")?;

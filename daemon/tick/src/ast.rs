@@ -43,7 +43,7 @@ pub struct Program {
 #[derive(Clone, Debug)]
 pub struct Statement {
     pub kind: StatementKind,
-    pub comment: Option<Comment>,
+    pub comment: Option<Box<Comment>>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,7 +71,8 @@ pub struct Expr {
     /// The position that errors report: the operator of a binary expression, else the first token.
     pub pos: Pos,
     pub kind: ExprKind,
-    pub comment: Option<Comment>,
+    /// Boxed, because each running task keeps its lambdas, which have no comments.
+    pub comment: Option<Box<Comment>>,
     /// Height of the tree, including this node; at most [`MAX_DEPTH`].
     pub depth: u32,
 }
@@ -143,7 +144,8 @@ impl ExprKind {
             Self::Unary { operand, .. } => vec![operand],
             Self::Binary { left, right, .. } => vec![left, right],
             Self::Lambda(inner) => vec![inner],
-            Self::Call(Call { args: items, .. }) | Self::List(items) => items.iter().collect(),
+            Self::Call(call) => call.args.iter().collect(),
+            Self::List(items) => items.iter().collect(),
             Self::Chain { head, links } => {
                 let args = links.iter().filter_map(Link::call).flat_map(|call| &call.args);
                 std::iter::once(&**head).chain(args).collect()
@@ -157,7 +159,7 @@ impl ExprKind {
 #[derive(Clone, Debug)]
 pub struct Call {
     pub name: Arc<str>,
-    pub args: Vec<Expr>,
+    pub args: Box<[Expr]>,
     /// True if a line break precedes the last argument. Each argument is then formatted on its own line.
     pub multi_line: bool,
 }
@@ -170,7 +172,7 @@ pub struct Link {
     /// The position of the name.
     pub pos: Pos,
     /// The comment before the operator or the name.
-    pub comment: Option<Comment>,
+    pub comment: Option<Box<Comment>>,
     pub target: LinkTarget,
 }
 

@@ -80,7 +80,7 @@ impl Evaluator<'_> {
     }
 
     fn statement(&mut self, statement: &Statement) -> Result<(), Diagnostic> {
-        let comment = statement.comment.as_ref();
+        let comment = statement.comment.as_deref();
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
                 let value = self.value(value)?;

@@ -75,7 +75,7 @@ impl Printer {
     }
 
     fn statement(&mut self, statement: &Statement) {
-        self.comment(statement.comment.as_ref(), 0, true);
+        self.comment(statement.comment.as_deref(), 0, true);
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
                 self.push(&["var ", &name.name, " = "]);
@@ -99,7 +99,7 @@ impl Printer {
         if self.out.len() > self.limit {
             return;
         }
-        let fresh = self.comment(expr.comment.as_ref(), indent, fresh);
+        let fresh = self.comment(expr.comment.as_deref(), indent, fresh);
         // These start with a subexpression, which may print a comment before it indents.
         let delegates =
             matches!(expr.kind, ExprKind::Binary { parens: false, .. } | ExprKind::Chain { .. });
@@ -159,7 +159,7 @@ impl Printer {
     fn link(&mut self, link: &Link, indent: usize) {
         let indent = indent + if link.op == ChainOp::Property { 2 * STEP } else { STEP };
         self.push(&["\n"]);
-        self.comment(link.comment.as_ref(), indent, true);
+        self.comment(link.comment.as_deref(), indent, true);
         self.indent(indent, true);
         self.push(&[link.op.as_ref()]);
         match &link.target {

@@ -112,9 +112,10 @@ pub struct Compiled {
     /// True if the result is a boolean for every point.
     is_condition: bool,
     is_stateful: bool,
-    references: Arc<[Arc<str>]>,
-    /// The fields in calls of `rate`.
-    counters: Arc<[Arc<str>]>,
+    line: u32,
+    references: Box<[Arc<str>]>,
+    /// The arguments of its calls of `rate`.
+    counters: Box<[rate::Counter]>,
 }
 
 impl Compiled {
@@ -139,9 +140,15 @@ impl Compiled {
             expected,
             is_condition,
             is_stateful,
+            line: lambda.expr.pos.line,
             references: names.into_iter().collect(),
-            counters: counters.into_iter().cloned().collect(),
+            counters: counters.into_iter().collect(),
         })
+    }
+
+    /// The line of the text in which the lambda was written.
+    pub fn line(&self) -> u32 {
+        self.line
     }
 
     /// The distinct names of all references, sorted, including `time`.

@@ -50,7 +50,7 @@ pub(crate) struct Lexer<'a> {
     pos: Pos,
     after_value: bool,
     /// The comments that were skipped and are not yet attached to an element.
-    pub(crate) comment: Option<Comment>,
+    pub(crate) comment: Option<Box<Comment>>,
 }
 
 impl<'a> Lexer<'a> {
@@ -252,6 +252,6 @@ mod tests {
         let mut lexer = Lexer::new("// a\n  // b\n\n//c\r\nx");
         assert_eq!(lexer.next().token, Token::Identifier);
         let blocks = vec![vec!["a".into(), "b".into()], vec!["c".into()]];
-        assert_eq!(lexer.comment, Some(Comment { blocks }));
+        assert_eq!(lexer.comment, Some(Box::new(Comment { blocks })));
     }
 }

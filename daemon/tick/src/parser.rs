@@ -83,7 +83,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Takes all unattached comments before the next token.
-    fn take_comment(&mut self) -> Option<Comment> {
+    fn take_comment(&mut self) -> Option<Box<Comment>> {
         self.peek();
         self.lexer.comment.take()
     }
@@ -118,7 +118,10 @@ impl<'a> Parser<'a> {
         Ok(Statement { kind, comment })
     }
 
-    fn declaration(&mut self, comment: &mut Option<Comment>) -> Result<StatementKind, Diagnostic> {
+    fn declaration(
+        &mut self,
+        comment: &mut Option<Box<Comment>>,
+    ) -> Result<StatementKind, Diagnostic> {
         self.next();
         let name = self.identifier(comment)?;
         if !self.sees("=") {
@@ -130,14 +133,14 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses an identifier, and adds the comments before it to `comment`.
-    fn identifier(&mut self, comment: &mut Option<Comment>) -> Result<Ident, Diagnostic> {
+    fn identifier(&mut self, comment: &mut Option<Box<Comment>>) -> Result<Ident, Diagnostic> {
         append(comment, self.take_comment());
         let Lexeme { text, pos, .. } = self.expect(Token::Identifier)?;
         Ok(Ident { name: text.into(), pos })
     }
 }
 
-fn append(to: &mut Option<Comment>, more: Option<Comment>) {
+fn append(to: &mut Option<Box<Comment>>, more: Option<Box<Comment>>) {
     if let Some(more) = more {
         to.get_or_insert_default().blocks.extend(more.blocks);
     }

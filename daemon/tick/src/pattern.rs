@@ -15,7 +15,9 @@ const MAX_SOURCE: usize = 64 << 10;
 
 /// A compiled regular expression with its source.
 #[derive(Clone)]
-pub struct Pattern {
+pub struct Pattern(Arc<Parsed>);
+
+struct Parsed {
     source: Arc<str>,
     regex: regex::Regex,
     /// Used to estimate work: at worst, a search takes one step per byte and state.
@@ -45,18 +47,18 @@ impl Pattern {
         let nfa = nfa.map_err(|_| fail("expression too large"))?;
         let regex = regex::Regex::new(&rust).map_err(|_| fail("expression too large"))?;
         *left = left.saturating_sub(nfa.memory_usage());
-        Ok(Self { source: source.into(), regex, nfa })
+        Ok(Self(Arc::new(Parsed { source: source.into(), regex, nfa })))
     }
 
     /// The text between the slashes, with `\/` unescaped.
     pub fn source(&self) -> &Arc<str> {
-        &self.source
+        &self.0.source
     }
 
     /// True if any part of `text` matches.
     pub(crate) fn is_match(&self, text: &str, work: &Work) -> Result<bool, String> {
-        work.spend(text.len().saturating_mul(self.nfa.states().len()))?;
-        Ok(self.regex.is_match(text))
+        work.spend(text.len().saturating_mul(self.0.nfa.states().len()))?;
+        Ok(self.0.regex.is_match(text))
     }
 
     /// Returns all matches. Each search may read the whole rest of `text`; if that worst case is
@@ -66,7 +68,7 @@ impl Pattern {
         text: &'t str,
         work: &Work,
     ) -> Result<regex::CaptureMatches<'_, 't>, String> {
-        let once = text.len().saturating_mul(self.nfa.states().len());
+        let once = text.len().saturating_mul(self.0.nfa.states().len());
         work.spend(once)?;
         let each = once.saturating_mul(text.len()) / 2;
         if each < work.left() / 4 {
@@ -74,14 +76,14 @@ impl Pattern {
         } else {
             self.count(text, work)?;
         }
-        Ok(self.regex.captures_iter(text))
+        Ok(self.0.regex.captures_iter(text))
     }
 
     /// Charges the cost of finding all matches: the bytes read, plus the memory of the DFA states.
     fn count(&self, text: &str, work: &Work) -> Result<(), String> {
         let config = DFA::config().minimum_cache_clear_count(Some(3));
         let config = config.minimum_bytes_per_state(Some(10));
-        let dfa = DFA::builder().configure(config).build_from_nfa(self.nfa.clone());
+        let dfa = DFA::builder().configure(config).build_from_nfa(self.0.nfa.clone());
         let dfa = dfa.map_err(|_| Work::exhausted())?;
         let spent = |cache: &Cache| cache.search_total_len() + cache.memory_usage();
         let mut cache = dfa.create_cache();
@@ -121,13 +123,13 @@ fn in_rust(source: &str) -> String {
 
 impl fmt::Debug for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "/{}/", self.source)
+        write!(f, "/{}/", self.0.source)
     }
 }
 
 impl PartialEq for Pattern {
     fn eq(&self, other: &Self) -> bool {
-        self.source == other.source
+        self.0.source == other.0.source
     }
 }
 

@@ -411,3 +411,30 @@ fn chronograf_finds_each_alert_in_the_history_once() {
         if json!(rows) == expect { Ok(()) } else { Err(found.to_string()) }
     });
 }
+
+#[test]
+fn define_notes_a_field_that_the_measurement_lacks() {
+    let Some(influxd) = Influxd::start() else { return };
+    influxd.query("CREATE DATABASE telegraf");
+    influxd.write("telegraf", "cpu,host=a usage_idle=1\nmem,host=a used=1");
+    let Some(mut member) = follower(&influxd) else { return };
+    member.run();
+    let typo = r#"InfluxDB has no field or tag "usage_idel" (line 2) in measurement "cpu": did you mean "usage_idle"?"#;
+    let other = r#"InfluxDB has no field or tag "used" (line 2) in measurement "cpu": it has usage_idle, host"#;
+    let no_input = r#"InfluxDB has no measurement "net" in database "telegraf": the task is silent until Telegraf sends it"#;
+    let cases = [
+        ("cpu", r#"alert().crit(lambda: "usage_idle" < 10 AND "host" != 'b')"#, None),
+        ("cpu", r#"alert().crit(lambda: "usage_idel" < 10)"#, Some(typo)),
+        ("cpu", "window().period(1m).every(1m).align()|mean('used')", Some(other)),
+        ("net", r#"where(lambda: "err_in" > 0)"#, Some(no_input)),
+    ];
+    for (n, (measurement, nodes, expected)) in cases.into_iter().enumerate() {
+        let task = json!({
+            "id": format!("t{n}"),
+            "dbrps": [{"db": "telegraf", "rp": "autogen"}],
+            "script": format!("stream|from().measurement('{measurement}')\n|{nodes}"),
+        });
+        let answer = member.send("POST", "/tasks", &task).expect("defined");
+        assert_eq!(answer.header("x-kapacitor-note"), expected, "{nodes}");
+    }
+}

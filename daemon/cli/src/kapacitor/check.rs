@@ -91,6 +91,7 @@ impl Checker {
             Some((_, TEMPLATES)) => {
                 check_id("template", &folder::stem(path)).map_err(|error| source.error(error))?;
                 self.note_functions(source, &source.text);
+                self.note_mistakes(source, &source.text);
                 script::check_template(&source.text).map_err(|error| source.script_error(&error))
             }
             Some((root, TASKS)) => self.check_task(source, &root),
@@ -100,6 +101,7 @@ impl Checker {
             }),
             None if search::is_script(path) => {
                 self.note_functions(source, &source.text);
+                self.note_mistakes(source, &source.text);
                 script::check_alone(&source.text).map_err(|error| source.script_error(&error))
             }
             None => Err(format!(
@@ -123,6 +125,9 @@ impl Checker {
             )));
         }
         self.note_functions(source, &task.script);
+        if task.template_id.is_empty() {
+            self.note_mistakes(source, &task.script);
+        }
         let in_script = |error: Diagnostic| match &*task.template_id {
             _ if search::is_script(source.path) => source.script_error(&error),
             "" => invalid(InvalidDefinition::key("script", error.message)),
@@ -169,6 +174,11 @@ impl Checker {
         }
         let text = format!("{} defines the same ID: remove one of them", search::shown(first));
         Err(InvalidDefinition::key("id", text))
+    }
+
+    fn note_mistakes(&mut self, source: &Source<'_>, script: &str) {
+        let mistakes = script::likely_mistakes(script).unwrap_or_default();
+        self.notes.extend(mistakes.iter().map(|text| format!("{}: {text}", source.name)));
     }
 
     fn note_functions(&mut self, source: &Source<'_>, script: &str) {

@@ -10,7 +10,7 @@ pub(super) fn task(script: &str, vars: &BTreeMap<String, Var>) -> Result<Plan, D
 }
 
 /// The vars of a template need no values.
-pub(super) fn template(script: &str) -> Result<Plan, Diagnostic> {
+pub(crate) fn template(script: &str) -> Result<Plan, Diagnostic> {
     build(script, &BTreeMap::new(), true)
 }
 

@@ -1,6 +1,7 @@
 //! Shows an error in a file as compilers do: `file:line:column: message`, the line, and a caret.
 
 use tick::Diagnostic;
+use unicode_width::UnicodeWidthChar as _;
 
 /// Maximum number of characters shown on each side of the caret.
 const AROUND: usize = 60;
@@ -43,6 +44,8 @@ fn without_position(Diagnostic { message, line, column }: &Diagnostic) -> String
 fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     let line = text.split('\n').nth((error.line as usize).checked_sub(1)?)?;
     let at = line.floor_char_boundary((error.column as usize).saturating_sub(1));
+    let advice = syntax_advice(&line[at..]).filter(|_| error.message.starts_with("parser: "));
+    let advice = advice.map(|it| format!(" {it}")).unwrap_or_default();
     let mut before = visible(&line[..at]);
     let mut after = visible(line[at..].trim_end());
     if before.len() > AROUND {
@@ -51,11 +54,27 @@ fn lines(text: &str, error: &Diagnostic) -> Option<String> {
     if after.len() > AROUND {
         after.splice(AROUND.., ['…']);
     }
-    let indent = before.iter().copied().map(width).sum();
+    let indent = before.iter().filter_map(|c| c.width()).sum();
     let line: String = before.into_iter().chain(after).collect();
     let number = error.line.to_string();
     let digits = number.len();
-    Some(format!("  {number} | {line}\n  {:digits$} | {:indent$}^", "", ""))
+    Some(format!("  {number} | {line}\n  {:digits$} | {:indent$}^{advice}", "", ""))
+}
+
+/// Returns advice for the `rest` of a line, which begins with an unexpected token. The parser gives none, because its
+/// errors are those of the original.
+fn syntax_advice(rest: &str) -> Option<&'static str> {
+    const ADVICE: [(&[&str], &str); 4] = [
+        (&["= "], "to compare, write =="),
+        (&["&&", "and "], "write AND"),
+        (&["||", "or "], "write OR"),
+        (&["“", "”", "‘", "’"], "write straight quotes: \" or '"),
+    ];
+    if rest.strip_prefix('[').is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit())) {
+        return Some(r#"write rate("field", 5m)"#);
+    }
+    let matches = |starts: &[&str]| starts.iter().any(|start| rest.starts_with(start));
+    ADVICE.iter().find(|(starts, _)| matches(starts)).map(|(_, advice)| *advice)
 }
 
 /// Replaces the characters whose width depends on the terminal.
@@ -64,23 +83,26 @@ fn visible(text: &str) -> Vec<char> {
     text.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c }).collect()
 }
 
-/// The columns that a character takes: none for accents and the like, two for most of East Asian text and emoji.
-fn width(c: char) -> usize {
-    match u32::from(c) {
-        0x300..=0x36f | 0x200b..=0x200f | 0xfe00..=0xfe0f | 0xfeff => 0,
-        0x1100..=0x115f
-        | 0x2e80..=0xa4cf
-        | 0xac00..=0xd7a3
-        | 0xff00..=0xff60
-        | 0x1_f300..=0x1_faff
-        | 0x2_0000..=0x3_ffff => 2,
-        _ => 1,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_syntax_of_other_languages_gets_advice() {
+        for (lambda, advice) in [
+            (r#"rate("n"[5m]) > 1"#, r#"^ write rate("field", 5m)"#),
+            (r#""cpu" = 'x'"#, "^ to compare, write =="),
+            (r#""a" and "b""#, "^ write AND"),
+            (r#""a" && "b""#, "^ write AND"),
+            (r#""a" || "b""#, "^ write OR"),
+            ("“a” > 1", r#"^ write straight quotes: " or '"#),
+            (r#""a" "b""#, "^"),
+        ] {
+            let script = format!("stream|where(lambda: {lambda})");
+            let shown = describe("a.tick", &script, &tick::parse(&script).expect_err(lambda));
+            assert!(shown.ends_with(advice), "{shown}");
+        }
+    }
 
     #[test]
     fn the_caret_is_below_the_error() {

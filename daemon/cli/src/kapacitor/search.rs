@@ -1,5 +1,6 @@
 //! Finds the files that a command works on, among the files and folders of its command line.
 
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -54,7 +55,7 @@ fn search(
             if depth > 0 && !entry.file_name().as_encoded_bytes().starts_with(b".") {
                 search(&entry.path(), depth - 1, is_wanted, files)?;
             }
-        } else if is_wanted(&entry.path()) {
+        } else if is_wanted(&entry.path()) && !entry.file_type()?.is_fifo() {
             files.push(entry.path());
         }
     }

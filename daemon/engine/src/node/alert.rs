@@ -18,6 +18,7 @@ mod states;
 mod text;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use alert::MAX_ANNOTATIONS;
 use model::{Duration, Str};
@@ -29,6 +30,7 @@ use self::handlers::InlineHandler;
 pub use self::judged::{JudgedField, JudgedValues};
 pub use self::pending::PendingAlert;
 use super::{Args, NodeDefinition, NodeKind, Property, RunningNode, StartContext, ensure};
+use crate::plan::fields::needed_by;
 use crate::plan::{Lookback, fingerprint};
 
 pub(super) static KIND: NodeKind = NodeKind {
@@ -84,12 +86,16 @@ const PROPERTIES: &[Property<Alert>] = &[
     Property::Duration("stateChangesOnlyDuration", |node| &mut node.interval),
     Property::Flag("noRecoveries", |node| &mut node.no_recoveries),
     Property::Flag("all", |node| &mut node.all),
-    Property::Text("levelTag", |node| &mut node.additions.level_tag),
-    Property::Text("idTag", |node| &mut node.additions.id_tag),
-    Property::Text("levelField", |node| &mut node.additions.level_field),
-    Property::Text("messageField", |node| &mut node.additions.message_field),
-    Property::Text("idField", |node| &mut node.additions.id_field),
-    Property::Text("durationField", |node| &mut node.additions.duration_field),
+    Property::Text("levelTag", |node| &mut node.additions.get_or_insert_default().level_tag),
+    Property::Text("idTag", |node| &mut node.additions.get_or_insert_default().id_tag),
+    Property::Text("levelField", |node| &mut node.additions.get_or_insert_default().level_field),
+    Property::Text("messageField", |node| {
+        &mut node.additions.get_or_insert_default().message_field
+    }),
+    Property::Text("idField", |node| &mut node.additions.get_or_insert_default().id_field),
+    Property::Text("durationField", |node| {
+        &mut node.additions.get_or_insert_default().duration_field
+    }),
 ];
 
 /// The default number of levels kept for flapping detection.
@@ -140,7 +146,7 @@ pub(crate) struct Alert {
     interval: Duration,
     no_recoveries: bool,
     all: bool,
-    additions: Additions,
+    additions: Option<Box<Additions>>,
     pub(crate) handlers: Vec<InlineHandler>,
     /// For `deadman`: the name of the watched node, and the interval.
     watched: Option<(Str, Duration)>,
@@ -163,6 +169,11 @@ impl Alert {
 
     pub(crate) fn check_templates(&self) -> Result<(), String> {
         text::Templates::parse(self, &jiff::tz::TimeZone::UTC).map(drop)
+    }
+
+    /// The error of a template that names a field which alerts do not have.
+    pub(crate) fn unknown_template_field(&self) -> Option<String> {
+        text::Templates::parse(self, &jiff::tz::TimeZone::UTC).ok()?.check_fields().err()
     }
 
     pub(crate) fn outline(&self, node: Str) -> AlertOutline {
@@ -229,6 +240,8 @@ impl Alert {
             self.handlers.push(InlineHandler::new(name, args)?);
             return Ok(AlertPart::Handler(self.handlers.len() - 1));
         };
+        let error = "for applies to all levels, so an alert has only one: use a second |alert() for another time";
+        ensure(name != "for" || self.delay.is_none(), error)?;
         property.set(self, args);
         // As in the original, setting a field stays on the handler, and a method returns to the node.
         Ok(if let Shape::Field(_) = property.signature().shape { part } else { AlertPart::Data })
@@ -248,6 +261,10 @@ impl Alert {
 }
 
 impl NodeDefinition for Alert {
+    fn needed_names(&self) -> Vec<Str> {
+        needed_by(self.conditions.iter().chain(&self.resets).flatten())
+    }
+
     fn needs_configuration(&self) -> bool {
         !self.handlers.is_empty()
     }
@@ -275,8 +292,9 @@ impl NodeDefinition for Alert {
     }
 
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
-        let mut alert = self.clone();
+        let mut alert = start.shared::<Self>();
         if let Some((node, interval)) = &self.watched {
+            let alert = Arc::make_mut(&mut alert);
             let interval = interval.to_go_string();
             let fill = |text: &str| text.replace("NODE_NAME", node).replace("INTERVAL", &interval);
             alert.id.get_or_insert(fill(&start.settings.deadman.id).into());

@@ -42,6 +42,10 @@ pub(super) struct Derivative {
 }
 
 impl NodeDefinition for Derivative {
+    fn needed_names(&self) -> Vec<Str> {
+        vec![self.field.clone()]
+    }
+
     fn start(&self, _: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         Ok(self.clone().into_node())
     }

@@ -15,6 +15,7 @@ use super::{
 use crate::graph::Out;
 use crate::lambda::{EvalError, Expected, Expression, FunctionState, LValue};
 use crate::message::PointView;
+use crate::plan::fields::needed_by;
 
 pub(super) static KIND: NodeKind = NodeKind {
     properties: &PROPERTIES,
@@ -37,6 +38,12 @@ struct Eval {
 }
 
 impl NodeDefinition for Eval {
+    fn needed_names(&self) -> Vec<Str> {
+        let mut names = needed_by(&self.lambdas);
+        names.retain(|name| !self.names.contains(name));
+        names
+    }
+
     fn validate(&self) -> Result<(), String> {
         let names = self.names.len();
         let lambdas = self.lambdas.len();

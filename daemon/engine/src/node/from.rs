@@ -4,7 +4,9 @@
 //! Several `.where` calls are combined with AND. The condition is evaluated before grouping, so all
 //! groups share its state. `truncate` is applied before `round`.
 
-use model::{Duration, Point};
+use std::sync::Arc;
+
+use model::{Duration, Point, Str};
 use tick::{ArgType, Lambda, Signature, Value};
 
 use super::{
@@ -14,6 +16,7 @@ use crate::graph::Out;
 use crate::group::Grouper;
 use crate::lambda::{Expected, Expression, FunctionState, conjunction};
 use crate::message::GroupedPoint;
+use crate::plan::fields::needed_by;
 use crate::snapshot::{Resumption, saves};
 use crate::task_index::Filter;
 
@@ -39,7 +42,7 @@ const PROPERTIES: &[Property<FromDefinition>] = &[
     Property::Flag("groupByMeasurement", |node| &mut node.by_name),
 ];
 
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(crate) struct FromDefinition {
     pub(crate) filter: Filter,
     pub(crate) condition: Option<Lambda>,
@@ -50,6 +53,10 @@ pub(crate) struct FromDefinition {
 }
 
 impl NodeDefinition for FromDefinition {
+    fn needed_names(&self) -> Vec<Str> {
+        needed_by(&self.condition)
+    }
+
     fn validate(&self) -> Result<(), String> {
         dimensions::parse(&self.group_by, &[]).map(drop)
     }
@@ -58,7 +65,7 @@ impl NodeDefinition for FromDefinition {
         let compile = |lambda| Expression::compile(lambda, Expected::Bool, start.settings);
         let condition = self.condition.as_ref().map(compile).transpose();
         Ok(Box::new(FromNode {
-            definition: self.clone(),
+            definition: start.shared(),
             condition: condition.map_err(|e| format!("Failed to compile from expression: {e}"))?,
             state: FunctionState::default(),
             grouper: Grouper::new(dimensions::parse(&self.group_by, &[])?),
@@ -67,7 +74,7 @@ impl NodeDefinition for FromDefinition {
 }
 
 struct FromNode {
-    definition: FromDefinition,
+    definition: Arc<FromDefinition>,
     condition: Option<Expression>,
     state: FunctionState,
     grouper: Grouper,
@@ -82,7 +89,7 @@ impl RunningNode for FromNode {
 
     fn point(&mut self, point: &GroupedPoint, out: &mut Out<'_>) {
         const CONTEXT: &str = "error while evaluating WHERE expression";
-        let FromDefinition { filter, by_name, truncate, round, .. } = &self.definition;
+        let FromDefinition { filter, by_name, truncate, round, .. } = &*self.definition;
         if !filter.matches(&point.point) {
             return;
         }

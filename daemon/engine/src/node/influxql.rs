@@ -72,7 +72,10 @@ pub(super) static KINDS: &[NodeKind] = &[
         ..kind(
             Signature::method("forecast", &[ArgType::String, ArgType::Duration]),
             STREAM,
-            |args| define(Aggregate::Forecast(args.duration(1)), args),
+            |args| {
+                ensure(args.duration(1).0 >= 0, "the duration of forecast must not be negative")?;
+                define(Aggregate::Forecast(args.duration(1)), args)
+            },
         )
     },
     seasonal("holtWinters", |args| define(HoltWinters::parse(args, false)?, args)),
@@ -151,6 +154,14 @@ struct InfluxQl {
 }
 
 impl NodeDefinition for InfluxQl {
+    fn needed_names(&self) -> Vec<Str> {
+        vec![self.field.clone()]
+    }
+
+    fn renames(&self, label: &str) -> Option<(Str, Str)> {
+        Some((self.field.clone(), self.name.clone().unwrap_or(label.into())))
+    }
+
     fn lead(&self) -> Duration {
         match self.function {
             Function::Aggregate(Aggregate::HoltWinters(forecast)) => forecast.reach(),

@@ -12,6 +12,7 @@ use crate::graph::{Out, Sending};
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
 use crate::plan::Lookback;
+use crate::plan::fields::needed_by;
 use crate::snapshot::codec::codec;
 
 pub(super) static DURATION: NodeKind = NodeKind {
@@ -49,6 +50,10 @@ struct StateTracking {
 }
 
 impl NodeDefinition for StateTracking {
+    fn needed_names(&self) -> Vec<Str> {
+        needed_by([&self.lambda])
+    }
+
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let condition = Expression::compile(&self.lambda, Expected::Bool, start.settings)?;
         let has_run = start.settings.has_run;

@@ -4,12 +4,14 @@
 //! state per group, across batches.
 
 use model::Batch;
+use model::Str;
 use tick::{ArgType, Lambda, Signature};
 
 use super::{NodeDefinition, NodeKind, RunningNode, StartContext, Step, Transform};
 use crate::graph::Out;
 use crate::lambda::{EVALUATING, Expected, Expression, FunctionState};
 use crate::message::PointView;
+use crate::plan::fields::needed_by;
 
 pub(super) static KIND: NodeKind = NodeKind {
     define: |args| Ok(Box::new(Where(args.lambda()?))),
@@ -19,6 +21,10 @@ pub(super) static KIND: NodeKind = NodeKind {
 pub(crate) struct Where(pub(crate) Lambda);
 
 impl NodeDefinition for Where {
+    fn needed_names(&self) -> Vec<Str> {
+        needed_by([&self.0])
+    }
+
     fn start(&self, start: &StartContext<'_>) -> Result<Box<dyn RunningNode>, String> {
         let condition = Expression::compile(&self.0, Expected::Bool, start.settings)
             .map_err(|e| format!("Failed to compile expression in where clause: {e}"))?;

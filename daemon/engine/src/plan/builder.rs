@@ -4,7 +4,7 @@
 //! arguments against the signatures in [`crate::node`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use model::Duration;
 use tick::ast::Pos;
@@ -90,7 +90,7 @@ impl<'a> PlanBuilder<'a> {
         self.numbers += parents.len().max(1);
         let inherited = parents.iter().map(|parent| self.nodes[*parent].lead.0).max().unwrap_or(0);
         for (input, parent) in parents.iter().enumerate() {
-            self.nodes[*parent].children.push(Link { node: id, input });
+            push(&mut self.nodes[*parent].children, Link { node: id, input });
         }
         self.nodes.push(PlannedNode {
             id,
@@ -98,20 +98,20 @@ impl<'a> PlanBuilder<'a> {
             kind,
             pos: self.pos,
             lead: Duration(inherited.saturating_add(definition.lead().0)),
-            definition,
+            definition: definition.into(),
             provides,
-            parents,
+            parents: parents.into(),
             watched,
-            children: Vec::new(),
-            watchers: Vec::new(),
-            readings: Vec::new(),
+            children: Arc::default(),
+            watchers: Arc::default(),
+            readings: Box::default(),
             arguments: 0,
             calls: Calls::default(),
             quiet: false,
             is_nondeterministic: false,
         });
         if let Some(watched) = watched {
-            self.nodes[watched].watchers.push(id);
+            push(&mut self.nodes[watched].watchers, id);
             if self.nodes[watched].children.is_empty() {
                 self.add(&noop::KIND, Box::new(NoOp), vec![watched]);
             }
@@ -208,8 +208,12 @@ impl<'a> PlanBuilder<'a> {
     }
 }
 
+fn push<T: Copy>(list: &mut Arc<[T]>, item: T) {
+    *list = list.iter().copied().chain([item]).collect();
+}
+
 /// See [`PlannedNode::readings`].
-fn readings(node: &PlannedNode, nodes: &[PlannedNode]) -> Option<Vec<Reading>> {
+fn readings(node: &PlannedNode, nodes: &[PlannedNode]) -> Option<Box<[Reading]>> {
     if node.kind.label != "window" || !node.watchers.is_empty() {
         return None;
     }
@@ -271,8 +275,8 @@ impl tick::Builder for PlanBuilder<'_> {
     ) -> Result<NodeRef, CallError> {
         let (id, mut part) = self.objects[node.0 as usize];
         let node = &mut self.nodes[id];
-        node.arguments += args.len();
-        check_arguments(node.arguments).map_err(CallError::Calling)?;
+        check_arguments(node.arguments as usize + args.len()).map_err(CallError::Calling)?;
+        node.arguments += args.len() as u32;
         node.is_nondeterministic |= is_nondeterministic(&args);
         if name == QUIET.name {
             node.quiet = true;
@@ -282,7 +286,7 @@ impl tick::Builder for PlanBuilder<'_> {
         if let Some(alert) = node.get_mut::<Alert>() {
             part = alert.call(part, name, Args(&args)).map_err(CallError::Calling)?;
         } else {
-            node.kind.properties.set(&mut *node.definition, name, Args(&args));
+            node.kind.properties.set(node.definition_mut(), name, Args(&args));
         }
         Ok(self.refer(id, part))
     }

@@ -65,7 +65,8 @@ impl Task {
     pub fn failure(&self) -> Option<Failure> {
         self.graph.slots.iter().find_map(|slot| {
             let info = &slot.info;
-            info.failed.failure(&info.name, info.done()).or_else(|| slot.node.failure(&info.name))
+            let failure = info.failed.as_ref().and_then(|it| it.failure(&info.name, info.done()));
+            failure.or_else(|| slot.node.failure(&info.name))
         })
     }
 }

@@ -54,7 +54,7 @@ impl Plan {
             kind: node.kind.label.to_owned(),
             line: node.pos.line,
             children: node.children.iter().map(|child| child.node).collect(),
-            watchers: node.watchers.clone(),
+            watchers: node.watchers.to_vec(),
             activity: None,
         });
         nodes.collect()
@@ -78,7 +78,7 @@ impl Task {
                 emitted: slot.info.emitted,
                 errors: slot.info.errors,
                 alerts: alerts.map(|(_, count)| count as u64),
-                last_error: slot.info.failed.last_error(),
+                last_error: slot.info.failed.as_ref().and_then(|it| it.last_error()),
             });
         }
         nodes

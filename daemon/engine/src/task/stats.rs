@@ -117,7 +117,7 @@ impl Task {
                 emitted: info.emitted * planned.children.len() as u64,
                 errors: info.errors,
                 working_cardinality: slot.node.cardinality() as u64,
-                avg_exec_time_ns: i64::try_from(info.average.as_nanos()).unwrap_or(i64::MAX),
+                avg_exec_time_ns: info.average as i64,
                 extra: slot.node.counters(),
             });
         }

@@ -309,7 +309,7 @@ fn nodes_that_make_members_disagree_say_why() {
     let script =
         "stream|from()|eval(lambda: unixNano(now())).as('t')|window().periodCount(3).everyCount(3)
         |sum('t')|barrier().idle(1s)|alert().crit(lambda: \"sum\" > 1 AND rand() > 0.5).topic('x')
-        |where(lambda: \"sum\" > 2)";
+        |window().period(1m).every(1m)|barrier().idle(1h).delete(TRUE)|where(lambda: \"sum\" > 2)";
     let plan = super::plan(script, &std::collections::BTreeMap::new()).expect("valid");
     let nodes: Vec<String> = plan.disagreeing().iter().map(|(node, _)| node.to_string()).collect();
     assert_eq!(nodes, ["eval2", "window3", "barrier5", "alert6"]);

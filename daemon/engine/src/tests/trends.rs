@@ -66,3 +66,19 @@ fn forecast_continues_the_line_through_a_full_window() {
     let single = "|window().periodCount(1).everyCount(1)|forecast('v', 1h).as('x')";
     assert_eq!(results(single, &["k=a v=1 10", "k=a v=2 20"]), "");
 }
+
+#[test]
+fn a_rate_over_a_period_spans_quiet_intervals_and_resets() {
+    let values = [0, 30, 30, 30, 60, 10, 10, 10, 10];
+    let lines = values.iter().enumerate().map(|(n, value)| format!("m n={value}i {n}0000000000"));
+    let lines: Vec<String> = lines.collect();
+    let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
+    let script = r#"stream|from()|eval(lambda: int(30.0 * rate("n", 30s)), lambda: int(10.0 * rate("n")))
+        .as('long', 'short')|alert().crit(lambda: TRUE).message('{{ .Fields.long }}/{{ .Fields.short }}').topic('t')"#;
+    let mut bench = Bench::start(script, &settings()).expect("starts");
+    bench.write(&lines[..5]);
+    bench.restart(model::Duration(0));
+    bench.write(&lines[5..]);
+    let said: Vec<&str> = bench.topics.raised.iter().map(|(_, body)| &*body.message).collect();
+    assert_eq!(said, ["90/30", "45/0", "30/0", "30/30", "40/10", "40/0", "10/0", "0/0"]);
+}

@@ -63,11 +63,11 @@ impl Tasks {
         if tasks.is_empty() {
             return Vec::new();
         }
-        let databases = tasks.iter().flat_map(|task| &task.dbrps).map(|it| &*it.db).collect();
-        let inventory = self.runner.context.influxdbs.inventory(&databases).await;
+        let inventory = self.inventory_for(tasks).await;
         let notes = tasks.iter().flat_map(|task| {
             let findings = self.findings(task, inventory.as_ref()).into_iter();
-            findings.map(|finding| format!("task {}: {finding}", task.id))
+            let notes = findings.map(|it| it.to_string()).chain(self.likely_mistakes(task));
+            notes.map(|note| format!("task {}: {note}", task.id))
         });
         tokio::task::block_in_place(|| notes.collect())
     }

@@ -11,13 +11,11 @@ pub(super) const TIME: Signature =
 
 /// Finds a method. The case of the first letter is ignored.
 pub(super) fn find(tables: &[&'static [Signature]], name: &str) -> Option<&'static Signature> {
-    let wanted = capitalized(name);
-    tables.iter().flat_map(|table| table.iter()).find(|s| capitalized(s.name) == wanted)
-}
-
-fn capitalized(name: &str) -> String {
-    let mut chars = name.chars();
-    chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
+    let (initial, rest) = name.split_at_checked(1)?;
+    let is_it = |it: &&Signature| {
+        it.name.strip_suffix(rest).is_some_and(|it| it.eq_ignore_ascii_case(initial))
+    };
+    tables.iter().flat_map(|table| table.iter()).find(is_it)
 }
 
 /// Checks the number and types of arguments. `called` names the method: `period of WindowNode`.

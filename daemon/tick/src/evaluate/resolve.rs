@@ -44,10 +44,13 @@ impl Evaluator<'_> {
                 multi_line: *multi_line,
             },
             ExprKind::Call(call) => {
-                check_call(call).map_err(|text| Diagnostic::at(expr.pos, text))?;
-                let args =
-                    call.args.iter().map(|arg| self.resolve(arg)).collect::<Result<_, _>>()?;
-                ExprKind::Call(Call { name: call.name.clone(), args, multi_line: call.multi_line })
+                let args: Result<_, _> = call.args.iter().map(|arg| self.resolve(arg)).collect();
+                let name = call.name.clone();
+                let resolved = args.map(|args| Call { name, args, multi_line: call.multi_line });
+                // An error in the call comes before one in its arguments.
+                let checked = check_call(resolved.as_ref().unwrap_or(call));
+                checked.map_err(|text| Diagnostic::at(expr.pos, text))?;
+                ExprKind::Call(resolved?)
             }
             other => other.clone(),
         };

@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use super::check::{self, reference};
 use super::compile::Node;
 use super::function::{Body, Function};
+use super::rate::Counter;
 use super::{
     Env, EvalError, Found, FunctionState, LKind, LValue, MAX_ARGS, Scope, choose, operator,
 };
@@ -19,7 +20,7 @@ pub(super) struct Evaluation<'a, S> {
     pub(super) state: &'a mut FunctionState,
     pub(super) scope: &'a S,
     pub(super) env: &'a Env<'a>,
-    pub(super) rates: &'a [(&'a str, f64)],
+    pub(super) rates: &'a [(&'a Counter, f64)],
 }
 
 impl<S: Scope> Evaluation<'_, S> {
@@ -142,10 +143,13 @@ impl<S: Scope> Evaluation<'_, S> {
             let kinds: Vec<LKind> = args.iter().map(LValue::kind).collect();
             return Err(check::invalid_call(function, &kinds, source, self.scope));
         }
-        if matches!(function.body, Body::Rate)
-            && let Some((_, rate)) = self.rates.iter().find(|it| Some(it.0) == nodes[0].reference())
-        {
-            return Ok(LValue::Float(*rate));
+        if matches!(function.body, Body::Rate) {
+            let period = if let [_, LValue::Duration(it)] = args[..] { it } else { Duration(0) };
+            let is_it =
+                |it: &Counter| Some(&*it.field) == nodes[0].reference() && it.period == period;
+            if let Some((_, rate)) = self.rates.iter().find(|(counter, _)| is_it(counter)) {
+                return Ok(LValue::Float(*rate));
+            }
         }
         let result = function.call(&args, self.state, self.env).and_then(|value| match &value {
             LValue::Str(text) => check_length(text.len()).map(|()| value),

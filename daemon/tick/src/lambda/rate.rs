@@ -1,10 +1,11 @@
-//! `rate`: the increase of a counter per second.
+//! `rate`: the increase of a counter per second, since the previous point or over a period.
 //!
 //! All counters of a lambda are read before it is evaluated, so that `AND` and `OR` hide no point from them.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use model::{Str, Time};
+use model::{Duration, Str, Time};
 use serde::{Deserialize, Serialize};
 
 use super::function::{Body, Function, function};
@@ -13,70 +14,123 @@ use crate::ast::{Call, Expr, ExprKind};
 
 const NAME: &str = "rate";
 
-pub(super) const ALL: &[Function] =
-    &[function(NAME, &[(&[K::Float], K::Float), (&[K::Int], K::Float)], Body::Rate)];
+pub(super) const ALL: &[Function] = &[function(
+    NAME,
+    &[
+        (&[K::Float], K::Float),
+        (&[K::Int], K::Float),
+        (&[K::Float, K::Duration], K::Float),
+        (&[K::Int, K::Duration], K::Float),
+    ],
+    Body::Rate,
+)];
+
+/// A period moves on in this many steps, which bounds its memory.
+const STEPS: i64 = 10;
+
+/// The arguments of a call.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Counter {
+    pub(super) field: Str,
+    /// Zero for the time since the previous point.
+    pub(super) period: Duration,
+}
 
 /// The rate of each counter that the point has.
-pub(super) type Rates<'a> = Vec<(&'a str, f64)>;
+pub(super) type Rates<'a> = Vec<(&'a Counter, f64)>;
 
-/// The last reading of each counter, by [`Scope::counter_id`].
+/// The last reading of each counter, by [`Scope::counter_id`] and period.
 pub(super) type Readings = BTreeMap<u64, Reading>;
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Reading {
     time: Time,
     value: f64,
     /// `None` if there was no earlier reading.
     rate: Option<f64>,
+    /// For a period: the times of some earlier readings, oldest first, each with the increase since then.
+    earlier: Vec<(Time, f64)>,
 }
 
 impl Reading {
-    fn next(last: Option<Self>, time: Time, value: f64) -> Self {
-        match last {
+    fn first(time: Time, value: f64) -> Self {
+        Self { time, value, rate: None, earlier: Vec::new() }
+    }
+
+    fn advance(&mut self, time: Time, value: f64, period: Duration) {
+        match time.cmp(&self.time) {
             // A point may be evaluated more than once.
-            Some(last) if last.time == time => last,
-            Some(last) if last.time < time => {
-                let increase = if value < last.value { value } else { value - last.value };
-                Self { time, value, rate: Some(increase / time.since(last.time).as_secs_f64()) }
-            }
+            Ordering::Equal => {}
             // Starting over at an earlier time keeps a point from the future from blocking all others.
-            _ => Self { time, value, rate: None },
+            Ordering::Less => *self = Self::first(time, value),
+            Ordering::Greater => {
+                let increase = if value < self.value { value } else { value - self.value };
+                let (since, increase) = match period {
+                    Duration(0) => (self.time, increase),
+                    _ => self.add_to_period(time, increase, period),
+                };
+                self.rate = Some(increase / time.since(since).as_secs_f64());
+                self.time = time;
+                self.value = value;
+            }
         }
+    }
+
+    /// Returns the latest reading that is at least a period old, or else the first, and the increase since then.
+    fn add_to_period(&mut self, time: Time, increase: f64, period: Duration) -> (Time, f64) {
+        let step = Duration(period.0 / STEPS);
+        if self.earlier.last().is_none_or(|(last, _)| self.time.since(*last) >= step) {
+            self.earlier.push((self.time, 0.0));
+        }
+        self.earlier.iter_mut().for_each(|(_, total)| *total += increase);
+        let old = self.earlier.partition_point(|(then, _)| time.since(*then) >= period);
+        self.earlier.drain(..old.saturating_sub(1));
+        self.earlier[0]
+    }
+
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.earlier.capacity() * size_of::<(Time, f64)>()
     }
 }
 
 /// Rejects a `rate` of anything but a field, because each counter has its own resets.
 pub(super) fn check_argument(call: &Call) -> Result<(), String> {
     if &*call.name == NAME && counter_of(call).is_none() {
-        return Err(r#"rate takes one field in double quotes, such as rate("requests")"#.to_owned());
+        let text = r#"rate takes a field in double quotes and an optional period, such as rate("requests", 5m)"#;
+        return Err(text.to_owned());
     }
     Ok(())
 }
 
-/// The fields of all calls of `rate`.
-pub(super) fn counters(expr: &Expr) -> impl Iterator<Item = &Str> {
+/// The arguments of all calls of `rate`.
+pub(super) fn counters(expr: &Expr) -> impl Iterator<Item = Counter> {
     expr.walk().filter_map(|expr| match &expr.kind {
         ExprKind::Call(call) if &*call.name == NAME => counter_of(call),
         _ => None,
     })
 }
 
-fn counter_of(call: &Call) -> Option<&Str> {
-    match &call.args[..] {
-        [Expr { kind: ExprKind::Reference(name), .. }] => Some(name),
-        _ => None,
-    }
+fn counter_of(call: &Call) -> Option<Counter> {
+    let (Expr { kind: ExprKind::Reference(field), .. }, rest) = call.args.split_first()? else {
+        return None;
+    };
+    let period = match rest {
+        [] => Duration(0),
+        [Expr { kind: ExprKind::Duration { value, .. }, .. }] if value.0 >= 0 => *value,
+        _ => return None,
+    };
+    Some(Counter { field: field.clone(), period })
 }
 
 /// Reads the counters of a point. One that is missing or not a number is left to the evaluation, which reports it.
 pub(super) fn read<'a>(
-    counters: &'a [Str],
+    counters: &'a [Counter],
     state: &mut FunctionState,
     scope: &impl Scope,
 ) -> Result<Rates<'a>, EvalError> {
     let mut rates = Rates::new();
     let mut is_first = false;
-    for name in counters {
+    for counter @ Counter { field: name, period } in counters {
         let value = match scope.lookup(name) {
             Found::Value(value) => value.as_float(),
             Found::Computed(value) => value.clone().into_field().and_then(|it| it.as_float()),
@@ -84,11 +138,11 @@ pub(super) fn read<'a>(
         };
         let Some((value, time)) = value.zip(scope.time()) else { continue };
         let readings = &mut state.memory().readings;
-        let id = scope.counter_id(name);
-        let reading = Reading::next(readings.get(&id).copied(), time, value);
-        readings.insert(id, reading);
+        let id = scope.counter_id(name).wrapping_add_signed(period.0);
+        let reading = readings.entry(id).or_insert_with(|| Reading::first(time, value));
+        reading.advance(time, value, *period);
         match reading.rate {
-            Some(rate) => rates.push((name, rate)),
+            Some(rate) => rates.push((counter, rate)),
             None => is_first = true,
         }
     }

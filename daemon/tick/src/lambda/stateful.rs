@@ -21,7 +21,8 @@ impl FunctionState {
     pub fn heap_bytes(&self) -> usize {
         self.0.as_deref().map_or(0, |memory| {
             // The nodes of a B-tree are about half full.
-            size_of_val(memory) + 2 * memory.readings.len() * size_of::<(u64, Reading)>()
+            let of_reading = |it: &Reading| 2 * size_of::<(u64, Reading)>() + it.heap_bytes();
+            size_of_val(memory) + memory.readings.values().map(of_reading).sum::<usize>()
         })
     }
 

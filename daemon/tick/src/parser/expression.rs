@@ -86,7 +86,7 @@ impl<'a> Parser<'a> {
         self.expect(Token::Symbol("("))?;
         let args = self.items(argument, ")")?;
         let multi_line = args.last().is_some_and(|last| starts_new_line(name.pos.line, last));
-        Ok(Call { name: name.name.clone(), args, multi_line })
+        Ok(Call { name: name.name.clone(), args: args.into(), multi_line })
     }
 
     /// Parses comma-separated items up to and including `close`.
@@ -182,7 +182,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-fn node(pos: Pos, kind: ExprKind, comment: Option<Comment>) -> Parsed {
+fn node(pos: Pos, kind: ExprKind, comment: Option<Box<Comment>>) -> Parsed {
     let expr = Expr { comment, ..Expr::new(pos, kind) };
     check_depth(expr.depth, MAX_DEPTH, pos).map(|()| expr)
 }
@@ -196,7 +196,7 @@ fn check_depth(depth: u32, limit: u32, pos: Pos) -> Result<(), Diagnostic> {
 }
 
 /// The comment of the element that is printed first.
-fn leading_comment(expr: &mut Expr) -> &mut Option<Comment> {
+fn leading_comment(expr: &mut Expr) -> &mut Option<Box<Comment>> {
     match &mut expr.kind {
         ExprKind::Binary { parens: false, left, .. } => leading_comment(left),
         _ => &mut expr.comment,

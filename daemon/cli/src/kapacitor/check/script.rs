@@ -48,6 +48,10 @@ pub(super) fn check_task(
     Script::new("task", &program, plan, dbrps).map(drop).map_err(unplaced)
 }
 
+pub(super) fn likely_mistakes(script: &str) -> Result<Vec<String>, Diagnostic> {
+    Ok(compile::template(script)?.likely_mistakes(&tick::parse(script)?))
+}
+
 /// Parses the vars of a task file. The script must declare them.
 pub(super) fn read_vars(
     program: &Program,

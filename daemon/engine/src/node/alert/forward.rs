@@ -6,7 +6,7 @@ use model::{Batch, BatchPoint, Dimensions, Group, Str, Tags, Value};
 use crate::message::{PointView, map_points};
 
 /// The names of the added tags and fields. Those with an empty name are not added.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Clone, Default)]
 pub(super) struct Additions {
     pub(super) level_tag: Str,
     pub(super) id_tag: Str,
@@ -17,6 +17,12 @@ pub(super) struct Additions {
 }
 
 impl Additions {
+    pub(super) fn is_empty(&self) -> bool {
+        let Self { level_tag, id_tag, level_field, message_field, id_field, duration_field } = self;
+        let names = [level_tag, id_tag, level_field, message_field, id_field, duration_field];
+        names.iter().all(|name| name.is_empty())
+    }
+
     fn tags(&self, tags: &Tags, event: &Body) -> Tags {
         let added = [(&self.level_tag, event.level.name()), (&self.id_tag, &*event.id)];
         let added = added.into_iter().filter(|(name, _)| !name.is_empty());

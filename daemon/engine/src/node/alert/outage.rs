@@ -25,7 +25,7 @@ pub(super) struct OutageWatch {
     interval: Duration,
     is_batch: bool,
     /// Raises the events about InfluxDB, with the same handlers.
-    pub(super) alert: Box<AlertNode>,
+    pub(super) alert: AlertNode,
     /// The time of the last count passed to `alert`.
     reported: Option<Time>,
     /// When points first arrived although InfluxDB had been down for a whole interval.
@@ -49,7 +49,7 @@ impl OutageWatch {
             additions: deadman.additions.clone(),
             ..Alert::new()
         };
-        let alert = Box::new(AlertNode::start(alert, start)?);
+        let alert = AlertNode::start(alert.into(), start)?;
         Ok(Some(Self { interval, is_batch: start.is_batch, alert, reported: None, flowed: None }))
     }
 

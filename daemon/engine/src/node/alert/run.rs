@@ -34,7 +34,7 @@ const MAX_HISTORY: i64 = 100_000;
 
 pub(super) struct AlertNode {
     states: States,
-    outage: Option<OutageWatch>,
+    outage: Option<Box<OutageWatch>>,
     /// It belongs to a `deadman`, and its next count has to look for an alert that there is no data at all.
     checks_no_data: bool,
     evaluator: Evaluator,
@@ -42,20 +42,17 @@ pub(super) struct AlertNode {
 
 /// The part of the node that all groups share.
 pub(super) struct Evaluator {
-    alert: Alert,
+    alert: Arc<Alert>,
     conditions: Conditions,
     delay: Option<Delay>,
     rules: Rules,
     pub(super) templates: Templates,
-    /// Forwarded data gets additional tags or fields.
-    adds: bool,
     task: Str,
     server: Arc<ServerInfo>,
     source: Source,
     /// The anonymous topic, if there are inline handlers.
     anonymous: Option<Str>,
-    named: Option<Str>,
-    handlers: Vec<HandlerSpec>,
+    handlers: Box<[HandlerSpec]>,
     inhibitors: Inhibitors,
     positions: Positions,
     /// While the task sends nothing: the last event of each id.
@@ -80,7 +77,7 @@ struct Subject<'a> {
 
 impl AlertNode {
     /// Compiles conditions and templates, and checks the handlers.
-    pub(super) fn start(alert: Alert, start: &StartContext<'_>) -> Result<Self, String> {
+    pub(super) fn start(alert: Arc<Alert>, start: &StartContext<'_>) -> Result<Self, String> {
         let settings = start.settings;
         let source = Source::of_node(settings.replay.as_deref(), &settings.task_id, start.name);
         let conditions = Conditions::compile(&alert, settings)?;
@@ -94,21 +91,19 @@ impl AlertNode {
             state_changes_only: alert.state_changes_only || settings.sections.state_changes_only(),
             interval: alert.interval,
         };
-        let outage = OutageWatch::start(&alert, start)?;
+        let outage = OutageWatch::start(&alert, start)?.map(Box::new);
         let is_used = alert.conditions.each_ref().map(Option::is_some);
         let evaluator = Evaluator {
             conditions,
             delay: alert.delay.map(|duration| Delay { duration, is_used }),
             rules,
             templates,
-            adds: alert.additions != Additions::default(),
             task: settings.task_id.clone(),
             server: Arc::clone(&settings.server),
             anonymous: (!handlers.is_empty()).then(|| source.name().clone()),
-            named: (!alert.topic.is_empty()).then(|| alert.topic.clone()),
             alert,
             source,
-            handlers,
+            handlers: handlers.into(),
             inhibitors: settings.inhibitors.clone(),
             positions: Positions::default(),
             withheld: None,
@@ -201,12 +196,11 @@ impl RunningNode for AlertNode {
         }
         let slot = states.of(point, evaluator, out);
         let Some(judgement) = evaluator.judge(point, slot, point, out) else { return };
-        match evaluator.advance(slot, judgement, Subject { point, batch: None }, out) {
-            Some(event) if evaluator.adds => {
-                out.point(&grouped.with(evaluator.alert.additions.to_point(point, &event)));
-            }
-            Some(_) => out.point(grouped),
-            None => {}
+        let subject = Subject { point, batch: None };
+        let Some(event) = evaluator.advance(slot, judgement, subject, out) else { return };
+        match evaluator.additions() {
+            Some(additions) => out.point(&grouped.with(additions.to_point(point, &event))),
+            None => out.point(grouped),
         }
     }
 
@@ -233,12 +227,11 @@ impl RunningNode for AlertNode {
         let time = if evaluator.alert.all || level == Level::Ok { batch.tmax } else { worst.time };
         let point = PointView { fields: worst.fields, time, ..whole };
         let judgement = Judgement { level, undecided };
-        match evaluator.advance(slot, judgement, Subject { point, batch: Some(batch) }, out) {
-            Some(event) if evaluator.adds => {
-                out.batch(&evaluator.alert.additions.to_batch(batch, &event));
-            }
-            Some(_) => out.batch(batch),
-            None => {}
+        let subject = Subject { point, batch: Some(batch) };
+        let Some(event) = evaluator.advance(slot, judgement, subject, out) else { return };
+        match evaluator.additions() {
+            Some(additions) => out.batch(&additions.to_batch(batch, &event)),
+            None => out.batch(batch),
         }
     }
 
@@ -279,7 +272,7 @@ impl RunningNode for AlertNode {
     }
 
     fn handlers(&self) -> Option<(Str, Vec<HandlerSpec>)> {
-        Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.clone()))
+        Some((self.evaluator.anonymous.clone()?, self.evaluator.handlers.to_vec()))
     }
 }
 
@@ -289,6 +282,10 @@ impl Evaluator {
         let mut texts = GroupTexts::new(point.group);
         let group = texts.group.clone();
         self.templates.id(&self.template_data(point, &group), &mut texts, &mut Vec::new())
+    }
+
+    fn additions(&self) -> Option<&Additions> {
+        self.alert.additions.as_deref().filter(|it| !it.is_empty())
     }
 
     fn template_data<'a>(&'a self, point: PointView<'a>, group: &'a str) -> TemplateData<'a> {
@@ -402,7 +399,7 @@ impl Evaluator {
     fn fire(&mut self, state: &mut AlertState, body: Body, out: &mut Out<'_>) -> Arc<Body> {
         if body.quiet {
             self.inhibited += 1;
-            if let Some(topic) = self.named.clone().or(self.anonymous.clone()) {
+            if let Some(topic) = self.named().or(self.anonymous.as_ref()).cloned() {
                 out.effect(Effect::Inhibited { topic, body: Arc::new(body.clone()) });
             }
             if !state.history.recovery_is_unpublished() {
@@ -467,7 +464,7 @@ impl Evaluator {
 
     /// Sends an event to the node's topics.
     fn raise(&mut self, mut body: Body, out: &mut Out<'_>) -> Arc<Body> {
-        if self.anonymous.is_some() || self.named.is_some() {
+        if self.topics().next().is_some() {
             body.position = self.positions.next(&body.id, body.time, out.now());
         }
         let body = Arc::new(body);
@@ -478,8 +475,12 @@ impl Evaluator {
         body
     }
 
+    fn named(&self) -> Option<&Str> {
+        Some(&self.alert.topic).filter(|topic| !topic.is_empty())
+    }
+
     fn topics(&self) -> impl Iterator<Item = &Str> {
-        self.anonymous.iter().chain(&self.named)
+        self.anonymous.iter().chain(self.named())
     }
 
     /// Sends the last event of the history to the topics that have another level.

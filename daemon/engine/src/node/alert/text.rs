@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use alert::{Annotations, Details, Level, ServerInfo, template_value};
 use jiff::tz::TimeZone;
-use model::{Duration, Group, Str};
+use model::{Duration, Fields, Group, Str, Tags, Time};
 use template::{Mode, Object, Template, Value};
 
 use super::Alert;
@@ -43,16 +43,16 @@ pub(super) struct Templates {
     /// The id depends on the measurement.
     id_has_name: bool,
     /// The tags that the id depends on. An empty name stands for all tags.
-    id_tags: Vec<String>,
+    id_tags: Box<[String]>,
     message: Text,
     details: Text,
-    annotations: Vec<(Str, Text)>,
+    annotations: Box<[(Str, Text)]>,
 }
 
 enum Text {
     Default,
     Constant(Str),
-    Template(Template),
+    Template(Box<Template>),
 }
 
 impl Text {
@@ -102,7 +102,7 @@ impl Templates {
                 None => Text::Default,
                 Some(text) if !text.contains("{{") => Text::Constant(text.clone()),
                 Some(text) => {
-                    Text::Template(Template::parse(name, text, mode)?.in_zone(zone.clone()))
+                    Text::Template(Template::parse(name, text, mode)?.in_zone(zone.clone()).into())
                 }
             })
         };
@@ -123,6 +123,25 @@ impl Templates {
             details: parse("details", &alert.details, DEFAULT_DETAILS, Mode::Html)?,
             annotations: annotations.collect::<Result<_, String>>()?,
         })
+    }
+
+    /// Renders each template with an empty point, and fails if one names an unknown field.
+    pub(super) fn check_fields(&self) -> Result<(), String> {
+        let (text, group) = (&Str::default(), &Group::none());
+        let (tags, fields) = (&Tags::empty(), &Fields::empty());
+        let point = PointView { name: text, group, tags, fields, time: Time(0) };
+        let server = &Arc::default();
+        let check = |template: &Text, event, message| match template {
+            Text::Template(it) => {
+                it.check(&TemplateData { point, task: text, group: "", server, event, message })
+            }
+            Text::Default | Text::Constant(_) => Ok(()),
+        };
+        let event = Some(EventData { id: text, level: Level::Critical, duration: Duration(0) });
+        check(&self.id, None, None)?;
+        check(&self.message, event, None)?;
+        check(&self.details, event, Some(text))?;
+        self.annotations.iter().try_for_each(|(_, it)| check(it, event, Some(text)))
     }
 
     /// True if the point's group alone determines its id, so that the id need not be rendered. `usual`

@@ -20,13 +20,15 @@ impl Evaluator {
         point: PointView<'_>,
         out: &mut Out<'_>,
     ) {
-        if self.anonymous.is_none() && self.named.is_none() {
+        if self.topics().next().is_none() {
             return;
         }
         let id = self.id(point);
-        let mut stored = |topic: &Option<Str>| self.claim(topic.as_ref()?, &id, point, out);
-        let (state, outdated) = match (stored(&self.anonymous), stored(&self.named)) {
-            (Some(own), Some(named)) if own.level != named.level => (Some(own), self.named.clone()),
+        let mut stored = |topic: Option<&Str>| self.claim(topic?, &id, point, out);
+        let (state, outdated) = match (stored(self.anonymous.as_ref()), stored(self.named())) {
+            (Some(own), Some(named)) if own.level != named.level => {
+                (Some(own), self.named().cloned())
+            }
             (Some(own), _) => (Some(own), None),
             (None, named) => (named.filter(|it| it.level != Level::Ok), self.anonymous.clone()),
         };
@@ -85,7 +87,7 @@ impl Evaluator {
         point: PointView<'_>,
         out: &mut Out<'_>,
     ) -> Option<Check> {
-        let topic = self.anonymous.as_ref().or(self.named.as_ref())?;
+        let topic = self.topics().next()?;
         let id = self.id(point);
         // Several groups may share an id.
         let has = |tags: &Tags, name: &Str, value: &Str| {
@@ -114,7 +116,7 @@ impl Evaluator {
         let tags = &Tags::empty();
         let group = &Group::none();
         let point = PointView { group, tags, ..count };
-        let Some(topic) = self.anonymous.as_ref().or(self.named.as_ref()) else { return };
+        let Some(topic) = self.topics().next() else { return };
         let id = self.id(point);
         let is_orphan = out.topic_state(topic, &id).is_some_and(|sent| {
             sent.origin.source == self.source

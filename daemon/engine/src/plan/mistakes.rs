@@ -1,0 +1,84 @@
+//! Finds what is probably a mistake in a script. The original accepts these scripts, so they are not rejected.
+
+use tick::ast::{BinaryOp, Expr, ExprKind, Program, StatementKind};
+
+use super::{Plan, PlannedNode};
+use crate::node::alert::Alert;
+
+impl Plan {
+    /// Describes each mistake, beginning with its line. `program` is the script of the plan.
+    pub fn likely_mistakes(&self, program: &Program) -> Vec<String> {
+        let roots = program.statements.iter().filter_map(|statement| match &statement.kind {
+            StatementKind::Declaration { value: expr, .. } | StatementKind::Expression(expr) => {
+                Some(expr)
+            }
+            _ => None,
+        });
+        let mut found: Vec<_> =
+            roots.flat_map(Expr::walk).filter_map(constant_comparison).collect();
+        for node in &*self.nodes {
+            let unknown = node.get().and_then(Alert::unknown_template_field);
+            let texts = self.renamed_field(node).into_iter().chain(unknown);
+            found.extend(texts.map(|text| (node.pos.line, text)));
+        }
+        found.sort();
+        found.into_iter().map(|(line, text)| format!("line {line}: {text}")).collect()
+    }
+
+    /// A node needs the field that its parent has replaced with a result.
+    fn renamed_field(&self, node: &PlannedNode) -> Option<String> {
+        let parent = &self.nodes[*node.parents.first()?];
+        let label = parent.kind.label;
+        let (old, new) = parent.definition.renames(label)?;
+        (old != new && node.definition.needed_names().contains(&old))
+            .then(|| format!("the result of {label} is called {new:?}, not {old:?}"))
+    }
+}
+
+fn constant_comparison(expr: &Expr) -> Option<(u32, String)> {
+    let ExprKind::Binary { op, left, right, .. } = &expr.kind else { return None };
+    let ExprKind::String { value: name, .. } = &left.kind else { return None };
+    let is_test =
+        matches!(op, BinaryOp::Equal | BinaryOp::NotEqual | BinaryOp::Match | BinaryOp::NotMatch);
+    let is_constant = matches!(right.kind, ExprKind::String { .. } | ExprKind::Regex(_));
+    (is_test && is_constant).then(|| {
+        let advice = format!("a field or tag needs double quotes: {name:?}");
+        (expr.pos.line, format!("this compares two constants ({advice})"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use crate::tests::plan;
+
+    #[test]
+    fn likely_mistakes_are_found() {
+        let quotes = r#"this compares two constants (a field or tag needs double quotes: "cpu")"#;
+        for (nodes, expected) in [
+            ("|where(lambda: 'cpu' == 'cpu-total')", Some(quotes)),
+            (r#"|alert().crit(lambda: "v" > 1 AND 'cpu' =~ /total/)"#, Some(quotes)),
+            (r#"|where(lambda: "cpu" == 'cpu-total' AND site == 'a')"#, None),
+            (
+                r#"|mean('v')|alert().crit(lambda: "v" > 1)"#,
+                Some(r#"the result of mean is called "mean", not "v""#),
+            ),
+            ("|max('v').as('top')|sum('v')", Some(r#"is called "top", not "v""#)),
+            (r#"|mean('v').as('v')|alert().crit(lambda: "v" > 1)"#, None),
+            ("|alert().message('{{ .Labels.host }}')", Some("field Labels")),
+            ("|alert().id('{{ .Level }}')", Some("field Level")),
+            ("|alert().annotation('a', '{{ .Foo }}')", Some("field Foo")),
+            ("|alert().message('{{ .Tags.host }} {{ .Fields.v | humanize }}')", None),
+            ("|alert().details('{{ .Message }} {{ .Time.Local }}')", None),
+        ] {
+            let script = format!("var site = 'a'\nstream|from(){nodes}");
+            let program = tick::parse(&script).expect(nodes);
+            let found = plan(&script, &BTreeMap::new()).expect(nodes).likely_mistakes(&program);
+            let is_expected =
+                |it: &String| it.starts_with("line 2: ") && it.contains(expected.unwrap_or("?"));
+            assert_eq!(found.len(), expected.iter().count(), "{nodes}: {found:?}");
+            assert!(found.iter().all(is_expected), "{nodes}: {found:?}");
+        }
+    }
+}
