@@ -20,11 +20,14 @@ spec:
     stream
         |from()
             .measurement('x509_cert')
-            .groupBy('host', 'source', 'common_name')
+            .groupBy('host', 'source')
+            .truncate(1m)
+        // Of the certificates in a chain or a file, the one that expires first.
+        |min('expiry')
         |alert()
-            .id('{{ .TaskName }}/{{ index .Tags "common_name" }} at {{ index .Tags "source" }} from {{ index .Tags "host" }}')
-            .message('The certificate {{ index .Tags "common_name" }} at {{ index .Tags "source" }} {{ if gt (index .Fields "expiry") 0 }}expires in {{ index .Fields "expiry" | humanizeDuration }}{{ else }}has expired{{ end }}')
-            .crit(lambda: filter AND "expiry" < days * 86400)
+            .id('{{ .TaskName }}/{{ index .Tags "source" }} from {{ index .Tags "host" }}')
+            .message('The certificate {{ with index .Tags "common_name" }}{{ . }} {{ end }}at {{ index .Tags "source" }} {{ if gt (index .Fields "min") 0 }}expires in {{ index .Fields "min" | humanizeDuration }}{{ else }}has expired{{ end }}')
+            .crit(lambda: filter AND "min" < days * 86400)
             .stateChangesOnly()
             .topic(topic)
 ---
@@ -88,6 +91,7 @@ metadata:
 spec:
   script: |
     // A writable file system will be full soon if it keeps growing as it has. Input: disk.
+    // One that fills in less than two hours is left to disk-full.
 
     // How far to look ahead.
     var ahead = 4h
@@ -95,8 +99,11 @@ spec:
     // Critical if the forecast is above this percentage of used space.
     var crit = 99.0
 
-    // The trend is that of this period. The forecast must also hold for as long, so that one large file causes no alert.
+    // The trend is that of this period.
     var period = 1h
+
+    // How long the forecast must hold. With less than the period, one large file causes an alert.
+    var hold = 1h
 
     // Limits the rule to some series, by the tags in groupBy.
     var filter = lambda: TRUE
@@ -114,9 +121,9 @@ spec:
         |forecast('used_percent', ahead)
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
-            .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer expected to be{{ else }}will be{{ end }} full within ' + string(ahead))
+            .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} {{ if eq .Level "OK" }}is no longer expected to be{{ else }}is or will be{{ end }} full within ' + string(ahead))
             .crit(lambda: filter AND "mode" != 'ro' AND "forecast" > crit)
-            .for(period)
+            .for(hold)
             .topic(topic)
 ---
 apiVersion: kapacitor.dev/v1alpha1
@@ -156,13 +163,13 @@ spec:
     stream
         |from()
             .measurement('disk')
-            .where(filter)
+            .where(lambda: filter AND "mode" != 'ro')
             .groupBy('host', 'path')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
             .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} is {{ index .Fields "used_percent" | printf "%.0f" }} % full, with {{ index .Fields "free" | humanizeBytes }} free')
-            .warn(lambda: "mode" != 'ro' AND "used_percent" > warn)
-            .crit(lambda: "mode" != 'ro' AND "used_percent" > crit)
+            .warn(lambda: "used_percent" > warn)
+            .crit(lambda: "used_percent" > crit)
             .for(hold)
             .topic(topic)
 ---
@@ -203,15 +210,15 @@ spec:
     stream
         |from()
             .measurement('disk')
-            .where(lambda: filter AND isPresent("inodes_total") AND "inodes_total" > 0)
+            .where(lambda: filter AND "mode" != 'ro' AND isPresent("inodes_total") AND "inodes_total" > 0)
             .groupBy('host', 'path')
         |eval(lambda: 100.0 * "inodes_used" / "inodes_total")
             .as('percent')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "path" }}')
             .message('{{ index .Tags "path" }} on {{ index .Tags "host" }} uses {{ index .Fields "percent" | printf "%.0f" }} % of its inodes')
-            .warn(lambda: "mode" != 'ro' AND "percent" > warn)
-            .crit(lambda: "mode" != 'ro' AND "percent" > crit)
+            .warn(lambda: "percent" > warn)
+            .crit(lambda: "percent" > crit)
             .for(hold)
             .topic(topic)
 ---
@@ -237,7 +244,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 6m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -288,7 +295,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 4m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -473,6 +480,9 @@ spec:
     // Critical above this percentage of the requests.
     var crit = 5.0
 
+    // The requests are counted over this period.
+    var period = 2m
+
     // How long the condition must hold.
     var hold = 5m
 
@@ -489,7 +499,7 @@ spec:
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "url" }} from {{ index .Tags "host" }}')
             .message('InfluxDB on {{ index .Tags "host" }} {{ if eq .Level "OK" }}no longer fails{{ else }}fails{{ end }} more than ' + string(crit) + ' % of its requests ({{ index .Tags "url" }})')
-            .crit(lambda: filter AND 100.0 * rate("serverError") > crit * rate("req"))
+            .crit(lambda: filter AND 100.0 * rate("serverError", period) > crit * rate("req", period))
             .for(hold)
             .topic(topic)
 ---
@@ -515,7 +525,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 10m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -566,7 +576,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 6m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -617,7 +627,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 10m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -668,7 +678,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 14m
 
     // Limits the rule to some series, by the tags in groupBy.
@@ -707,6 +717,48 @@ spec:
   - db: telegraf
     rp: autogen
   enabled: true
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTemplate
+metadata:
+  name: memory-by-host
+spec:
+  script: |
+    // A host uses more memory than its own limit. Input: mem.
+
+    // The limit in percent, by the name of the host.
+    var limit = lambda: if("host" =~ /^db/, 98.0, 90.0)
+
+    // How long the condition must hold.
+    var hold = 5m
+
+    // Limits the rule to some series, by the tags in groupBy.
+    var filter = lambda: TRUE
+
+    // The topic of the alerts.
+    var topic = 'alerts'
+
+    stream
+        |from()
+            .measurement('mem')
+            .groupBy('host')
+        |alert()
+            .id('{{ .TaskName }}/{{ index .Tags "host" }}')
+            .message('{{ index .Tags "host" }} uses {{ index .Fields "used_percent" | printf "%.0f" }} % of its memory')
+            .crit(lambda: filter AND "used_percent" > limit)
+            .for(hold)
+            .topic(topic)
+---
+apiVersion: kapacitor.dev/v1alpha1
+kind: KapacitorTask
+metadata:
+  name: memory-by-host
+spec:
+  template: memory-by-host
+  dbrps:
+  - db: telegraf
+    rp: autogen
+  enabled: false
 ---
 apiVersion: kapacitor.dev/v1alpha1
 kind: KapacitorTemplate
@@ -766,6 +818,9 @@ spec:
     // Warns above this many errors for each good packet.
     var ratio = 0.01
 
+    // The packets are counted over this period.
+    var period = 2m
+
     // How long the condition must hold.
     var hold = 10m
 
@@ -780,11 +835,11 @@ spec:
             .measurement('net')
             .where(lambda: filter AND "interface" != 'all')
             .groupBy('host', 'interface')
-        |eval(lambda: rate("err_in") + rate("err_out"), lambda: rate("packets_recv") + rate("packets_sent"))
+        |eval(lambda: rate("err_in", period) + rate("err_out", period), lambda: rate("packets_recv", period) + rate("packets_sent", period))
             .as('errors', 'packets')
         |alert()
             .id('{{ .TaskName }}/{{ index .Tags "host" }}:{{ index .Tags "interface" }}')
-            .message('{{ index .Tags "interface" }} on {{ index .Tags "host" }} has {{ index .Fields "errors" | humanize }} errors and {{ index .Fields "packets" | humanize }} packets a second')
+            .message('{{ index .Tags "interface" }} on {{ index .Tags "host" }} has {{ index .Fields "errors" | printf "%.1f" }} errors and {{ index .Fields "packets" | humanize }} packets a second')
             .warn(lambda: "errors" > ratio * "packets")
             .for(hold)
             .topic(topic)
@@ -946,7 +1001,7 @@ spec:
     // The bad points are counted at this interval. Keep it at least twice as long as Telegraf's.
     var interval = 2m
 
-    // How long the condition must hold. Keep it at least twice as long as the interval.
+    // How long each interval must have a bad point; at least two intervals. The alert comes up to two intervals later.
     var hold = 4m
 
     // Limits the rule to some series, by the tags in groupBy.

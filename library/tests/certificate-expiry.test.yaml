@@ -5,18 +5,25 @@ tests:
   points:
   - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=1 expiry=864000i every 1m for 1h
   - x509_cert,host=a,source=https://shop:443,common_name=issuer,serial_number=7 expiry=86400000i every 1m for 1h
-  - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=2 expiry=7776000i at 1h
+  - x509_cert,host=a,source=https://shop:443,common_name=shop,serial_number=2 expiry=7776000i at 1h every 1m for 5m
   alerts:
-  - alert: CRITICAL certificate-expiry/shop at https://shop:443 from a at 0s
+  - alert: CRITICAL certificate-expiry/https://shop:443 from a at 1m
     message: The certificate shop at https://shop:443 expires in 10d 0h 0m 0s
-  - OK certificate-expiry/shop at https://shop:443 from a at 1h
+  - OK certificate-expiry/https://shop:443 from a at 1h1m
 
-- name: an expired certificate alerts
+- name: an old and a new certificate with the same name alert once
   points:
-  - x509_cert,host=a,source=https://shop:443,common_name=shop expiry=-60i
+  - x509_cert,host=a,source=ca.pem,common_name=CA,serial_number=1 expiry=500000i every 10s for 10m
+  - x509_cert,host=a,source=ca.pem,common_name=CA,serial_number=2 expiry=90000000i every 10s for 10m
   alerts:
-  - alert: CRITICAL certificate-expiry/shop at https://shop:443 from a at 0s
-    message: The certificate shop at https://shop:443 has expired
+  - CRITICAL certificate-expiry/ca.pem from a at 1m
+
+- name: an expired certificate without a name alerts
+  points:
+  - x509_cert,host=a,source=https://shop:443 expiry=-60i every 1m for 5m
+  alerts:
+  - alert: CRITICAL certificate-expiry/https://shop:443 from a at 1m
+    message: The certificate at https://shop:443 has expired
 
 - name: a certificate with a month left does not alert
   points:

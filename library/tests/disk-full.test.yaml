@@ -16,3 +16,11 @@ tests:
 - name: a read-only image is always full, and does not alert
   points:
   - disk,host=a,mode=ro,path=/mnt/image used_percent=100,free=0i every 10s for 1h
+  - disk,host=a,mode=rw,path=/ used_percent=50,free=53687091200i every 10s for 1h
+
+- name: a full disk that becomes read-only does not recover
+  points:
+  - disk,host=a,mode=rw,path=/ used_percent=100,free=0i every 10s for 6m
+  - disk,host=a,mode=ro,path=/ used_percent=100,free=0i at 6m every 10s for 10m
+  alerts:
+  - CRITICAL disk-full/a:/ at 5m

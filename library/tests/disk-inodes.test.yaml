@@ -16,3 +16,4 @@ tests:
   points:
   - disk,host=a,mode=rw,path=/boot/efi inodes_used=0i,inodes_total=0i every 10s for 10m
   - disk,host=a,mode=ro,path=/image inodes_used=50i,inodes_total=50i every 10s for 10m
+  - disk,host=a,mode=rw,path=/home inodes_total=1000i,inodes_used=10i every 10s for 10m

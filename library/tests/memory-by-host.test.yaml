@@ -1,17 +1,16 @@
 script: ../templates/memory-by-host.tick
-sideload:
-  small.yaml: {memory_percent: 70}
-  db.yaml: {memory_percent: 98}
 
 tests:
 - name: a host with a lower limit alerts earlier, and recovers
+  vars:
+    limit: {type: lambda, value: 'if("host" == ''small'', 70.0, 90.0)'}
   points:
   - mem,host=small used_percent=75 every 10s for 10m
   - mem,host=small used_percent=60 at 10m
   - mem,host=other used_percent=75 every 10s for 10m
   alerts:
   - alert: CRITICAL memory-by-host/small at 5m
-    message: small uses 75 % of its memory; its limit is 70 %
+    message: small uses 75 % of its memory
   - OK memory-by-host/small at 10m
 
 - name: a host with a higher limit does not alert where others do

@@ -60,6 +60,17 @@ fn the_scripts_are_formatted() {
     }
 }
 
+/// A cluster lists a task whose members may disagree as a problem.
+#[test]
+fn no_rule_gets_a_warning() {
+    for rule in names("templates") {
+        let script = script(&rule);
+        let plan = crate::kapacitor::compile::template(&script).expect("a valid script");
+        let mistakes = plan.likely_mistakes(&tick::parse(&script).expect("a valid script"));
+        assert_eq!((plan.disagreeing(), mistakes), (vec![], vec![]), "{rule}");
+    }
+}
+
 /// Vars, their comments and the two texts of an alert, its ID and its message, do not count.
 #[test]
 fn six_everyday_rules_are_short() {
@@ -94,8 +105,7 @@ fn the_kubernetes_resources_are_those_of_the_folder() {
     let mut fresh =
         "# Generated from templates/ and tasks/ by: UPDATE=1 cargo test -p cli library\n"
             .to_owned();
-    // Most namespaces may not read files, so such a resource would never be ready.
-    for rule in names("templates").into_iter().filter(|rule| !script(rule).contains("|sideload(")) {
+    for rule in names("templates") {
         let task: Json = serde_yaml::from_str(&read(&format!("tasks/{rule}.yaml"))).expect("YAML");
         assert!(task["vars"].is_null(), "{rule}: defaults belong in the template");
         let (db, rp) = task["dbrps"][0].as_str().and_then(|it| it.split_once('.')).expect("db.rp");

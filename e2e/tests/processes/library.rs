@@ -91,18 +91,18 @@ fn one_command_installs_the_library_and_all_tasks_run() {
     assert_eq!(apply(&member, &library), "Nothing changes.\n");
     all_run_except(&member, count, &["memory-by-host"]);
 
-    let limits = tempfile::tempdir().expect("a folder");
-    let source = format!("file://{}", limits.path().display());
-    let vars = json!({"vars": {"limits": {"type": "string", "value": source}}});
+    let vars =
+        json!({"vars": {"limit": {"type": "lambda", "value": "if(\"host\" == 'a', 50.0, 90.0)"}}});
     member.send("PATCH", "/tasks/memory-by-host", &vars).expect("changed");
     let said = member.cli(&["enable", "memory-by-host"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     all_run_except(&member, count, &[]);
 
-    member.write("x509_cert,host=a,source=b,common_name=c expiry=60i").expect("written");
+    let point = "x509_cert,host=a,source=b,common_name=c expiry=60i";
+    member.write(&format!("{point} 0\n{point} 60000000000")).expect("written");
     until(SOON, "a rule raises its alert", || {
         let events = member.events("alerts")?;
-        let level = events.get("certificate-expiry/c at b from a");
+        let level = events.get("certificate-expiry/b from a");
         if level.is_some_and(|it| it == "CRITICAL") { Ok(()) } else { Err(format!("{events:?}")) }
     });
 }
