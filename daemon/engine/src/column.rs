@@ -4,6 +4,7 @@
 //! these bytes. So a window that only aggregates read holds a [`Column`] for each, and they read it in place.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use model::{Fields, Group, Str, Tags, Time, Value, ValueKind};
 use smallvec::SmallVec;
@@ -96,6 +97,10 @@ impl Column {
         self.cells.0.iter().map(|(time, _)| *time)
     }
 
+    pub(crate) fn time(&self, index: usize) -> Time {
+        self.cells.0[index].0
+    }
+
     pub(crate) fn push(&mut self, point: PointView<'_>, reading: &Reading) {
         let value = point.fields.get(&reading.field).unwrap_or(&Value::Nil);
         let kind = value.kind();
@@ -185,6 +190,15 @@ impl Column {
             .then(|| bits().map(u64::cast_signed).map(key).collect())
     }
 
+    /// The indexes of the only points that a [`Selects::Best`] may select. `None` unless all values are ordered numbers.
+    pub(crate) fn unbeaten(&self) -> Option<Vec<usize>> {
+        let all_are = |kind| self.runs.iter().all(|run| run.kind == kind);
+        let is_nan = |(_, bits): &(Time, u64)| f64::from_bits(*bits).is_nan();
+        let is_ordered = all_are(ValueKind::Int)
+            || (all_are(ValueKind::Float) && !self.cells.0.iter().any(is_nan));
+        is_ordered.then(|| self.kept.iter().map(|it| it.index).collect())
+    }
+
     /// All fields of a point that has no [`Entry::value`], or that the reading selects.
     pub(crate) fn fields(&self, index: usize) -> Fields {
         let at = self.kept.binary_search_by_key(&index, |it| it.index);
@@ -259,7 +273,8 @@ impl PackedFields {
         }
         let mut values = Vec::with_capacity(fields.len());
         for ((name, value), (expected, example)) in fields.iter().zip(pattern) {
-            let fits = name == expected && value.kind() == example.kind();
+            let is_named = Arc::ptr_eq(name, expected) || name == expected;
+            let fits = is_named && value.kind() == example.kind();
             values.push(to_bits(value).filter(|_| fits)?);
         }
         Some(Self { pattern: pattern.clone(), values })

@@ -18,12 +18,14 @@ pub(super) struct Shortlist {
 pub(super) fn of(function: Aggregate, column: &Column) -> Option<Shortlist> {
     // The time of a result depends on whether there is only one point.
     let keys = || column.sort_keys().filter(|keys| keys.len() > 1);
-    let times = || keys().map(|_| column.times().map(|time| time.0).collect::<Vec<_>>());
     let indexes = match function {
-        Aggregate::Select(Selector::Min) => smallest(&keys()?, 1)?,
-        Aggregate::Select(Selector::Max) => greatest(keys()?, 1)?,
-        Aggregate::Select(Selector::First) => smallest(&times()?, 1)?,
-        Aggregate::Select(Selector::Last) => greatest(times()?, 1)?,
+        Aggregate::Select(Selector::First) => {
+            let earliest = column.times().min()?;
+            let mut indexes = column.unbeaten()?;
+            indexes.retain(|index| column.time(*index) == earliest);
+            indexes
+        }
+        Aggregate::Select(_) => column.unbeaten()?,
         Aggregate::Bottom(count) => smallest(&keys()?, count)?,
         Aggregate::Top(count) => greatest(keys()?, count)?,
         Aggregate::Median => middle(&keys()?)?,
@@ -47,10 +49,7 @@ fn positions(keys: &[i64], matches: impl Fn(i64) -> bool) -> impl Iterator<Item 
 
 /// The key that has this index in sorted order.
 fn nth_key(keys: &[i64], rank: usize) -> Option<i64> {
-    match rank {
-        0 => keys.iter().copied().min(),
-        _ => (rank < keys.len()).then(|| *keys.to_vec().select_nth_unstable(rank).1),
-    }
+    (rank < keys.len()).then(|| *keys.to_vec().select_nth_unstable(rank).1)
 }
 
 /// The `count` smallest keys, and all that are equal to one of them.
