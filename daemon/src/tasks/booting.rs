@@ -3,8 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures::{StreamExt as _, stream};
+
+use super::definition::TaskDefinition;
 use super::runner::Occasion;
 use super::{Tasks, log_failure};
+
+/// Each start waits for an answer of the member's thread, which takes about as long as the rest of it.
+const PARALLEL_STARTS: usize = 64;
 
 impl Tasks {
     /// Starts every enabled task. A task that fails to start shows its error.
@@ -16,12 +22,11 @@ impl Tasks {
             let outputs = self.runner.plan(&task).map(|plan| plan.outputs()).unwrap_or_default();
             self.runner.outputs.lock().extend(outputs.into_iter().map(|it| (task.id.clone(), it)));
         }
-        for task in self.enabled() {
-            log_failure(
-                &task.id,
-                self.start_on(&task.id, Occasion::Boot(self.booting.add())).await,
-            );
-        }
+        let start = |task: Arc<TaskDefinition>| async move {
+            let started = self.start_on(&task.id, Occasion::Boot(self.booting.add())).await;
+            log_failure(&task.id, started);
+        };
+        stream::iter(self.enabled()).for_each_concurrent(PARALLEL_STARTS, start).await;
     }
 
     /// True while tasks that started with the member are still waiting for their state.
