@@ -94,3 +94,20 @@ fn a_rule_that_does_not_work_is_loud_until_it_is_corrected() {
         assert_eq!(events.count(), 1, "the old fault of {name} is not blamed on its correction");
     }
 }
+
+#[test]
+fn one_command_installs_the_library_and_its_rules_are_ready() {
+    let Some(space) = Space::new("library") else { return };
+    let cluster = Cluster::apply(&space, "{replicas: 2, storage: {size: 64Mi}}");
+    cluster.await_sync(2, SOON);
+    let library = e2e::program::root().join("library");
+    space.kubectl(&["apply", "-f", &library.join("kubernetes.yaml").to_string_lossy()]);
+    let rules = space.names("kt");
+    assert_eq!(rules.len(), std::fs::read_dir(library.join("tasks")).expect("readable").count());
+    for rule in rules {
+        let is_enabled = space.get("kt", &rule)["spec"]["enabled"] == true;
+        let reason = if is_enabled { "InSync" } else { "Disabled" };
+        let resource = await_reason(&space, "kt", &rule, reason);
+        assert_eq!(true_conditions(&resource), ["Accepted", "Ready"], "{rule}");
+    }
+}
