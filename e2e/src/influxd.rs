@@ -89,7 +89,9 @@ impl Influxd {
     /// The number of `SELECT` statements that it has run.
     pub fn reads(&self) -> usize {
         let log = self.process.as_ref().expect("influxd was started").log();
-        log.lines().filter(|it| it.contains("Executing query") && it.contains("SELECT ")).count()
+        let queries = log.lines().filter(|it| it.contains("Executing query"));
+        // InfluxDB logs `SHOW FIELD KEYS` as a query of `_fieldKeys`.
+        queries.filter(|it| it.contains("SELECT ") && !it.contains("_fieldKeys")).count()
     }
 
     fn config(&self) -> String {
