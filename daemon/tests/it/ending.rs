@@ -1,7 +1,7 @@
 //! Alerts end when their task is deleted, and on request.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde_json::{Value as Json, json};
 
@@ -149,6 +149,9 @@ async fn an_alert_that_is_ended_fires_again_if_its_condition_holds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deadman_forgets_the_host_of_an_alert_that_is_ended() {
     let scene = Scene::new(3, true, SILENT).await;
+    // Right after a tick, so that all members count the write in the same interval: see DEDUP.md.
+    let millis = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
+    tokio::time::sleep(Duration::from_millis(301 - millis % 300)).await;
     scene.write("m,host=a v=1\nm,host=b v=1").await;
     until("the host is silent", async || {
         same(&messages(&scene.files[1]).last().map(String::as_str), &Some(ENDED[0]))

@@ -13,6 +13,9 @@ const SOON: Duration = Duration::from_secs(30);
 
 /// The start of every script; most nodes follow it directly.
 const CPU: &str = "stream|from().measurement('cpu').groupBy('host')";
+/// The input of nodes that count by the clock. A write may reach members on both sides of a tick, which repeats an
+/// alert: see DEDUP.md.
+const SILENT: &str = "stream|from().measurement('none')";
 const WINDOW: &str = "|window().period(4s).every(4s)";
 
 /// Nodes between `from` and the alert.
@@ -33,7 +36,6 @@ const NODES: &[(&str, &str)] = &[
     ("shift", "|shift(1m)"),
     ("stateCount", "|stateCount(lambda: \"value\" > 0.0)"),
     ("stateDuration", "|stateDuration(lambda: \"value\" > 0.0)"),
-    ("stats", "|stats(1s)"),
     ("where", "|where(lambda: \"value\" > 0.0)"),
 ];
 
@@ -77,6 +79,7 @@ fn scripts() -> BTreeMap<String, String> {
     let two = format!("var a = {CPU}\nvar b = stream|from().measurement('mem').groupBy('host')\na");
     scripts.insert("join".to_owned(), format!("{two}|join(b).as('a', 'b')"));
     scripts.insert("union".to_owned(), format!("{two}|union(b)"));
+    scripts.insert("stats".to_owned(), format!("{SILENT}|stats(1s)"));
     scripts.insert("kapacitorLoopback".to_owned(), CPU.replace("cpu", "looped"));
     scripts
 }
@@ -154,7 +157,7 @@ fn the_alert_of_each_node_is_sent_once_by_three_members() {
     for script in tasks.values_mut() {
         script.push_str("|alert().crit(lambda: TRUE)");
     }
-    tasks.insert("deadman".to_owned(), format!("{CPU}|deadman(0.0, 2s)"));
+    tasks.insert("deadman".to_owned(), format!("{SILENT}|deadman(0.0, 2s)"));
     let known = |name: &String| tasks.contains_key(name) || OTHERS.contains(&name.as_str());
     let missing: Vec<String> = documented().into_iter().filter(|name| !known(name)).collect();
     assert!(missing.is_empty(), "no task has {missing:?}");
