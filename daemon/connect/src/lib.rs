@@ -10,17 +10,20 @@ pub mod response;
 #[cfg(test)]
 mod tests;
 mod trust_all;
+mod trust_roots;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::RootCertStore;
+use rustls::client::danger::ServerCertVerifier;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem};
 
 pub use guard::Guard;
 pub use redirect::send;
 pub use trust_all::TrustAll;
+use trust_roots::TrustRoots;
 
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -30,7 +33,7 @@ pub enum Trust {
     /// Certificates that the system trusts. Without a certificate store, `https` fails with an error.
     #[default]
     System,
-    /// Only certificates signed by these CAs (PEM).
+    /// Only these certificates (PEM), and those that they have signed.
     Only(Vec<u8>),
     /// Any certificate: `-skipVerify` or `insecure-skip-verify`.
     All,
@@ -116,23 +119,22 @@ pub fn client_config(tls: &Tls) -> Result<rustls::ClientConfig, TlsError> {
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .expect("the provider supports the default TLS versions");
-    let builder = match &tls.trust {
+    let algorithms = provider.signature_verification_algorithms;
+    let mut roots = RootCertStore::empty();
+    let verifier: Arc<dyn ServerCertVerifier> = match &tls.trust {
         Trust::System => {
-            let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            builder.with_root_certificates(roots)
+            Arc::new(TrustRoots { roots, algorithms })
         }
         Trust::Only(authority) => {
-            let mut roots = RootCertStore::empty();
             for certificate in certificates("CA file", authority)? {
                 roots.add(certificate).map_err(|e| TlsError::Unusable("CA file", e))?;
             }
-            builder.with_root_certificates(roots)
+            Arc::new(TrustRoots { roots, algorithms })
         }
-        Trust::All => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(TrustAll(provider)))
-        }
+        Trust::All => Arc::new(TrustAll(provider)),
     };
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let Some((chain, key)) = &tls.identity else { return Ok(builder.with_no_client_auth()) };
     let chain = certificates("certificate file", chain)?;
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|e| TlsError::NotPem("key file", e))?;
