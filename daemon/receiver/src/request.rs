@@ -75,7 +75,7 @@ pub struct Mail {
     pub html: String,
 }
 
-/// A POST request. Any 2xx status means success.
+/// A POST request. A 2xx status means success, unless `check` objects.
 pub struct Http {
     pub url: String,
     /// A later header replaces an earlier one with the same name.
@@ -90,8 +90,20 @@ pub struct Http {
     pub service: &'static str,
     /// Builds an error message from service name, status and response body.
     pub refusal: fn(&str, u16, &str) -> String,
+    /// For a service that reports failures in the body of a 2xx response.
+    pub check: Option<BodyCheck>,
     /// A fallback request, sent once if the error message contains the given text.
     pub instead: Option<(&'static str, Box<Http>)>,
+}
+
+/// Returns the failure in a response body, if there is one. The body may be cut off.
+pub type BodyCheck = fn(&str) -> Option<Rejection>;
+
+/// A failure that a service has reported with a 2xx status.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Rejection {
+    pub text: String,
+    pub is_temporary: bool,
 }
 
 impl Http {
@@ -105,6 +117,7 @@ impl Http {
             any_certificate: false,
             service,
             refusal,
+            check: None,
             instead: None,
         }
     }

@@ -1,12 +1,13 @@
 //! `slack`: a message in a Slack channel, sent by incoming webhook.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::layout::escape_html;
 use crate::parameter::{option, template, text};
 use crate::sample::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit,
+    ConfigSection, Context, Form, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection,
+    Script, fit,
 };
 
 pub(super) static SLACK: HandlerKind = HandlerKind {
@@ -79,7 +80,26 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "text": "",
         "attachments": [attachment],
     });
-    Ok(Http::json("Slack", c.text("url"), &body).bearer(c.text("token")).into())
+    let http = Http::json("Slack", c.text("url"), &body).bearer(c.text("token"));
+    Ok(Http { check: Some(check), ..http }.into())
+}
+
+/// Webhooks use the status, but `chat.postMessage` reports its errors with 200.
+fn check(body: &str) -> Option<Rejection> {
+    const TEMPORARY: [&str; 6] = [
+        "ratelimited",
+        "rate_limited",
+        "internal_error",
+        "fatal_error",
+        "service_unavailable",
+        "request_timeout",
+    ];
+    let response: Value = serde_json::from_str(body).ok()?;
+    let error = response["error"].as_str().unwrap_or("no reason given");
+    (response["ok"] == false).then(|| Rejection {
+        text: format!("Slack did not post the message: {error}"),
+        is_temporary: TEMPORARY.contains(&error),
+    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::parameter::text;
 use crate::sample::{Sets, empty, sample};
 use crate::{
-    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, head,
+    ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Rejection, Script,
+    fit, head,
 };
 
 pub(super) static TEAMS: HandlerKind = HandlerKind {
@@ -31,9 +32,6 @@ pub(super) static TEAMS: HandlerKind = HandlerKind {
     ..HandlerKind::sender("teams", render)
 };
 
-/// Host suffixes of Workflows URLs.
-const WORKFLOWS: [&str; 3] = [".logic.azure.com", ".powerplatform.com", ".powerautomate.com"];
-
 /// Maximum length of the text. This keeps the whole message below 28 KB in any encoding:
 /// learn.microsoft.com/microsoftteams/limits-specifications-teams.
 const TEXT: usize = 6000;
@@ -51,17 +49,21 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             fit(&c.body().message, TEXT).into_owned(),
         ),
     };
-    let body = if takes_adaptive_cards(url) {
+    // The hosts of Workflows differ by cloud, and keep changing.
+    let body = if url.contains("/workflows/") {
         adaptive(c, &title, &text)
     } else {
         message_card(c, &title, &text)
     };
-    Ok(Http::json("Teams", url, &body).into())
+    Ok(Http { check: Some(check), ..Http::json("Teams", url, &body) }.into())
 }
 
-fn takes_adaptive_cards(url: &str) -> bool {
-    let host = url.split("://").nth(1).and_then(|rest| rest.split(['/', ':', '?']).next());
-    WORKFLOWS.iter().any(|end| host.is_some_and(|host| host.ends_with(end)))
+/// A connector responds with 200, and names the real status in a sentence.
+fn check(body: &str) -> Option<Rejection> {
+    let status = body.split_once("returned HTTP error ").map(|(_, rest)| rest);
+    let is_failure = status.is_some() || body.starts_with("Webhook message delivery failed");
+    let is_permanent = status.is_some_and(|it| it.starts_with('4') && !it.starts_with("429"));
+    is_failure.then(|| Rejection { text: body.trim().to_owned(), is_temporary: !is_permanent })
 }
 
 fn message_card(c: &Context<'_>, title: &str, text: &str) -> Value {
@@ -105,6 +107,7 @@ mod tests {
         for (options, kind) in [
             (json!({}), "MessageCard"),
             (json!({"channel-url": "https://p.westus.logic.azure.com:443/workflows/1"}), "message"),
+            (json!({"channel-url": "https://a.flow.microsoft.us/x/workflows/1"}), "message"),
         ] {
             let sent = sent("teams", options, &section, Level::Critical);
             let body: Value =

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::parameter::{flag, template, text};
+use crate::parameter::{flag, int, template, text};
 use crate::sample::{Sets, empty, sample};
 use crate::{
     ConfigSection, Context, HandlerKind, HandlerRequest, Http, Layout, Markup, Script, fit, request,
@@ -12,6 +12,7 @@ pub(super) static TELEGRAM: HandlerKind = HandlerKind {
     script: Some(Script::plain("telegram", "TelegramHandler")),
     options: &[
         template("chat-id", "chatId"),
+        int("message-thread-id", "messageThreadId"),
         text("parse-mode", "parseMode"),
         flag("disable-web-page-preview", "disableWebPagePreview"),
         flag("disable-notification", "disableNotification"),
@@ -52,6 +53,9 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
             body[member] = true.into();
         }
     }
+    if c.options.int("message-thread-id") != 0 {
+        body["message_thread_id"] = c.options.int("message-thread-id").into();
+    }
     let url = format!("{}{}/sendMessage", c.section.text("url"), c.section.text("token"));
     let plain = Http { refusal, ..Http::json("Telegram", &url, &body) };
     let mode = c.text("parse-mode");
@@ -73,10 +77,13 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
 
 fn refusal(service: &str, status: u16, body: &str) -> String {
     let answer: Value = serde_json::from_str(body).unwrap_or_default();
-    match (&answer["error_code"], answer["description"].as_str()) {
-        (code, Some(text)) => format!("sendMessage error ({code}) description: {text}"),
-        _ => request::refusal(service, status, body),
-    }
+    let Some(text) = answer["description"].as_str() else {
+        return request::refusal(service, status, body);
+    };
+    // A group gets another id when it becomes a supergroup.
+    let new_id = answer["parameters"]["migrate_to_chat_id"].as_i64();
+    let remedy = new_id.map(|id| format!("; set chat-id to {id}")).unwrap_or_default();
+    format!("sendMessage error ({}) description: {text}{remedy}", answer["error_code"])
 }
 
 #[cfg(test)]
@@ -105,5 +112,13 @@ mod tests {
             )
         );
         assert!(sent(json!({"parse-mode": "Wiki"})).starts_with("error: parseMode Wiki is not"));
+        assert!(sent(json!({"message-thread-id": 7})).ends_with(r#","message_thread_id":7}"#));
+    }
+
+    #[test]
+    fn the_error_names_the_new_id_of_a_group() {
+        let body = r#"{"ok":false,"error_code":400,"description":"upgraded","parameters":{"migrate_to_chat_id":-1007}}"#;
+        let expect = "sendMessage error (400) description: upgraded; set chat-id to -1007";
+        assert_eq!(super::refusal("Telegram", 400, body), expect);
     }
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::parameter::{int, template, text, values};
 use crate::sample::{Sets, empty, sample};
-use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Script, fit};
+use crate::{ConfigSection, Context, HandlerKind, HandlerRequest, Http, Rejection, Script, fit};
 
 pub(super) static ZENOSS: HandlerKind = HandlerKind {
     script: Some(Script::plain("zenoss", "ZenossHandler")),
@@ -106,8 +106,19 @@ fn render(c: &Context<'_>) -> Result<HandlerRequest, String> {
         "type": c.text("type"),
         "tid": tid.unwrap_or(1),
     });
-    let http = Http::json("Zenoss", c.section.text("url"), &body);
+    let http = Http { check: Some(check), ..Http::json("Zenoss", c.section.text("url"), &body) };
     Ok(http.login(c.section.text("username"), c.section.text("password")).into())
+}
+
+/// The router responds with 200 to a call that has failed.
+fn check(body: &str) -> Option<Rejection> {
+    let response: Value = serde_json::from_str(body).ok()?;
+    let is_failure = response["type"] == "exception" || response["result"]["success"] == false;
+    let why = response["result"]["msg"].as_str().or(response["message"].as_str());
+    is_failure.then(|| Rejection {
+        text: format!("Zenoss did not add the event: {}", why.unwrap_or("no reason given")),
+        is_temporary: false,
+    })
 }
 
 /// Parses a string that contains a JSON list or object.

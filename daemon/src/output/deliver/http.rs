@@ -129,7 +129,7 @@ pub(super) fn tls_config(section: &Options) -> Result<Arc<rustls::ClientConfig>,
     connect::client_config(&tls).map(Arc::new).map_err(|_| UNUSABLE.to_owned())
 }
 
-/// Any 2xx status is success. A 4xx status other than 408, 425 and 429 is a permanent failure.
+/// A 2xx status is success, unless the body reports a failure. A 4xx status other than 408, 425 and 429 is a permanent failure.
 pub(super) async fn attempt(client: &reqwest::Client, mut http: Http, secrets: Secrets) -> Outcome {
     let instead = http.instead.take();
     let outcome = within(limit(&http), send(client, http, secrets.clone())).await;
@@ -149,6 +149,7 @@ pub(crate) fn limit(http: &Http) -> Duration {
 async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<(), Outcome> {
     let service = http.service;
     let refusal = http.refusal;
+    let check = http.check;
     let request = build(client, http).map_err(|e| permanent(format!("failed to POST: {e}")))?;
     let secrets = secrets.with_request(&request);
     // Errors contain only the host, because path and query may contain a token.
@@ -157,7 +158,12 @@ async fn send(client: &reqwest::Client, http: Http, secrets: Secrets) -> Result<
     let mut response = connect::send(client, request).await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {
-        return Ok(());
+        let Some(check) = check else { return Ok(()) };
+        let body = head(&mut response, CAPTURE_LIMIT).await;
+        return check(&String::from_utf8_lossy(&body)).map_or(Ok(()), |rejection| {
+            let text = secrets.screen(&rejection.text);
+            Err(Outcome::Failed { retryable: rejection.is_temporary, text })
+        });
     }
     let after =
         response.headers().get("Retry-After").and_then(|after| after.to_str().ok()?.parse().ok());
