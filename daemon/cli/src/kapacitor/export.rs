@@ -109,6 +109,8 @@ struct Export {
     notes: Vec<String>,
     /// Kinds and names that are taken.
     names: BTreeSet<(&'static str, String)>,
+    /// The new name of each task that has one, by its id.
+    renamed_tasks: BTreeMap<String, String>,
 }
 
 impl Export {
@@ -127,6 +129,9 @@ impl Export {
         spec["enabled"] = (status == "enabled").into();
         let name = self.name("KapacitorTask", &id);
         self.print("KapacitorTask", &name, spec);
+        if name != id {
+            self.renamed_tasks.insert(id, name);
+        }
     }
 
     fn handler(&mut self, handler: HandlerSpec) {
@@ -138,12 +143,30 @@ impl Export {
             spec["options"] = options.into();
         }
         if !matching.is_empty() {
-            spec["match"] = matching.into();
+            spec["match"] = self.rename_tasks(&name, &matching).into();
         }
         if let Some(notify) = notify {
             spec["notify"] = notify.into();
         }
         self.print("KapacitorHandler", &name, spec);
+    }
+
+    /// Gives the tasks in the `match` of a handler their new names.
+    fn rename_tasks(&mut self, handler: &str, matching: &str) -> String {
+        let mut parts: Vec<&str> = matching.split('\'').collect();
+        let mut comparisons = 0;
+        // Every second part is the content of a string.
+        for at in (1..parts.len()).step_by(2) {
+            let before: String = parts[at - 1].split_whitespace().collect();
+            if before.ends_with("taskName()==") || before.ends_with("taskName()!=") {
+                comparisons += 1;
+                parts[at] = self.renamed_tasks.get(parts[at]).map_or(parts[at], String::as_str);
+            }
+        }
+        if comparisons < matching.matches("taskName").count() && !self.renamed_tasks.is_empty() {
+            self.notes.push(format!("check the match of {handler}: tasks have new names"));
+        }
+        parts.join("'")
     }
 
     /// Replaces the values that the API hides with references to a Secret.
@@ -243,7 +266,7 @@ mod tests {
                 r#"{"topics":[{"id":"cpu","level":"OK"},{"id":"main:cpu:alert2","level":"OK"}]}"#
             }
             "alerts/topics/cpu/handlers" => {
-                r#"{"handlers":[{"id":"chat","kind":"slack","options":{"url":"[REDACTED]","channel":"on"},"match":"changed()"}]}"#
+                r#"{"handlers":[{"id":"chat","kind":"slack","options":{"url":"[REDACTED]","channel":"on"},"match":"taskName() == 'CPU' AND name() != 'CPU'"}]}"#
             }
             _ => return (404, "", String::new()),
         };
@@ -304,7 +327,7 @@ mod tests {
                   secretKeyRef:
                     name: cpu-chat
                     key: url
-              match: changed()
+              match: taskName() == 'cpu-2' AND name() != 'CPU'
             Note: High_Load becomes KapacitorTemplate high-load
             Note: CPU becomes KapacitorTask cpu-2
             Note: create a Secret cpu-chat with the key url
